@@ -86,6 +86,7 @@ const (
 	List_BUCKETS             List_Of = 70  // no files, but the buckets whose names have the prefix
 	List_UPLOADS             List_Of = 71  // no files, but the uploads of upload.bucket, or without `upload` all
 	List_PARTS               List_Of = 72  // the parts of `upload`, with their names as paths
+	List_RECORDS             List_Of = 250 // no files, but the records of all versions, releases and parts of all tenants
 	List_LIFECYCLE           List_Of = 4   // no files, but the lifecycle rules whose prefix begins with this one
 	List_EFFECT              List_Of = 5   // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
 	List_DUE_MOVES           List_Of = 6   // of all tenants; rejected immediately (no_master) unless this node is the master
@@ -108,6 +109,7 @@ var (
 		70:  "BUCKETS",
 		71:  "UPLOADS",
 		72:  "PARTS",
+		250: "RECORDS",
 		4:   "LIFECYCLE",
 		5:   "EFFECT",
 		6:   "DUE_MOVES",
@@ -127,6 +129,7 @@ var (
 		"BUCKETS":             70,
 		"UPLOADS":             71,
 		"PARTS":               72,
+		"RECORDS":             250,
 		"LIFECYCLE":           4,
 		"EFFECT":              5,
 		"DUE_MOVES":           6,
@@ -824,6 +827,7 @@ type ListReply struct {
 	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. It is
 	// the whole stamp with the sign bit set, because a clock can show a time twice.
 	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	Records       []*FileRecords   `protobuf:"bytes,250,rep,name=records,proto3" json:"records,omitempty"`
 	Buckets       []*NamedBucket   `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	Uploads       []*ListedUpload  `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`
 	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
@@ -921,6 +925,13 @@ func (x *ListReply) GetAtUnixUs() int64 {
 		return x.AtUnixUs
 	}
 	return 0
+}
+
+func (x *ListReply) GetRecords() []*FileRecords {
+	if x != nil {
+		return x.Records
+	}
+	return nil
 }
 
 func (x *ListReply) GetBuckets() []*NamedBucket {
@@ -1054,6 +1065,123 @@ func (x *ListedFile) GetUnreadable() bool {
 	return false
 }
 
+// Consecutive records of one file row or part row.
+type FileRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           string                 `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // its key, and FileRow.version
+	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	Tier          uint32                 `protobuf:"varint,5,opt,name=tier,proto3" json:"tier,omitempty"`
+	Rule          *EncodingRule          `protobuf:"bytes,6,opt,name=rule,proto3" json:"rule,omitempty"` // of its final path
+	First         uint64                 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
+	Extents       []*Extent              `protobuf:"bytes,8,rep,name=extents,proto3" json:"extents,omitempty"`
+	More          bool                   `protobuf:"varint,9,opt,name=more,proto3" json:"more,omitempty"`          // the next page has further records of this row
+	Unmarked      bool                   `protobuf:"varint,10,opt,name=unmarked,proto3" json:"unmarked,omitempty"` // it is a file row without FileRow.encryption
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileRecords) Reset() {
+	*x = FileRecords{}
+	mi := &file_messages_catalog_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileRecords) ProtoMessage() {}
+
+func (x *FileRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_catalog_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileRecords.ProtoReflect.Descriptor instead.
+func (*FileRecords) Descriptor() ([]byte, []int) {
+	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FileRecords) GetRow() string {
+	if x != nil {
+		return x.Row
+	}
+	return ""
+}
+
+func (x *FileRecords) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FileRecords) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *FileRecords) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FileRecords) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
+func (x *FileRecords) GetRule() *EncodingRule {
+	if x != nil {
+		return x.Rule
+	}
+	return nil
+}
+
+func (x *FileRecords) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *FileRecords) GetExtents() []*Extent {
+	if x != nil {
+		return x.Extents
+	}
+	return nil
+}
+
+func (x *FileRecords) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *FileRecords) GetUnmarked() bool {
+	if x != nil {
+		return x.Unmarked
+	}
+	return false
+}
+
 // Quorum-checked read of a link. It waits for a master.
 type ReadLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1067,7 +1195,7 @@ type ReadLink struct {
 
 func (x *ReadLink) Reset() {
 	*x = ReadLink{}
-	mi := &file_messages_catalog_proto_msgTypes[8]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1207,7 @@ func (x *ReadLink) String() string {
 func (*ReadLink) ProtoMessage() {}
 
 func (x *ReadLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[8]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1220,7 @@ func (x *ReadLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLink.ProtoReflect.Descriptor instead.
 func (*ReadLink) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadLink) GetHeader() *Header {
@@ -1137,7 +1265,7 @@ type ReadLinkReply struct {
 
 func (x *ReadLinkReply) Reset() {
 	*x = ReadLinkReply{}
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1277,7 @@ func (x *ReadLinkReply) String() string {
 func (*ReadLinkReply) ProtoMessage() {}
 
 func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1290,7 @@ func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLinkReply.ProtoReflect.Descriptor instead.
 func (*ReadLinkReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadLinkReply) GetHeader() *Header {
@@ -1218,7 +1346,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1358,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1371,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -1278,7 +1406,7 @@ type VolumeSelection struct {
 
 func (x *VolumeSelection) Reset() {
 	*x = VolumeSelection{}
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1418,7 @@ func (x *VolumeSelection) String() string {
 func (*VolumeSelection) ProtoMessage() {}
 
 func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1431,7 @@ func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSelection.ProtoReflect.Descriptor instead.
 func (*VolumeSelection) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VolumeSelection) GetOnNodes() []string {
@@ -1331,7 +1459,7 @@ type VolumeCursor struct {
 
 func (x *VolumeCursor) Reset() {
 	*x = VolumeCursor{}
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1471,7 @@ func (x *VolumeCursor) String() string {
 func (*VolumeCursor) ProtoMessage() {}
 
 func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1484,7 @@ func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeCursor.ProtoReflect.Descriptor instead.
 func (*VolumeCursor) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeCursor) GetIndex() uint64 {
@@ -1386,7 +1514,7 @@ type VolumeChanges struct {
 
 func (x *VolumeChanges) Reset() {
 	*x = VolumeChanges{}
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1526,7 @@ func (x *VolumeChanges) String() string {
 func (*VolumeChanges) ProtoMessage() {}
 
 func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1539,7 @@ func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChanges.ProtoReflect.Descriptor instead.
 func (*VolumeChanges) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VolumeChanges) GetContinues() bool {
@@ -1458,7 +1586,7 @@ type VolumeTotals struct {
 
 func (x *VolumeTotals) Reset() {
 	*x = VolumeTotals{}
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1598,7 @@ func (x *VolumeTotals) String() string {
 func (*VolumeTotals) ProtoMessage() {}
 
 func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1611,7 @@ func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals.ProtoReflect.Descriptor instead.
 func (*VolumeTotals) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VolumeTotals) GetClasses() []*VolumeTotals_Class {
@@ -1573,7 +1701,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1713,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1726,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -1823,7 +1951,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1963,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1976,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -1886,7 +2014,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2026,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2039,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -1964,7 +2092,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2104,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2117,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -2040,7 +2168,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2180,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2193,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -2119,7 +2247,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2131,7 +2259,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2144,7 +2272,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -2216,7 +2344,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2356,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2369,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -2290,7 +2418,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2430,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2443,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -2353,7 +2481,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2493,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2506,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -2428,7 +2556,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2568,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2581,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -2494,7 +2622,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2634,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2647,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -2548,7 +2676,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2688,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2701,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -2613,7 +2741,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2753,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2766,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -2707,7 +2835,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2847,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2860,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -2762,7 +2890,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +2902,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +2915,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -2834,7 +2962,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2974,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2987,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -2880,7 +3008,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3020,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3033,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -2946,7 +3074,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3086,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3099,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -3034,7 +3162,7 @@ type RebuildIndex struct {
 
 func (x *RebuildIndex) Reset() {
 	*x = RebuildIndex{}
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3174,7 @@ func (x *RebuildIndex) String() string {
 func (*RebuildIndex) ProtoMessage() {}
 
 func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3187,7 @@ func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndex.ProtoReflect.Descriptor instead.
 func (*RebuildIndex) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RebuildIndex) GetCause() string {
@@ -3082,7 +3210,7 @@ type IndexState struct {
 
 func (x *IndexState) Reset() {
 	*x = IndexState{}
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3222,7 @@ func (x *IndexState) String() string {
 func (*IndexState) ProtoMessage() {}
 
 func (x *IndexState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3235,7 @@ func (x *IndexState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexState.ProtoReflect.Descriptor instead.
 func (*IndexState) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IndexState) GetRaftId() uint64 {
@@ -3147,7 +3275,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3287,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3300,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -3190,7 +3318,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3202,7 +3330,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3215,7 +3343,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -3227,7 +3355,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3239,7 +3367,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3252,7 +3380,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -3264,7 +3392,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3404,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3417,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -3306,7 +3434,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3318,7 +3446,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3331,7 +3459,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -3381,7 +3509,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3521,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3534,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -3445,7 +3573,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3457,7 +3585,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3598,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -3536,7 +3664,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3676,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3689,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -3603,7 +3731,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3743,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3756,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -3664,7 +3792,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3676,7 +3804,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3689,7 +3817,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -3726,7 +3854,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3866,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3879,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -3804,7 +3932,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +3944,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +3957,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -4019,7 +4147,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4159,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4172,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -4090,7 +4218,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4230,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4243,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -4309,7 +4437,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4449,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4462,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -4384,7 +4512,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4524,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4537,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -4456,7 +4584,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4468,7 +4596,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4481,7 +4609,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -4539,7 +4667,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4551,7 +4679,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4564,7 +4692,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -4603,7 +4731,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4615,7 +4743,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4628,7 +4756,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -4696,7 +4824,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4836,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4849,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -4773,7 +4901,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4785,7 +4913,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4798,7 +4926,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -4859,7 +4987,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +4999,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +5012,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{56}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -4956,7 +5084,7 @@ type VolumeTotals_Class struct {
 
 func (x *VolumeTotals_Class) Reset() {
 	*x = VolumeTotals_Class{}
-	mi := &file_messages_catalog_proto_msgTypes[57]
+	mi := &file_messages_catalog_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4968,7 +5096,7 @@ func (x *VolumeTotals_Class) String() string {
 func (*VolumeTotals_Class) ProtoMessage() {}
 
 func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[57]
+	mi := &file_messages_catalog_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4981,7 +5109,7 @@ func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals_Class.ProtoReflect.Descriptor instead.
 func (*VolumeTotals_Class) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{14, 0}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *VolumeTotals_Class) GetTier() uint32 {
@@ -5070,7 +5198,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xb9\x06\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xc7\x06\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -5089,7 +5217,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x124\n" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingR\bencoding\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xf9\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x87\x02\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -5098,7 +5226,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x05RULES\x10\x03\x12\v\n" +
 	"\aBUCKETS\x10F\x12\v\n" +
 	"\aUPLOADS\x10G\x12\t\n" +
-	"\x05PARTS\x10H\x12\r\n" +
+	"\x05PARTS\x10H\x12\f\n" +
+	"\aRECORDS\x10\xfa\x01\x12\r\n" +
 	"\tLIFECYCLE\x10\x04\x12\n" +
 	"\n" +
 	"\x06EFFECT\x10\x05\x12\r\n" +
@@ -5110,7 +5239,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x13RELEASE_DIRECTORIES\x10\n" +
 	"\x12\x10\n" +
 	"\fRELEASE_ROWS\x10\v\x12\r\n" +
-	"\bENCODING\x10\xe6\x01\"\xf5\x05\n" +
+	"\bENCODING\x10\xe6\x01\"\xa9\x06\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -5120,7 +5249,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tunchecked\x18\x06 \x01(\bR\tunchecked\x12!\n" +
 	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
 	"\n" +
-	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x121\n" +
+	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x122\n" +
+	"\arecords\x18\xfa\x01 \x03(\v2\x17.tiercel.v1.FileRecordsR\arecords\x121\n" +
 	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x122\n" +
 	"\auploads\x18G \x03(\v2\x18.tiercel.v1.ListedUploadR\auploads\x12/\n" +
 	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\x127\n" +
@@ -5138,7 +5268,19 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\xa7\x01\n" +
+	"unreadable\"\x9b\x02\n" +
+	"\vFileRecords\x12\x10\n" +
+	"\x03row\x18\x01 \x01(\tR\x03row\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12\x12\n" +
+	"\x04tier\x18\x05 \x01(\rR\x04tier\x12,\n" +
+	"\x04rule\x18\x06 \x01(\v2\x18.tiercel.v1.EncodingRuleR\x04rule\x12\x14\n" +
+	"\x05first\x18\a \x01(\x04R\x05first\x12,\n" +
+	"\aextents\x18\b \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12\x12\n" +
+	"\x04more\x18\t \x01(\bR\x04more\x12\x1a\n" +
+	"\bunmarked\x18\n" +
+	" \x01(\bR\bunmarked\"\xa7\x01\n" +
 	"\bReadLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x03ref\x18\x02 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12+\n" +
@@ -5477,7 +5619,7 @@ func file_messages_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_messages_catalog_proto_goTypes = []any{
 	(ContentState)(0),            // 0: tiercel.v1.ContentState
 	(List_Of)(0),                 // 1: tiercel.v1.List.Of
@@ -5489,234 +5631,239 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*List)(nil),                 // 7: tiercel.v1.List
 	(*ListReply)(nil),            // 8: tiercel.v1.ListReply
 	(*ListedFile)(nil),           // 9: tiercel.v1.ListedFile
-	(*ReadLink)(nil),             // 10: tiercel.v1.ReadLink
-	(*ReadLinkReply)(nil),        // 11: tiercel.v1.ReadLinkReply
-	(*ClusterStatus)(nil),        // 12: tiercel.v1.ClusterStatus
-	(*VolumeSelection)(nil),      // 13: tiercel.v1.VolumeSelection
-	(*VolumeCursor)(nil),         // 14: tiercel.v1.VolumeCursor
-	(*VolumeChanges)(nil),        // 15: tiercel.v1.VolumeChanges
-	(*VolumeTotals)(nil),         // 16: tiercel.v1.VolumeTotals
-	(*ClusterStatusReply)(nil),   // 17: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),              // 18: tiercel.v1.TierUse
-	(*UsageDifference)(nil),      // 19: tiercel.v1.UsageDifference
-	(*QuotaStand)(nil),           // 20: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),        // 21: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),      // 22: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),          // 23: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),         // 24: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),          // 25: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),     // 26: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),          // 27: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),          // 28: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),     // 29: tiercel.v1.SurveyUsageReply
-	(*ApplyEntries)(nil),         // 30: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),             // 31: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),       // 32: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),      // 33: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),        // 34: tiercel.v1.CatalogLoaded
-	(*RebuildIndex)(nil),         // 35: tiercel.v1.RebuildIndex
-	(*IndexState)(nil),           // 36: tiercel.v1.IndexState
-	(*AttachCatalog)(nil),        // 37: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),         // 38: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),        // 39: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),     // 40: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),        // 41: tiercel.v1.SnapshotTaken
-	(*FetchSnapshot)(nil),        // 42: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),   // 43: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),      // 44: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),    // 45: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),      // 46: tiercel.v1.SnapshotRefused
-	(*Lookup)(nil),               // 47: tiercel.v1.Lookup
-	(*LookupItem)(nil),           // 48: tiercel.v1.LookupItem
-	(*LookupReply)(nil),          // 49: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),         // 50: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),          // 51: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),     // 52: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),          // 53: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),      // 54: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil), // 55: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),         // 56: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),    // 57: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),         // 58: tiercel.v1.AffectedFile
-	(*VolumeTotals_Class)(nil),   // 59: tiercel.v1.VolumeTotals.Class
-	(*Header)(nil),               // 60: tiercel.v1.Header
-	(*Error)(nil),                // 61: tiercel.v1.Error
-	(*FileRow)(nil),              // 62: tiercel.v1.FileRow
-	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
-	(*MultipartRef)(nil),         // 64: tiercel.v1.MultipartRef
-	(*Extent)(nil),               // 65: tiercel.v1.Extent
-	(*SetLifecycle)(nil),         // 66: tiercel.v1.SetLifecycle
-	(*SetEncoding)(nil),          // 67: tiercel.v1.SetEncoding
-	(*NamedBucket)(nil),          // 68: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),         // 69: tiercel.v1.ListedUpload
-	(*VersioningRow)(nil),        // 70: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 71: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 72: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 73: tiercel.v1.DueMove
-	(*Release)(nil),              // 74: tiercel.v1.Release
-	(*ListedRelease)(nil),        // 75: tiercel.v1.ListedRelease
-	(*EncodingRules)(nil),        // 76: tiercel.v1.EncodingRules
-	(*LinkRef)(nil),              // 77: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 78: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 79: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 80: tiercel.v1.EventQuery
-	(*ContentByScheme)(nil),      // 81: tiercel.v1.ContentByScheme
-	(*ContentByKey)(nil),         // 82: tiercel.v1.ContentByKey
-	(*ClusterRow)(nil),           // 83: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 84: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 85: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 86: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 87: tiercel.v1.Warning
-	(*EventPage)(nil),            // 88: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 89: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 90: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 91: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 92: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 93: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 94: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 95: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 96: tiercel.v1.ReaderPin
+	(*FileRecords)(nil),          // 10: tiercel.v1.FileRecords
+	(*ReadLink)(nil),             // 11: tiercel.v1.ReadLink
+	(*ReadLinkReply)(nil),        // 12: tiercel.v1.ReadLinkReply
+	(*ClusterStatus)(nil),        // 13: tiercel.v1.ClusterStatus
+	(*VolumeSelection)(nil),      // 14: tiercel.v1.VolumeSelection
+	(*VolumeCursor)(nil),         // 15: tiercel.v1.VolumeCursor
+	(*VolumeChanges)(nil),        // 16: tiercel.v1.VolumeChanges
+	(*VolumeTotals)(nil),         // 17: tiercel.v1.VolumeTotals
+	(*ClusterStatusReply)(nil),   // 18: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),              // 19: tiercel.v1.TierUse
+	(*UsageDifference)(nil),      // 20: tiercel.v1.UsageDifference
+	(*QuotaStand)(nil),           // 21: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),        // 22: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),      // 23: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),          // 24: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),         // 25: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),          // 26: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),     // 27: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),          // 28: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),          // 29: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),     // 30: tiercel.v1.SurveyUsageReply
+	(*ApplyEntries)(nil),         // 31: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),             // 32: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),       // 33: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),      // 34: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),        // 35: tiercel.v1.CatalogLoaded
+	(*RebuildIndex)(nil),         // 36: tiercel.v1.RebuildIndex
+	(*IndexState)(nil),           // 37: tiercel.v1.IndexState
+	(*AttachCatalog)(nil),        // 38: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),         // 39: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),        // 40: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),     // 41: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),        // 42: tiercel.v1.SnapshotTaken
+	(*FetchSnapshot)(nil),        // 43: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),   // 44: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),      // 45: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),    // 46: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),      // 47: tiercel.v1.SnapshotRefused
+	(*Lookup)(nil),               // 48: tiercel.v1.Lookup
+	(*LookupItem)(nil),           // 49: tiercel.v1.LookupItem
+	(*LookupReply)(nil),          // 50: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),         // 51: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),          // 52: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),     // 53: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),          // 54: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),      // 55: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil), // 56: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),         // 57: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),    // 58: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),         // 59: tiercel.v1.AffectedFile
+	(*VolumeTotals_Class)(nil),   // 60: tiercel.v1.VolumeTotals.Class
+	(*Header)(nil),               // 61: tiercel.v1.Header
+	(*Error)(nil),                // 62: tiercel.v1.Error
+	(*FileRow)(nil),              // 63: tiercel.v1.FileRow
+	(*VolumeRow)(nil),            // 64: tiercel.v1.VolumeRow
+	(*MultipartRef)(nil),         // 65: tiercel.v1.MultipartRef
+	(*Extent)(nil),               // 66: tiercel.v1.Extent
+	(*SetLifecycle)(nil),         // 67: tiercel.v1.SetLifecycle
+	(*SetEncoding)(nil),          // 68: tiercel.v1.SetEncoding
+	(*NamedBucket)(nil),          // 69: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),         // 70: tiercel.v1.ListedUpload
+	(*VersioningRow)(nil),        // 71: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),        // 72: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),      // 73: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),              // 74: tiercel.v1.DueMove
+	(*Release)(nil),              // 75: tiercel.v1.Release
+	(*ListedRelease)(nil),        // 76: tiercel.v1.ListedRelease
+	(*EncodingRules)(nil),        // 77: tiercel.v1.EncodingRules
+	(*EncodingRule)(nil),         // 78: tiercel.v1.EncodingRule
+	(*LinkRef)(nil),              // 79: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 80: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 81: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 82: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 83: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 84: tiercel.v1.ContentByKey
+	(*ClusterRow)(nil),           // 85: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 86: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 87: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 88: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 89: tiercel.v1.Warning
+	(*EventPage)(nil),            // 90: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 91: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 92: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 93: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 94: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 95: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 96: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 97: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 98: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
-	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	60,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	61,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	62,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	63,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	61,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	61,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	62,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	63,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	64,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	64,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	61,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	65,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	63,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	61,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	65,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
+	61,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	62,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	66,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	64,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	61,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	64,  // 15: tiercel.v1.List.upload:type_name -> tiercel.v1.MultipartRef
-	66,  // 16: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	67,  // 17: tiercel.v1.List.encoding:type_name -> tiercel.v1.SetEncoding
-	60,  // 18: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	61,  // 19: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	65,  // 15: tiercel.v1.List.upload:type_name -> tiercel.v1.MultipartRef
+	67,  // 16: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	68,  // 17: tiercel.v1.List.encoding:type_name -> tiercel.v1.SetEncoding
+	61,  // 18: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	62,  // 19: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	9,   // 20: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	68,  // 21: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
-	69,  // 22: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
-	70,  // 23: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	71,  // 24: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	72,  // 25: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	73,  // 26: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	74,  // 27: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	75,  // 28: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
-	76,  // 29: tiercel.v1.ListReply.encoding:type_name -> tiercel.v1.EncodingRules
-	62,  // 30: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60,  // 31: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	77,  // 32: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	78,  // 33: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 34: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 35: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	79,  // 36: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 37: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 38: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 39: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	13,  // 40: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	80,  // 41: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	14,  // 42: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	14,  // 43: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	59,  // 44: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	81,  // 45: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
-	82,  // 46: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
-	60,  // 47: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 48: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	83,  // 49: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	84,  // 50: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 51: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	85,  // 52: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	86,  // 53: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	87,  // 54: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	88,  // 55: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	89,  // 56: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	18,  // 57: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	16,  // 58: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	15,  // 59: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	90,  // 60: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	91,  // 61: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	92,  // 62: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	93,  // 63: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 64: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	21,  // 65: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	64,  // 66: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 67: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 68: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	23,  // 69: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	24,  // 70: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 71: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 72: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 73: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	27,  // 74: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	84,  // 75: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 76: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 77: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 78: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	19,  // 79: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	31,  // 80: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	94,  // 81: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	95,  // 82: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	94,  // 83: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 84: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 85: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 86: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 87: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 88: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 89: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 90: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	48,  // 91: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	83,  // 92: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 93: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 94: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 95: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	12,  // 96: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	51,  // 97: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	54,  // 98: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	20,  // 99: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	25,  // 100: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	28,  // 101: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	56,  // 102: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	10,  // 103: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	60,  // 104: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	50,  // 105: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 106: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 107: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 108: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	17,  // 109: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	52,  // 110: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	55,  // 111: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	22,  // 112: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	26,  // 113: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	29,  // 114: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	57,  // 115: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	11,  // 116: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	60,  // 117: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 118: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 119: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	53,  // 120: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	65,  // 121: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 122: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	96,  // 123: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 124: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 125: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 126: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 127: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 128: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 129: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 130: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	58,  // 131: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 132: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 133: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	10,  // 21: tiercel.v1.ListReply.records:type_name -> tiercel.v1.FileRecords
+	69,  // 22: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
+	70,  // 23: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
+	71,  // 24: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	72,  // 25: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	73,  // 26: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	74,  // 27: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	75,  // 28: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	76,  // 29: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
+	77,  // 30: tiercel.v1.ListReply.encoding:type_name -> tiercel.v1.EncodingRules
+	63,  // 31: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	78,  // 32: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	66,  // 33: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	61,  // 34: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	79,  // 35: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	80,  // 36: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	61,  // 37: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	62,  // 38: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	81,  // 39: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	64,  // 40: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 41: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	61,  // 42: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	14,  // 43: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	82,  // 44: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	15,  // 45: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	15,  // 46: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	60,  // 47: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	83,  // 48: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	84,  // 49: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	61,  // 50: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	62,  // 51: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	85,  // 52: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	86,  // 53: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	64,  // 54: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	87,  // 55: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	88,  // 56: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	89,  // 57: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	90,  // 58: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	91,  // 59: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	19,  // 60: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	17,  // 61: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	16,  // 62: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	92,  // 63: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	93,  // 64: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	94,  // 65: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	95,  // 66: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	61,  // 67: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	22,  // 68: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	65,  // 69: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	61,  // 70: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	62,  // 71: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	24,  // 72: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	25,  // 73: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	61,  // 74: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	61,  // 75: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	62,  // 76: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	28,  // 77: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	86,  // 78: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	61,  // 79: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	61,  // 80: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	62,  // 81: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	20,  // 82: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	32,  // 83: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	96,  // 84: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	97,  // 85: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	96,  // 86: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	62,  // 87: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	61,  // 88: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	61,  // 89: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	62,  // 90: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	62,  // 91: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	62,  // 92: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	61,  // 93: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	49,  // 94: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	85,  // 95: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 96: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 97: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 98: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	13,  // 99: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	52,  // 100: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	55,  // 101: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	21,  // 102: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	26,  // 103: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	29,  // 104: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	57,  // 105: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	11,  // 106: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	61,  // 107: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	51,  // 108: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 109: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 110: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 111: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	18,  // 112: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	53,  // 113: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	56,  // 114: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	23,  // 115: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	27,  // 116: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	30,  // 117: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	58,  // 118: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	12,  // 119: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	61,  // 120: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	61,  // 121: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	62,  // 122: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	54,  // 123: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	66,  // 124: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	61,  // 125: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	98,  // 126: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	61,  // 127: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	62,  // 128: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	64,  // 129: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 130: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	61,  // 131: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	61,  // 132: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	62,  // 133: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	59,  // 134: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 135: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 136: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	137, // [137:137] is the sub-list for method output_type
+	137, // [137:137] is the sub-list for method input_type
+	137, // [137:137] is the sub-list for extension type_name
+	137, // [137:137] is the sub-list for extension extendee
+	0,   // [0:137] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5738,7 +5885,7 @@ func file_messages_catalog_proto_init() {
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
 	file_messages_worker_proto_init()
-	file_messages_catalog_proto_msgTypes[46].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[47].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -5751,7 +5898,7 @@ func file_messages_catalog_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_catalog_proto_msgTypes[48].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[49].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -5770,7 +5917,7 @@ func file_messages_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_catalog_proto_rawDesc), len(file_messages_catalog_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

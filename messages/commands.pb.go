@@ -206,6 +206,9 @@ type Command struct {
 	//	*Command_ChangeLink
 	//	*Command_MarkScanned
 	//	*Command_MoveRecord
+	//	*Command_ReplaceRecord
+	//	*Command_ChangeKey
+	//	*Command_MarkEncrypted
 	//	*Command_SetLifecycle
 	//	*Command_Evict
 	//	*Command_SetPin
@@ -766,6 +769,33 @@ func (x *Command) GetMoveRecord() *MoveRecord {
 	return nil
 }
 
+func (x *Command) GetReplaceRecord() *ReplaceRecord {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReplaceRecord); ok {
+			return x.ReplaceRecord
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChangeKey() *ChangeKey {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeKey); ok {
+			return x.ChangeKey
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetMarkEncrypted() *MarkEncrypted {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_MarkEncrypted); ok {
+			return x.MarkEncrypted
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetLifecycle() *SetLifecycle {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetLifecycle); ok {
@@ -1029,6 +1059,18 @@ type Command_MoveRecord struct {
 	MoveRecord *MoveRecord `protobuf:"bytes,75,opt,name=move_record,json=moveRecord,proto3,oneof"`
 }
 
+type Command_ReplaceRecord struct {
+	ReplaceRecord *ReplaceRecord `protobuf:"bytes,250,opt,name=replace_record,json=replaceRecord,proto3,oneof"`
+}
+
+type Command_ChangeKey struct {
+	ChangeKey *ChangeKey `protobuf:"bytes,251,opt,name=change_key,json=changeKey,proto3,oneof"`
+}
+
+type Command_MarkEncrypted struct {
+	MarkEncrypted *MarkEncrypted `protobuf:"bytes,252,opt,name=mark_encrypted,json=markEncrypted,proto3,oneof"`
+}
+
 type Command_SetLifecycle struct {
 	SetLifecycle *SetLifecycle `protobuf:"bytes,76,opt,name=set_lifecycle,json=setLifecycle,proto3,oneof"`
 }
@@ -1154,6 +1196,12 @@ func (*Command_ChangeLink) isCommand_Kind() {}
 func (*Command_MarkScanned) isCommand_Kind() {}
 
 func (*Command_MoveRecord) isCommand_Kind() {}
+
+func (*Command_ReplaceRecord) isCommand_Kind() {}
+
+func (*Command_ChangeKey) isCommand_Kind() {}
+
+func (*Command_MarkEncrypted) isCommand_Kind() {}
 
 func (*Command_SetLifecycle) isCommand_Kind() {}
 
@@ -3963,6 +4011,59 @@ func (x *DropVolume) GetGeneration() uint64 {
 	return 0
 }
 
+// Like MoveRecord, for a copy in another encoding. The old volume need not be retiring.
+type ReplaceRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *Extent                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *Extent                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRecord) Reset() {
+	*x = ReplaceRecord{}
+	mi := &file_messages_commands_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRecord) ProtoMessage() {}
+
+func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRecord.ProtoReflect.Descriptor instead.
+func (*ReplaceRecord) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ReplaceRecord) GetFrom() *Extent {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *ReplaceRecord) GetTo() *Extent {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // Makes a job, or finds the one of that kind and subject that has not ended: the result's
 // id is its id, and created says which. A DRAIN also sets the worker's draining.
 type CreateJob struct {
@@ -3980,7 +4081,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3992,7 +4093,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4005,7 +4106,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -4076,7 +4177,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4189,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4202,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -4187,7 +4288,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4300,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4313,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4249,7 +4350,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4362,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4375,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4317,7 +4418,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4430,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4443,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4379,7 +4480,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4391,7 +4492,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4404,7 +4505,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4441,7 +4542,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4554,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4567,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4505,7 +4606,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4517,7 +4618,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4530,7 +4631,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4582,7 +4683,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4695,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4708,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4641,7 +4742,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4653,7 +4754,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4666,7 +4767,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4688,7 +4789,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4801,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4814,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4740,7 +4841,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4752,7 +4853,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4765,7 +4866,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4787,7 +4888,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4799,7 +4900,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4812,7 +4913,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4853,7 +4954,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4865,7 +4966,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +4979,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4927,7 +5028,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4939,7 +5040,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4952,7 +5053,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5017,7 +5118,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5029,7 +5130,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5042,7 +5143,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5120,7 +5221,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5132,7 +5233,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5145,7 +5246,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5179,7 +5280,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5292,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5332,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5344,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5379,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x86\x1e\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc9\x1f\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5349,7 +5450,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"changeLink\x12<\n" +
 	"\fmark_scanned\x18x \x01(\v2\x17.tiercel.v1.MarkScannedH\x00R\vmarkScanned\x129\n" +
 	"\vmove_record\x18K \x01(\v2\x16.tiercel.v1.MoveRecordH\x00R\n" +
-	"moveRecord\x12?\n" +
+	"moveRecord\x12C\n" +
+	"\x0ereplace_record\x18\xfa\x01 \x01(\v2\x19.tiercel.v1.ReplaceRecordH\x00R\rreplaceRecord\x127\n" +
+	"\n" +
+	"change_key\x18\xfb\x01 \x01(\v2\x15.tiercel.v1.ChangeKeyH\x00R\tchangeKey\x12C\n" +
+	"\x0emark_encrypted\x18\xfc\x01 \x01(\v2\x19.tiercel.v1.MarkEncryptedH\x00R\rmarkEncrypted\x12?\n" +
 	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\fsetLifecycle\x12)\n" +
 	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictH\x00R\x05evict\x12-\n" +
 	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinH\x00R\x06setPin\x12B\n" +
@@ -5639,7 +5744,10 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\xe4\x01\n" +
+	"generation\"[\n" +
+	"\rReplaceRecord\x12&\n" +
+	"\x04from\x18\x01 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
+	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"\xe4\x01\n" +
 	"\tCreateJob\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -5766,7 +5874,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
@@ -5810,51 +5918,54 @@ var file_messages_commands_proto_goTypes = []any{
 	(*RetireVolume)(nil),        // 39: tiercel.v1.RetireVolume
 	(*MoveRecord)(nil),          // 40: tiercel.v1.MoveRecord
 	(*DropVolume)(nil),          // 41: tiercel.v1.DropVolume
-	(*CreateJob)(nil),           // 42: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),           // 43: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),      // 44: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),      // 45: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),         // 46: tiercel.v1.SetDraining
-	(*SetSettings)(nil),         // 47: tiercel.v1.SetSettings
-	(*SetTier)(nil),             // 48: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),      // 49: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),          // 50: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 51: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 52: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 53: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 54: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 55: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 56: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 57: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 58: tiercel.v1.MarkScanned
-	nil,                         // 59: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 60: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 61: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),          // 62: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),        // 63: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 64: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 65: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 66: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 67: tiercel.v1.SetEncoding
-	(*TierRow)(nil),             // 68: tiercel.v1.TierRow
-	(*Settings)(nil),            // 69: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 70: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 71: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 72: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 73: tiercel.v1.Digests
-	(*Encryption)(nil),          // 74: tiercel.v1.Encryption
-	(*Extent)(nil),              // 75: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 76: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 77: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 78: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 79: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 80: tiercel.v1.Election
-	(WorkerState)(0),            // 81: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 82: tiercel.v1.StormBrake
-	(JobKind)(0),                // 83: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 84: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 85: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 86: tiercel.v1.LicenseRow
+	(*ReplaceRecord)(nil),       // 42: tiercel.v1.ReplaceRecord
+	(*CreateJob)(nil),           // 43: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 44: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 45: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 46: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 47: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 48: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 49: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 50: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),          // 51: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 52: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 53: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 54: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 55: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 56: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 57: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 58: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 59: tiercel.v1.MarkScanned
+	nil,                         // 60: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 61: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 62: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),          // 63: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 64: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 65: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 66: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 67: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 68: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 69: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 70: tiercel.v1.SetEncoding
+	(*TierRow)(nil),             // 71: tiercel.v1.TierRow
+	(*Settings)(nil),            // 72: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 73: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 74: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 75: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 76: tiercel.v1.Digests
+	(*Encryption)(nil),          // 77: tiercel.v1.Encryption
+	(*Extent)(nil),              // 78: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 79: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 80: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 81: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 82: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 83: tiercel.v1.Election
+	(WorkerState)(0),            // 84: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 85: tiercel.v1.StormBrake
+	(JobKind)(0),                // 86: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 87: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 88: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 89: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5880,21 +5991,21 @@ var file_messages_commands_proto_depIdxs = []int32{
 	38,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
 	39,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
 	41,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	42,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	43,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	44,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	46,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	47,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	48,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	49,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	50,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	51,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	52,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	53,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	54,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	55,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	56,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	57,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	43,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	44,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	45,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	47,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	48,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	49,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	50,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	51,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	52,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	53,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	54,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	55,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	56,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	57,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	58,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
 	31,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
 	32,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
@@ -5903,68 +6014,73 @@ var file_messages_commands_proto_depIdxs = []int32{
 	16,  // 43: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	17,  // 44: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	18,  // 45: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	62,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	58,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	63,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	59,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
 	40,  // 48: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	63,  // 49: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	19,  // 50: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	64,  // 51: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	65,  // 52: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	66,  // 53: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	45,  // 54: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	67,  // 55: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	68,  // 56: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	69,  // 57: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	50,  // 58: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	70,  // 59: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	59,  // 60: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 61: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	71,  // 62: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	72,  // 63: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	73,  // 64: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	74,  // 65: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 66: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	75,  // 67: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 68: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	6,   // 69: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 70: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 71: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	70,  // 72: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 73: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	70,  // 74: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 75: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 76: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 77: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	76,  // 78: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	77,  // 79: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	78,  // 80: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 81: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	60,  // 82: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	72,  // 83: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	61,  // 84: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	75,  // 85: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 86: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	79,  // 87: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	80,  // 88: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	81,  // 89: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	81,  // 90: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	82,  // 91: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 92: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 93: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	75,  // 94: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	75,  // 95: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	83,  // 96: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	84,  // 97: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	85,  // 98: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	69,  // 99: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	68,  // 100: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	86,  // 101: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 102: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	103, // [103:103] is the sub-list for method output_type
-	103, // [103:103] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	42,  // 49: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	64,  // 50: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	65,  // 51: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	66,  // 52: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	19,  // 53: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	67,  // 54: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	68,  // 55: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	69,  // 56: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	46,  // 57: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	70,  // 58: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	71,  // 59: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	72,  // 60: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	51,  // 61: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	73,  // 62: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 63: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 64: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	74,  // 65: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	75,  // 66: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	76,  // 67: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	77,  // 68: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 69: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	78,  // 70: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 71: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	6,   // 72: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 73: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 74: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	73,  // 75: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 76: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	73,  // 77: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 78: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 79: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 80: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	79,  // 81: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	80,  // 82: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	81,  // 83: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 84: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	61,  // 85: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	75,  // 86: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	62,  // 87: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	78,  // 88: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 89: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	82,  // 90: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	83,  // 91: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	84,  // 92: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	84,  // 93: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	85,  // 94: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 95: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 96: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	78,  // 97: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	78,  // 98: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	78,  // 99: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	78,  // 100: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	86,  // 101: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	87,  // 102: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	88,  // 103: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	72,  // 104: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	71,  // 105: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	89,  // 106: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 107: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	108, // [108:108] is the sub-list for method output_type
+	108, // [108:108] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5973,6 +6089,7 @@ func file_messages_commands_proto_init() {
 		return
 	}
 	file_messages_encoding_proto_init()
+	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
@@ -6030,6 +6147,9 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeLink)(nil),
 		(*Command_MarkScanned)(nil),
 		(*Command_MoveRecord)(nil),
+		(*Command_ReplaceRecord)(nil),
+		(*Command_ChangeKey)(nil),
+		(*Command_MarkEncrypted)(nil),
 		(*Command_SetLifecycle)(nil),
 		(*Command_Evict)(nil),
 		(*Command_SetPin)(nil),
@@ -6047,7 +6167,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   60,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

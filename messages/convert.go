@@ -215,10 +215,13 @@ func (x *JobRow) Aborted() bool {
 	return x.GetState() == JobState_CANCELLED || x.GetState() == JobState_FAILED
 }
 
-// MovedTo returns the records that a command of compaction makes live.
+// MovedTo returns the records that a command of compaction or of a rewrite makes live.
 func (c *Command) MovedTo() (extents []*Extent) {
 	if move := c.GetMoveRecord(); move != nil {
 		extents = append(extents, move.To)
+	}
+	if replace := c.GetReplaceRecord(); replace != nil {
+		extents = append(extents, replace.To)
 	}
 	return extents
 }

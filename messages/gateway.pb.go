@@ -1483,12 +1483,301 @@ func (x *ListPinsReply) GetTenants() []string {
 	return nil
 }
 
+// Edge -> the gateway of any node, which answers without the master.
+type ListKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeys) Reset() {
+	*x = ListKeys{}
+	mi := &file_messages_gateway_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeys) ProtoMessage() {}
+
+func (x *ListKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_gateway_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
+func (*ListKeys) Descriptor() ([]byte, []int) {
+	return file_messages_gateway_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ListKeys) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+type ListKeysReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Held          []uint64               `protobuf:"fixed64,2,rep,packed,name=held,proto3" json:"held,omitempty"` // the ids in that node's keyring
+	Keys          []*KeyVersion          `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`          // as the master has last announced them
+	IsMaster      bool                   `protobuf:"varint,4,opt,name=is_master,json=isMaster,proto3" json:"is_master,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeysReply) Reset() {
+	*x = ListKeysReply{}
+	mi := &file_messages_gateway_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeysReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeysReply) ProtoMessage() {}
+
+func (x *ListKeysReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_gateway_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeysReply.ProtoReflect.Descriptor instead.
+func (*ListKeysReply) Descriptor() ([]byte, []int) {
+	return file_messages_gateway_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ListKeysReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListKeysReply) GetHeld() []uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *ListKeysReply) GetKeys() []*KeyVersion {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ListKeysReply) GetIsMaster() bool {
+	if x != nil {
+		return x.IsMaster
+	}
+	return false
+}
+
+// Answered by MutationReply.
+type EditKeys struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Types that are valid to be assigned to Kind:
+	//
+	//	*EditKeys_Key
+	//	*EditKeys_Mark
+	Kind          isEditKeys_Kind `protobuf_oneof:"kind"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditKeys) Reset() {
+	*x = EditKeys{}
+	mi := &file_messages_gateway_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditKeys) ProtoMessage() {}
+
+func (x *EditKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_gateway_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditKeys.ProtoReflect.Descriptor instead.
+func (*EditKeys) Descriptor() ([]byte, []int) {
+	return file_messages_gateway_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *EditKeys) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EditKeys) GetKind() isEditKeys_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return nil
+}
+
+func (x *EditKeys) GetKey() *ChangeKey {
+	if x != nil {
+		if x, ok := x.Kind.(*EditKeys_Key); ok {
+			return x.Key
+		}
+	}
+	return nil
+}
+
+func (x *EditKeys) GetMark() *MarkEncrypted {
+	if x != nil {
+		if x, ok := x.Kind.(*EditKeys_Mark); ok {
+			return x.Mark
+		}
+	}
+	return nil
+}
+
+type isEditKeys_Kind interface {
+	isEditKeys_Kind()
+}
+
+type EditKeys_Key struct {
+	Key *ChangeKey `protobuf:"bytes,2,opt,name=key,proto3,oneof"`
+}
+
+type EditKeys_Mark struct {
+	Mark *MarkEncrypted `protobuf:"bytes,3,opt,name=mark,proto3,oneof"`
+}
+
+func (*EditKeys_Key) isEditKeys_Kind() {}
+
+func (*EditKeys_Mark) isEditKeys_Kind() {}
+
+// Replaces a record by one with the same content in another encoding. Answered by MutationReply.
+type RewriteRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	From          *Extent                `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	File          *FileAttributes        `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`  // only tenant, path, tier and erasure
+	Part          uint64                 `protobuf:"varint,4,opt,name=part,proto3" json:"part,omitempty"` // position in that file
+	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`
+	Encoding      *Encoding              `protobuf:"bytes,6,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RewriteRecord) Reset() {
+	*x = RewriteRecord{}
+	mi := &file_messages_gateway_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RewriteRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RewriteRecord) ProtoMessage() {}
+
+func (x *RewriteRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_gateway_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RewriteRecord.ProtoReflect.Descriptor instead.
+func (*RewriteRecord) Descriptor() ([]byte, []int) {
+	return file_messages_gateway_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RewriteRecord) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RewriteRecord) GetFrom() *Extent {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *RewriteRecord) GetFile() *FileAttributes {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *RewriteRecord) GetPart() uint64 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *RewriteRecord) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *RewriteRecord) GetEncoding() *Encoding {
+	if x != nil {
+		return x.Encoding
+	}
+	return nil
+}
+
 var File_messages_gateway_proto protoreflect.FileDescriptor
 
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1604,7 +1893,26 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
 	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pins\x12\x18\n" +
-	"\atenants\x18d \x03(\tR\atenantsB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\atenants\x18d \x03(\tR\atenants\"6\n" +
+	"\bListKeys\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\"\x98\x01\n" +
+	"\rListKeysReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04held\x18\x02 \x03(\x06R\x04held\x12*\n" +
+	"\x04keys\x18\x03 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12\x1b\n" +
+	"\tis_master\x18\x04 \x01(\bR\bisMaster\"\x9a\x01\n" +
+	"\bEditKeys\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12)\n" +
+	"\x03key\x18\x02 \x01(\v2\x15.tiercel.v1.ChangeKeyH\x00R\x03key\x12/\n" +
+	"\x04mark\x18\x03 \x01(\v2\x19.tiercel.v1.MarkEncryptedH\x00R\x04markB\x06\n" +
+	"\x04kind\"\xed\x01\n" +
+	"\rRewriteRecord\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12&\n" +
+	"\x04from\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12.\n" +
+	"\x04file\x18\x03 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
+	"\x04part\x18\x04 \x01(\x04R\x04part\x12\x12\n" +
+	"\x04body\x18\x05 \x01(\fR\x04body\x120\n" +
+	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencodingB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_gateway_proto_rawDescOnce sync.Once
@@ -1618,7 +1926,7 @@ func file_messages_gateway_proto_rawDescGZIP() []byte {
 	return file_messages_gateway_proto_rawDescData
 }
 
-var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_messages_gateway_proto_goTypes = []any{
 	(*Put)(nil),             // 0: tiercel.v1.Put
 	(*PutReply)(nil),        // 1: tiercel.v1.PutReply
@@ -1639,84 +1947,102 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*UpdatePin)(nil),       // 16: tiercel.v1.UpdatePin
 	(*ListPins)(nil),        // 17: tiercel.v1.ListPins
 	(*ListPinsReply)(nil),   // 18: tiercel.v1.ListPinsReply
-	nil,                     // 19: tiercel.v1.ListPins.AllowanceBytesEntry
-	(*Header)(nil),          // 20: tiercel.v1.Header
-	(*FileAttributes)(nil),  // 21: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),   // 22: tiercel.v1.SharedContent
-	(*Encoding)(nil),        // 23: tiercel.v1.Encoding
-	(*Error)(nil),           // 24: tiercel.v1.Error
-	(*CommandResult)(nil),   // 25: tiercel.v1.CommandResult
-	(*FileRow)(nil),         // 26: tiercel.v1.FileRow
-	(*VolumeRow)(nil),       // 27: tiercel.v1.VolumeRow
-	(*Conditions)(nil),      // 28: tiercel.v1.Conditions
-	(*ComposeFile)(nil),     // 29: tiercel.v1.ComposeFile
-	(*ChangeBucket)(nil),    // 30: tiercel.v1.ChangeBucket
-	(*ChangeMultipart)(nil), // 31: tiercel.v1.ChangeMultipart
-	(*SetVersioning)(nil),   // 32: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 33: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 34: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 35: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 36: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),     // 37: tiercel.v1.SetEncoding
-	(*ChangeLink)(nil),      // 38: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 39: tiercel.v1.ReaderPin
+	(*ListKeys)(nil),        // 19: tiercel.v1.ListKeys
+	(*ListKeysReply)(nil),   // 20: tiercel.v1.ListKeysReply
+	(*EditKeys)(nil),        // 21: tiercel.v1.EditKeys
+	(*RewriteRecord)(nil),   // 22: tiercel.v1.RewriteRecord
+	nil,                     // 23: tiercel.v1.ListPins.AllowanceBytesEntry
+	(*Header)(nil),          // 24: tiercel.v1.Header
+	(*FileAttributes)(nil),  // 25: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),   // 26: tiercel.v1.SharedContent
+	(*Encoding)(nil),        // 27: tiercel.v1.Encoding
+	(*Error)(nil),           // 28: tiercel.v1.Error
+	(*CommandResult)(nil),   // 29: tiercel.v1.CommandResult
+	(*FileRow)(nil),         // 30: tiercel.v1.FileRow
+	(*VolumeRow)(nil),       // 31: tiercel.v1.VolumeRow
+	(*Conditions)(nil),      // 32: tiercel.v1.Conditions
+	(*ComposeFile)(nil),     // 33: tiercel.v1.ComposeFile
+	(*ChangeBucket)(nil),    // 34: tiercel.v1.ChangeBucket
+	(*ChangeMultipart)(nil), // 35: tiercel.v1.ChangeMultipart
+	(*SetVersioning)(nil),   // 36: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 37: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 38: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 39: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 40: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),     // 41: tiercel.v1.SetEncoding
+	(*ChangeLink)(nil),      // 42: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 43: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 44: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 45: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 46: tiercel.v1.MarkEncrypted
+	(*Extent)(nil),          // 47: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
-	20, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	21, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	22, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
-	23, // 3: tiercel.v1.Put.encoding:type_name -> tiercel.v1.Encoding
-	20, // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	24, // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	25, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	26, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	27, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	20, // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
+	25, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	26, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	27, // 3: tiercel.v1.Put.encoding:type_name -> tiercel.v1.Encoding
+	24, // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	28, // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	29, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	30, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	31, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	24, // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	0,  // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	20, // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	24, // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	24, // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	28, // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	1,  // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	20, // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	21, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	20, // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	24, // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	20, // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	23, // 19: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
-	20, // 20: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	24, // 21: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	20, // 22: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	21, // 23: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	20, // 24: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	20, // 25: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	28, // 26: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	20, // 27: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	20, // 28: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	29, // 29: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	20, // 30: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	30, // 31: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
-	31, // 32: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
-	32, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	33, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	34, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	35, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	36, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	37, // 38: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	20, // 39: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	38, // 40: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	20, // 41: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	24, // 42: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	25, // 43: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	20, // 44: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	39, // 45: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	20, // 46: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	19, // 47: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	20, // 48: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	39, // 49: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	24, // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	25, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	24, // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	28, // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	24, // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	27, // 19: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
+	24, // 20: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	28, // 21: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	24, // 22: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	25, // 23: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	24, // 24: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	24, // 25: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	32, // 26: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	24, // 27: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	24, // 28: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	33, // 29: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	24, // 30: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	34, // 31: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
+	35, // 32: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
+	36, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	37, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	38, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	39, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	40, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	41, // 38: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	24, // 39: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	42, // 40: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 41: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 42: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 43: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 44: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	43, // 45: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 46: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 47: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 48: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	43, // 49: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 50: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 51: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	44, // 52: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 53: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	45, // 54: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	46, // 55: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	24, // 56: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	47, // 57: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 58: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 59: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -1727,6 +2053,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
+	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_releases_proto_init()
@@ -1742,13 +2069,17 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_MoveDirectory)(nil),
 		(*EditVersions_Encoding)(nil),
 	}
+	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
+		(*EditKeys_Key)(nil),
+		(*EditKeys_Mark)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_gateway_proto_rawDesc), len(file_messages_gateway_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3347,6 +3347,7 @@ type ClusterRow struct {
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
 	NeverGiven      []*VolumeRange    `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	Keys            []*KeyVersion     `protobuf:"bytes,250,rep,name=keys,proto3" json:"keys,omitempty"`                                              // in the order of their activation
 	Pins            []*BackupPin      `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
 	ExpiredSnapshot uint64            `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
 	Maintenance     []*MaintenanceRow `protobuf:"bytes,94,rep,name=maintenance,proto3" json:"maintenance,omitempty"`                                 // one for each host in maintenance
@@ -3541,6 +3542,13 @@ func (x *ClusterRow) GetTermStarts() []*TermStart {
 func (x *ClusterRow) GetNeverGiven() []*VolumeRange {
 	if x != nil {
 		return x.NeverGiven
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetKeys() []*KeyVersion {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -5109,7 +5117,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
 	"\tBucketRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x16\n" +
@@ -5423,7 +5431,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xc1\b\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xee\b\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -5457,7 +5465,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vterm_starts\x18Z \x03(\v2\x15.tiercel.v1.TermStartR\n" +
 	"termStarts\x128\n" +
 	"\vnever_given\x18[ \x03(\v2\x17.tiercel.v1.VolumeRangeR\n" +
-	"neverGiven\x12)\n" +
+	"neverGiven\x12+\n" +
+	"\x04keys\x18\xfa\x01 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12)\n" +
 	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\x12)\n" +
 	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\x12<\n" +
 	"\vmaintenance\x18^ \x03(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\"\x9c\x01\n" +
@@ -5777,8 +5786,9 @@ var file_messages_rows_proto_goTypes = []any{
 	(*ReleaseDirectoryRow)(nil),  // 61: tiercel.v1.ReleaseDirectoryRow
 	(*ContentByKey)(nil),         // 62: tiercel.v1.ContentByKey
 	(*LifecycleTotals)(nil),      // 63: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 64: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 65: tiercel.v1.ChangeRelease
+	(*KeyVersion)(nil),           // 64: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 65: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 66: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -5830,27 +5840,28 @@ var file_messages_rows_proto_depIdxs = []int32{
 	43, // 46: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	41, // 47: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	43, // 48: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	64, // 49: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	40, // 50: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 51: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 52: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	46, // 53: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	57, // 54: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	60, // 55: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 56: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	65, // 57: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	60, // 58: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 59: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 60: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	19, // 61: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	19, // 62: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	19, // 63: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	60, // 64: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	64, // 49: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	65, // 50: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	40, // 51: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 52: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 53: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	46, // 54: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	57, // 55: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	60, // 56: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 57: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	66, // 58: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	60, // 59: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 60: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 61: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	19, // 62: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	19, // 63: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	19, // 64: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	60, // 65: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5859,6 +5870,7 @@ func file_messages_rows_proto_init() {
 		return
 	}
 	file_messages_encoding_proto_init()
+	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()

@@ -93,6 +93,7 @@ func (x *AppendRecords) GetItems() []*AppendItem {
 
 type AppendItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	SyncAll       bool                   `protobuf:"varint,250,opt,name=sync_all,json=syncAll,proto3" json:"sync_all,omitempty"` // acknowledge it only when all members have synced it, whatever the tier
 	Item          uint64                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
@@ -135,6 +136,13 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
 	return file_messages_worker_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AppendItem) GetSyncAll() bool {
+	if x != nil {
+		return x.SyncAll
+	}
+	return false
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -3476,9 +3484,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12,\n" +
-	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xaf\x02\n" +
+	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xcb\x02\n" +
 	"\n" +
-	"AppendItem\x12\x12\n" +
+	"AppendItem\x12\x1a\n" +
+	"\bsync_all\x18\xfa\x01 \x01(\bR\asyncAll\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x18\n" +

@@ -99,6 +99,19 @@ type KeyID uint64
 // CustomerKeyID stands for any key that a client sends with its requests.
 const CustomerKeyID KeyID = 1
 
+// String returns the fingerprint as users see it.
+func (id KeyID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// DefaultKeyName names the key that is used unless a rule or a request names another one.
+const DefaultKeyName = "default"
+
+// The values of DetailReason that concern keys.
+const (
+	ReasonKeyMissing         = "key_missing"         // unavailable: this node lacks the key
+	ReasonNoKey              = "no_key"              // invalid_argument: there is no such key for this tenant
+	ReasonEncryptionRequired = "encryption_required" // a rule forbids unencrypted content
+)
+
 // Key is an AES-256 key. The secret is behind a pointer, so that printing a Key does not reveal it.
 type Key struct {
 	ID     KeyID
