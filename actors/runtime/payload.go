@@ -24,7 +24,15 @@ func payloadClass(bytes int) int { return bits.Len(uint(bytes - payloadSlack - 1
 // NewPayload returns an empty buffer for the payload of a message, which has that many bytes. Replicated batches use a
 // pool, because new memory costs more than receiving into it.
 func NewPayload(e *messages.Envelope, bytes int) Payload {
-	if bytes < leastPooledBytes || !e.Ordered {
+	if !e.Ordered {
+		return make(Payload, 0, bytes)
+	}
+	return PooledPayload(bytes)
+}
+
+// PooledPayload returns an empty buffer for that many bytes, which the caller should release. Its memory is not zeroed.
+func PooledPayload(bytes int) Payload {
+	if bytes < leastPooledBytes {
 		return make(Payload, 0, bytes)
 	}
 	class := payloadClass(bytes)

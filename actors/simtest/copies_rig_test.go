@@ -81,7 +81,7 @@ type sealedCopy struct {
 func (c *copies) seal(h *host, id uint64, bodies ...int) *sealedCopy {
 	c.t.Helper()
 	v := h.data.Volumes
-	w, err := v.Create(model.TierCritical, model.VolumeID(id), 1, 1)
+	w, err := v.Create(model.TierCritical, model.VolumeID(id), 1, 1, model.Fragment{})
 	require.NoError(c.t, err)
 	s := &sealedCopy{id: id}
 	for i, size := range bodies {

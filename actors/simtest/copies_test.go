@@ -94,7 +94,7 @@ func TestStory_AnAdoptedCopyIsSafeFromTheDeleteThatNamesTheOldOne(t *testing.T) 
 	s := c.seal(c.story.hosts[0], testVolume, 100, 70_000, 5000)
 	h := c.at(1)
 	v := h.data.Volumes
-	require.NoError(t, v.Receive(model.TierCritical, testVolume, 1, 3))
+	require.NoError(t, v.Receive(model.TierCritical, testVolume, 1, 3, model.Fragment{}))
 	require.NoError(t, v.Fill(testVolume, volume.DataStart, s.bytes[volume.DataStart:s.placed[1].Offset]))
 	c.requireWhole(s, c.settle(c.settleOrder(s, 7, 0)), 7)
 	r := c.drop(s, 3, false)
@@ -128,7 +128,7 @@ func TestStory_ACopyWithOtherBytesIsSetAsideWhenThereIsABetterOne(t *testing.T) 
 			c.requireWhole(s, c.settle(c.settleOrder(s, 2, 0)), 2)
 			c.spoil(h, s.id, 150)
 		} else {
-			require.NoError(t, h.data.Volumes.Receive(model.TierCritical, testVolume, 1, 2))
+			require.NoError(t, h.data.Volumes.Receive(model.TierCritical, testVolume, 1, 2, model.Fragment{}))
 			bad[150] ^= 1
 			require.NoError(t, h.data.Volumes.Fill(testVolume, volume.DataStart, bad[volume.DataStart:]))
 		}
@@ -277,7 +277,7 @@ func TestStory_AFailingDiskTakesNothingNewUntilItWorksAgain(t *testing.T) {
 	for i := range uint64(3) {
 		s := c.seal(c.story.hosts[0], testVolume+i, 100)
 		all = append(all, s)
-		require.NoError(t, h.data.Volumes.Receive(model.TierCritical, model.VolumeID(s.id), 1, 2))
+		require.NoError(t, h.data.Volumes.Receive(model.TierCritical, model.VolumeID(s.id), 1, 2, model.Fragment{}))
 	}
 	capacity := func() *messages.CapacityReport {
 		c.story.world.Run(1100 * time.Millisecond)

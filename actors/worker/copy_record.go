@@ -8,6 +8,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 )
 
 // maxRecordCopyBytes and maxRecordCopies limit the records that a worker copies for compaction. They are twice the
@@ -36,18 +37,52 @@ func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.Cop
 	number := ctx.Rand() // replies to requests from before a restart may still arrive
 	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout.Get(ctx))
 	w.records[number] = &recordCopy{to: to, req: m}
-	w.records[number].timer.Start(ctx, timeout, recordDue{number})
 	w.recordBytes += bytes
+	if m.Erasure != 0 {
+		w.gatherRecord(ctx, number)
+		return
+	}
+	w.records[number].timer.Start(ctx, timeout, recordDue{number})
 	ctx.Request(w.workerOn(ctx, m.Source), &messages.ReadExtent{
 		Header: &messages.Header{Request: number, Background: true}, Extent: m.Extent, To: bytes,
 		WithName: true,
 	})
 }
 
+// gatherRecord reads a record of a coded volume. Each holder has its own timeout.
+func (w *Worker) gatherRecord(ctx *runtime.Context, number uint64) {
+	c := w.records[number]
+	m, bytes := c.req, c.req.Extent.GetBodyBytes()
+	read := erasure.NewRead(model.Scheme(m.Erasure), bytes, holdersOf(m.Holders), 0, bytes)
+	g := &gathering{read: read, extent: m.Extent, holders: m.Holders}
+	g.progress = func(ctx *runtime.Context) {
+		var order runtime.Requesters
+		order.Add(c.to, m.Header.GetRequest())
+		order.Progress(ctx)
+	}
+	g.done = func(ctx *runtime.Context) {
+		r := &messages.ReadExtentReply{
+			Header: &messages.Header{Request: number}, Tenant: g.named.GetTenant(), Path: g.named.GetPath(),
+			Part: g.named.GetPart(),
+		}
+		ctx.Offload(func() any {
+			if r.Error = messages.FromError(read.Finish()); r.Error == nil {
+				r.Body = read.Append(nil, 0, bytes)
+			}
+			return r
+		})
+	}
+	w.gather(ctx, g)
+}
+
 // onRecordRead appends the content. The new record carries session 0, which no gateway uses, and names its original
 // in place of a sequence. It becomes live only through the log.
 func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	number := r.Header.GetRequest()
+	if w.fragments[number] != nil {
+		w.onFragment(ctx, r)
+		return
+	}
 	c := w.records[number]
 	if c == nil || c.read {
 		return
@@ -63,7 +98,7 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 		return
 	}
 	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Sequence: m.Extent.RecordID(), Part: r.Part,
-		Body: r.Body}
+		Body: r.Body, Encoding: m.Extent.Encoding}
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
 		item.Tenant, item.Path = r.Tenant, r.Path
 	}

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -28,10 +29,10 @@ func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.Ope
 		o.to, o.req = to, m // a retry; the reply follows when the volume is open
 		return
 	}
-	volumes, o := w.cfg.Volumes, &opening{to, m}
+	volumes, o, node := w.cfg.Volumes, &opening{to, m}, string(ctx.Runtime().Node())
 	w.opening[m.Volume] = o
 	w.atDisk(ctx, func() any {
-		writer, err := openWriter(volumes, m)
+		writer, err := openWriter(volumes, m, node)
 		return &volumeOpened{opening: o, writer: writer, err: err}
 	})
 }
@@ -43,8 +44,14 @@ func (w *Worker) openReply(ctx *runtime.Context, m *messages.OpenVolume, err err
 	}
 }
 
-func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, error) {
-	id := model.VolumeID(m.Volume)
+func openWriter(volumes *volume.Store, m *messages.OpenVolume, node string) (*volume.Writer, error) {
+	id, fragment := model.VolumeID(m.Volume), model.Fragment{Scheme: model.Scheme(m.Erasure)}
+	if fragment.Scheme.Coded() {
+		if fragment.Index = slices.Index(m.Members, node); len(m.Members) != fragment.Scheme.Fragments() {
+			return nil, model.Errorf(model.CodeInvalidArgument, "open volume",
+				"volume %d has %d members for the scheme %s", id, len(m.Members), fragment.Scheme)
+		}
+	}
 	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation &&
 		m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
 		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
@@ -57,7 +64,7 @@ func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, 
 		}
 	}
 	if m.Start == 0 && !volumes.Has(id) {
-		return volumes.Create(model.Tier(m.Tier), id, m.Generation, m.ReplicaGen)
+		return volumes.Create(model.Tier(m.Tier), id, m.Generation, m.ReplicaGen, fragment)
 	}
 	return volumes.Reopen(id, m.Generation, m.ReplicaGen, max(m.Start, volume.DataStart))
 }
@@ -117,7 +124,7 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 		vol := &Volume{
 			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
 			self: node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
-			maxBytes: maxBytes, shared: v.shared,
+			maxBytes: maxBytes, shared: v.shared, scheme: model.Scheme(req.Erasure),
 		}
 		for _, other := range v.followers {
 			vol.followers = append(vol.followers, &follower{

@@ -18,12 +18,17 @@ func (w *Worker) workerOn(ctx *runtime.Context, node string) *actor.PID {
 // onProgress restarts the timeouts of pieces and of record copies, and passes the latter's progress to the compactor.
 func (w *Worker) onProgress(ctx *runtime.Context, m *messages.Progress) {
 	for _, id := range slices.Sorted(maps.Keys(w.settling)) {
-		if s := w.settling[id]; s.awaits == awaitPiece && slices.Contains(m.Requests, s.requestID) {
+		if s := w.settling[id]; (s.awaits == awaitPiece || s.awaits == awaitHeader) &&
+			slices.Contains(m.Requests, s.requestID) {
 			s.timeout.Restart(ctx)
 		}
 	}
 	var orders runtime.Requesters
 	for _, number := range m.Requests {
+		if r := w.fragments[number]; r != nil {
+			r.timer.Restart(ctx)
+			r.of.advanced(ctx)
+		}
 		if c := w.records[number]; c != nil {
 			c.timer.Restart(ctx)
 			orders.Add(c.to, c.req.Header.GetRequest())

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 	"tiercel/store/volume"
 )
 
@@ -63,24 +64,33 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 	}
 	w.read(ctx, m.Header, func() proto.Message {
 		e := m.Extent
-		var body []byte
-		var err error
-		if m.Aside {
-			body, err = volumes.ReadAside(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(),
-				e.GetHeaderCrc32C(), m.From, m.To)
-		} else {
-			body, err = volumes.ReadBody(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(),
-				e.GetHeaderCrc32C(), m.From, m.To, nil)
-		}
+		piece, err := readPiece(volumes, m)
 		var name volume.Record
 		if err == nil && m.WithName {
 			name, err = volumes.Header(model.VolumeID(e.GetVolume()), e.GetOffset())
 		}
 		return &messages.ReadExtentReply{
-			Header: messages.ReplyHeader(m.Header), Body: body, Node: node, Error: messages.FromError(err),
+			Header: messages.ReplyHeader(m.Header), Body: piece.Data, Node: node, Error: messages.FromError(err),
 			Tenant: name.Tenant, Path: name.Path, Part: name.Part,
+			BlockChecksums: piece.Checksums, DamagedBlocks: piece.Damaged,
 		}
 	})
+}
+
+func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, err error) {
+	e, id := m.Extent, model.VolumeID(m.Extent.GetVolume())
+	at := volume.Placed{Offset: e.GetOffset(), RecordBytes: e.GetRecordBytes(), HeaderCRC: e.GetHeaderCrc32C()}
+	switch {
+	case m.Fragment != nil && m.Aside:
+		return volumes.ReadFragmentAside(id, at, int(*m.Fragment), m.From, m.To)
+	case m.Fragment != nil:
+		return volumes.ReadFragment(id, at, int(*m.Fragment), m.From, m.To)
+	case m.Aside:
+		p.Data, err = volumes.ReadAside(id, at.Offset, at.RecordBytes, at.HeaderCRC, m.From, m.To)
+	default:
+		p.Data, err = volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, m.From, m.To, nil)
+	}
+	return p, err
 }
 
 // onReadVolume reads raw bytes for a copy that is being settled elsewhere.
@@ -94,8 +104,10 @@ func (w *Worker) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 	}
 	w.read(ctx, m.Header, func() proto.Message {
 		r := &messages.ReadVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset}
-		err := checkSource(volumes, m)
-		if err == nil {
+		var err error
+		if m.HeaderFrom != 0 { // a header has a checksum, so any copy may provide it
+			r.Data, r.Offset, err = volumes.RawHeader(model.VolumeID(m.Volume), m.HeaderFrom, m.Offset)
+		} else if err = checkSource(volumes, m); err == nil {
 			r.Data, r.Watermark, err = volumes.ReadRaw(model.VolumeID(m.Volume), m.Offset,
 				int(min(m.Bytes, pace.MaxPieceBytes)))
 		}
@@ -117,6 +129,8 @@ func checkSource(volumes *volume.Store, m *messages.ReadVolume) error {
 	case state.Generation != m.Generation:
 		return model.Errorf(model.CodeUnavailable, op,
 			"the copy of volume %d here is of generation %d, not %d", m.Volume, state.Generation, m.Generation)
+	case state.Fragment.Index != int(m.Fragment):
+		return model.Errorf(model.CodeUnavailable, op, "the copy of volume %d here has another fragment", m.Volume)
 	case state.Partial:
 		return model.Errorf(model.CodeUnavailable, op, "the copy of volume %d here is not whole yet", m.Volume)
 	}

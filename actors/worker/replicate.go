@@ -56,30 +56,40 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 	if len(v.followers) == 0 {
 		return
 	}
+	var ship *messages.ShipBatch
+	for i, f := range v.followers {
+		if ship == nil || v.scheme.Coded() {
+			var err error
+			if ship, err = v.shipment(ctx, b, 1+i); err != nil {
+				v.fail(ctx, err.Error(), "")
+				return
+			}
+		}
+		if f.watermark >= v.next {
+			f.activeAt = ctx.Now()
+		}
+		ctx.Send(f.pipeline, ship)
+	}
+	v.next += b.fileBytes
+}
+
+// shipment encodes what a member stores of the next batch.
+func (v *Volume) shipment(ctx *runtime.Context, b *batch, member int) (*messages.ShipBatch, error) {
 	m := &messages.ReplicateRecords{
 		Header: &messages.Header{Request: v.id}, Volume: v.id, Generation: v.generation,
 		Offset: v.next, End: v.next + b.fileBytes, Items: make([]*messages.AppendItem, len(b.items)),
 	}
 	for i := range b.items {
-		m.Items[i] = b.items[i].item
+		m.Items[i] = b.items[i].storedBy(member)
 	}
 	records, err := ctx.Encode(m)
-	if err != nil {
-		v.fail(ctx, err.Error(), "")
-		return
-	}
-	if v.tier != model.TierCritical {
-		// A requester may reuse its buffers after the reply, which in this tier does not wait for the followers.
+	if err == nil && !v.waitsForAll() {
+		// A requester may reuse its buffers after the reply, which does not wait for the followers.
 		records.Parts = [][]byte{records.Joined()}
 	}
-	v.next = m.End
-	ship := &messages.ShipBatch{Volume: v.id, Generation: v.generation, Offset: m.Offset, End: m.End, Records: records}
-	for _, f := range v.followers {
-		if f.watermark >= m.Offset {
-			f.activeAt = ctx.Now()
-		}
-		ctx.Send(f.pipeline, ship)
-	}
+	return &messages.ShipBatch{
+		Volume: v.id, Generation: v.generation, Offset: m.Offset, End: m.End, Records: records,
+	}, err
 }
 
 func (v *Volume) checkSoon(ctx *runtime.Context) {

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"errors"
-	"hash/crc32"
 
 	"google.golang.org/protobuf/proto"
 
@@ -30,7 +29,7 @@ func (w *Worker) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
 
 // scan adds records to r. It reads their content, because a file needs its checksum.
 func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeReply, records int) error {
-	id, table := model.VolumeID(m.Volume), crc32.MakeTable(crc32.Castagnoli)
+	id := model.VolumeID(m.Volume)
 	state, _ := volumes.State(id)
 	if state.End < m.Below && !m.SkipDamaged {
 		return model.Errorf(model.CodeUnavailable, "scan volume", "the copy of volume %d ends at %d", id, state.End)
@@ -46,7 +45,10 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 		if rec.Tenant == model.SystemTenant {
 			return nil
 		}
-		body, err := volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+		var err error
+		if rec.Coded == nil { // otherwise the header has the checksum, and other members make up for damage
+			rec.Body, err = volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+		}
 		if m.SkipDamaged && model.CodeOf(err) == model.CodeCorrupt {
 			r.Skipped++
 			return nil
@@ -56,11 +58,8 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 			copyOf = rec.Sequence
 		}
 		r.Records = append(r.Records, &messages.ScanVolumeReply_Record{
-			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: crc32.Checksum(body, table), CopyOf: copyOf,
-			Extent: &messages.Extent{
-				Volume: m.Volume, Generation: state.Generation, Offset: at.Offset, RecordBytes: at.RecordBytes,
-				BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,
-			},
+			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: rec.ContentCRC(), CopyOf: copyOf,
+			Extent: extentOf(m.Volume, state.Generation, at, messages.EncodingOf(rec.Encoding)),
 		})
 		return err
 	})

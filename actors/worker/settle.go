@@ -32,6 +32,7 @@ type settling struct {
 	why         string // why the existing copy is replaced; empty if it is not
 	made        bool   // this order fetched every byte from the sources
 	replacement *volume.Replacement
+	rebuild     rebuild
 }
 
 // await is what a settling waits for.
@@ -42,6 +43,8 @@ const (
 	awaitGrant
 	awaitTurn
 	awaitPiece
+	awaitHeader
+	awaitFragments
 )
 
 type settleDue struct {
@@ -66,6 +69,7 @@ func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.S
 		return
 	}
 	if s != nil {
+		w.stopGathering(ctx, s.rebuild.gathering)
 		w.giveUp(ctx, s.replacement)
 	}
 	w.settling[m.Volume] = &settling{to: to, header: m.Header, req: m}
@@ -102,10 +106,10 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 	switch {
 	case m.absent:
 		s.startsCopy, s.why = true, m.why
-	case m.discarded && s.round >= len(s.req.Sources):
+	case m.discarded && s.round >= s.sources():
 		w.endSettle(ctx, s, &settled{req: s.req, err: model.Errorf(model.CodeCorrupt, "settle volume",
 			"the data that %s sent of volume %d is not what was sealed; check their copies",
-			strings.Join(s.req.Sources, ", "),
+			s.sourceNames(),
 			s.req.Volume)})
 		return
 	case m.discarded:
@@ -163,7 +167,12 @@ func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.bytes = min(pace.Piece(w.settings.GetNodeBackgroundBytesPerSecond(), w.settings.GetBackgroundBytesPerSecond()),
-		s.req.SealedEnd-s.at(), maxPieceBytes.Get(ctx))
+		maxPieceBytes.Get(ctx))
+	if !s.rebuilds() {
+		s.bytes = min(s.bytes, s.req.SealedEnd-s.at())
+	} else if !w.planRebuild(ctx, s) {
+		return
+	}
 	if s.req.Job == 0 {
 		w.takeTurn(ctx, s)
 		return
@@ -173,12 +182,12 @@ func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 }
 
 func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
-	if s.source < len(s.req.Sources) {
+	if s.source < s.sources() {
 		return false
 	}
 	named := "no other copy is named"
-	if len(s.req.Sources) > 0 {
-		named = fmt.Sprintf("%s could not be read beyond byte %d", strings.Join(s.req.Sources, ", "), s.at())
+	if s.sources() > 0 {
+		named = fmt.Sprintf("%s could not be read beyond byte %d", s.sourceNames(), s.at())
 	}
 	err := model.Errorf(model.CodeUnavailable, "settle volume",
 		"the copy of volume %d is not whole and %s", s.req.Volume, named)
@@ -189,6 +198,13 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 	return true
 }
 
+func (s *settling) sourceNames() string {
+	if len(s.req.Holders) > 0 {
+		return "the other members"
+	}
+	return strings.Join(s.req.Sources, ", ")
+}
+
 // maxSilent limits the unanswered requests for bandwidth.
 const maxSilent = 10
 
@@ -197,10 +213,14 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 	if w.outOfSources(ctx, s) {
 		return
 	}
+	if s.rebuilds() {
+		w.fetchFragments(ctx, s)
+		return
+	}
 	s.awaits, s.requestID = awaitPiece, ctx.Rand()
 	ctx.Request(w.workerOn(ctx, s.req.Sources[s.source]), &messages.ReadVolume{
 		Header: &messages.Header{Request: s.requestID, Background: true}, Volume: s.req.Volume,
-		Generation: s.req.Generation, Offset: s.at(), Bytes: s.bytes,
+		Generation: s.req.Generation, Offset: s.at(), Bytes: s.bytes, Fragment: s.req.Fragment,
 	})
 	s.timeout.Start(ctx, pieceTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
@@ -216,6 +236,9 @@ func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 		w.onBandwidthSilent(ctx, s)
 	case awaitTurn:
 		w.fetch(ctx, s)
+	case awaitHeader:
+		w.onSilent(ctx, s.rebuild.asked[len(s.rebuild.asked)-1], s.requestID)
+		w.requestHeader(ctx, s)
 	case awaitPiece:
 		ctx.Cancel(w.workerOn(ctx, s.req.Sources[s.source]), s.requestID)
 		s.source++
@@ -227,6 +250,10 @@ func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 // grant.
 func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 	s := w.settling[m.Volume]
+	if s != nil && s.awaits == awaitHeader && m.Header.GetRequest() == s.requestID {
+		w.onHeader(ctx, s, m)
+		return
+	}
 	if s == nil || s.awaits != awaitPiece || m.Header.GetRequest() != s.requestID || m.Offset != s.at() {
 		return
 	}

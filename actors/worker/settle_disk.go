@@ -38,6 +38,8 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d is of generation %d and replica generation %d, not %d and %d; it is left alone",
 			m.Volume, state.Generation, state.ReplicaGen, m.Generation, m.ReplicaGen)}
+	case state.Fragment != fragmentOf(m):
+		return &settled{req: m, absent: true, why: "it has another fragment than its member"}
 	case state.ReplicaGen == m.ReplicaGen && state.Generation < m.Generation:
 		if err := followReopening(volumes, m); err != nil {
 			return &settled{req: m, err: err}
@@ -105,7 +107,7 @@ type filling struct {
 func (f *filling) begin() error {
 	id, tier := model.VolumeID(f.req.Volume), model.Tier(f.req.Tier)
 	if f.why == "" {
-		return f.volumes.Receive(tier, id, f.req.Generation, f.req.ReplicaGen)
+		return f.volumes.Receive(tier, id, f.req.Generation, f.req.ReplicaGen, fragmentOf(f.req))
 	}
 	if state, here := f.volumes.State(id); here && !state.Broken && !state.Fenced {
 		if _, err := f.volumes.Fence(id); err != nil {
@@ -113,7 +115,7 @@ func (f *filling) begin() error {
 		}
 	}
 	var err error
-	f.replacement, err = f.volumes.Replace(tier, id, f.req.Generation, f.req.ReplicaGen)
+	f.replacement, err = f.volumes.Replace(tier, id, f.req.Generation, f.req.ReplicaGen, fragmentOf(f.req))
 	return err
 }
 

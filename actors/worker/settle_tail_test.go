@@ -17,7 +17,7 @@ func TestSettle_DoesNotTrimACopyFromBeforeARecovery(t *testing.T) {
 	require.NoError(t, fs.MkdirAll("tmp"))
 	volumes, _, err := volume.Open(fs, volume.Options{})
 	require.NoError(t, err)
-	w, err := volumes.Create(model.TierCritical, 7, 1, 5)
+	w, err := volumes.Create(model.TierCritical, 7, 1, 5, model.Fragment{})
 	require.NoError(t, err)
 	_, err = w.AppendBatch([]volume.Record{{Tenant: "default", Path: "/newer", Body: []byte("content")}}, true)
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
@@ -23,6 +24,7 @@ type Volume struct {
 	id         uint64
 	generation uint64
 	tier       model.Tier
+	scheme     model.Scheme
 	maxBytes   uint64
 	self       string // node
 	primary    string
@@ -52,9 +54,10 @@ type Volume struct {
 
 // pendingAppend is one item of one request, waiting for the disk.
 type pendingAppend struct {
-	from    *actor.PID
-	request uint64
-	item    *messages.AppendItem
+	from      *actor.PID
+	request   uint64
+	item      *messages.AppendItem
+	fragments []*messages.AppendItem // in a coded volume: one for each member
 }
 
 // batch is one group commit in progress.
@@ -87,6 +90,8 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 		v.onRestarting(ctx)
 	case *messages.AppendRecords:
 		v.onAppend(ctx, m)
+	case *coded:
+		v.onCoded(ctx, m)
 	case *appended:
 		v.onAppended(ctx, m)
 	case *messages.ReplicateRecords:
@@ -125,10 +130,14 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 		ctx.Reply(reply)
 		return
 	}
-	from, request := ctx.Sender(), m.Header.GetRequest()
+	from, request, queued := ctx.Sender(), m.Header.GetRequest(), len(v.pending)
 	for _, it := range m.Items {
 		v.pendingBytes += len(it.Body)
 		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
+	}
+	if v.scheme.Coded() {
+		v.encode(ctx, slices.Clone(v.pending[queued:]))
+		v.pending = slices.Delete(v.pending, queued, len(v.pending))
 	}
 	v.flush(ctx)
 }
@@ -146,11 +155,25 @@ func (v *Volume) onAbandon(ctx *runtime.Context, m *messages.Abandon) {
 }
 
 func recordOf(it *messages.AppendItem) volume.Record {
-	return volume.Record{
+	r := volume.Record{
 		Tenant: it.Tenant, Path: it.Path, Session: it.Session, Sequence: it.Sequence,
-		Part: it.Part, Parts: it.Parts, Body: it.Body,
+		Part: it.Part, Parts: it.Parts, Body: it.Body, Encoding: it.Encoding.Model(),
+	}
+	if c := it.Checksums; c != nil {
+		r.Coded = &erasure.Checksums{BodyBytes: int(c.BodyBytes), BodyCRC: c.BodyCrc32C, Blocks: c.Blocks}
+	}
+	return r
+}
+
+func extentOf(id, generation uint64, at volume.Placed, encoding *messages.Encoding) *messages.Extent {
+	return &messages.Extent{
+		Volume: id, Generation: generation, Offset: at.Offset, RecordBytes: at.RecordBytes, BodyBytes: at.BodyBytes,
+		HeaderCrc32C: at.HeaderCRC, Encoding: encoding,
 	}
 }
+
+// waitsForAll reports whether an append is acknowledged only when every member has synced it.
+func (v *Volume) waitsForAll() bool { return v.tier == model.TierCritical || v.scheme.Coded() }
 
 func (v *Volume) refuse(m *messages.AppendRecords) error {
 	switch {
@@ -189,7 +212,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	}
 	records := make([]volume.Record, n)
 	for i := range records {
-		records[i] = recordOf(v.pending[i].item)
+		records[i] = recordOf(v.pending[i].storedBy(0))
 	}
 	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records)}
 	v.pending = append([]pendingAppend(nil), v.pending[n:]...)
@@ -232,11 +255,12 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 func (v *Volume) replyToFinished(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
-		if !b.done || b.err == nil && v.tier == model.TierCritical && v.replicatedEnd() < b.end {
+		if !b.done || b.err == nil && v.waitsForAll() && v.replicatedEnd() < b.end {
 			return
 		}
 		v.flight = v.flight[1:]
 		v.answer(ctx, b)
+		b.releaseFragments()
 	}
 }
 
@@ -250,12 +274,8 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 		for ; i < len(b.items) && b.items[i].from.Equal(first.from) && b.items[i].request == first.request; i++ {
 			item := &messages.AppendedItem{Item: b.items[i].item.Item, Error: refusal}
 			if b.err == nil {
-				p := &b.placed[i]
 				item.Durable, item.DurableOn, item.InSync = v.tier.Synced(), durable, inSync
-				item.Extent = &messages.Extent{
-					Volume: v.id, Generation: v.generation, Offset: p.Offset,
-					RecordBytes: p.RecordBytes, BodyBytes: p.BodyBytes, HeaderCrc32C: p.HeaderCRC,
-				}
+				item.Extent = extentOf(v.id, v.generation, b.placed[i], b.items[i].item.Encoding)
 			}
 			reply.Items = append(reply.Items, item)
 		}

@@ -63,9 +63,11 @@ type Worker struct {
 	settings             *messages.Settings // nil until received, which means no limits
 	incoming             turns              // rate limit for settling
 	verifying            map[uint64]*check
-	verifies             turns                  // rate limit for verifying
-	records              map[uint64]*recordCopy // by the number of their read and append
-	recordBytes          uint64                 // of their content
+	verifies             turns                       // rate limit for verifying
+	records              map[uint64]*recordCopy      // by the number of their read and append
+	recordBytes          uint64                      // of their content
+	fragments            map[uint64]*fragmentRequest // by their number
+	silentAt             map[string]time.Time        // when holders of fragments last failed to answer
 	scrub                scrub
 	disk                 diskHealth
 	syncs                syncs
@@ -92,7 +94,8 @@ func New(cfg Config) *Worker {
 	return &Worker{
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
 		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
-		records: make(map[uint64]*recordCopy),
+		records: make(map[uint64]*recordCopy), fragments: make(map[uint64]*fragmentRequest),
+		silentAt: make(map[string]time.Time),
 	}
 }
 
@@ -149,6 +152,10 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onRecordAppended(ctx, m)
 	case *messages.Progress:
 		w.onProgress(ctx, m)
+	case fragmentDue:
+		w.onFragmentDue(ctx, m)
+	case *rebuilt:
+		w.onRebuilt(ctx, m)
 	case recordDue:
 		w.onRecordDue(ctx, m)
 	case *messages.ReadVolume:
@@ -226,6 +233,7 @@ func (w *Worker) report(s *volume.State) *messages.VolumeReport {
 	r := &messages.VolumeReport{
 		Volume: uint64(s.ID), Tier: uint32(s.Tier), Generation: s.Generation, ReplicaGen: s.ReplicaGen,
 		End: s.End, Watermark: s.Watermark, Fenced: s.Fenced, Sealed: s.Sealed, Damage: s.Damage,
+		Erasure: uint32(s.Fragment.Scheme), Fragment: uint32(s.Fragment.Index),
 	}
 	if o := w.open[r.Volume]; o != nil && o.generation == s.Generation {
 		r.Writable, r.Stopped, r.Full, r.Suspect = o.writable && !s.Fenced, !o.writable, o.full, o.suspect

@@ -70,7 +70,7 @@ func New(cfg Config) *Client {
 		cfg.Now = time.Now
 	}
 	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
-	c.fetcher = fetch.New(cfg.Reads, c.readFrom)
+	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
 	return c
 }
 

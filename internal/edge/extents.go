@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 
-	"tiercel/cluster/reads"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 )
@@ -81,8 +80,8 @@ func (r *rangeReader) prefetch() {
 			if r.remote == nil {
 				r.remote = r.client.fetcher.Sequential(r.extents[0], r.at.offset, r.end)
 			}
-			n = min(n, reads.BlockBytes-from%reads.BlockBytes)
 			src := r.client.source(row, e)
+			n = min(n, src.BlockBytes()-from%src.BlockBytes())
 			if src.Direct || !r.remote.Prefetch(r.ctx, src, from, from+n, r.ahead.offset+n) {
 				return
 			}

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -72,36 +73,38 @@ func (h *holders) of(volume uint64) *messages.VolumeRow {
 	return h.rows[volume]
 }
 
-// source describes the copies of an extent on other nodes. If the catalog knows of no good one, reads bypass the cache,
-// so that all nodes report the content as stranded or damaged.
+// source describes the copies of an extent on other nodes, or all its fragments. If the catalog knows of too few good
+// ones, reads bypass the cache, so that all nodes report the content as stranded or damaged.
 func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Source {
-	h := &c.holders
+	h, good := &c.holders, uint64(0)
 	src := &fetch.Source{
 		Extent: e, Holders: make([]fetch.Holder, 0, len(row.Members)), Generation: h.generation.Load(),
-		CreatedAt: row.CreatedAt, Direct: true,
+		CreatedAt: row.CreatedAt, Scheme: row.Scheme(),
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, m := range row.Members {
-		holder := fetch.Holder{Node: m.Node, Distance: reads.Between(c.cfg.Location, h.locations[m.Node])}
+		holder := fetch.Holder{Node: m.Node, Fragment: m.Fragment,
+			Distance: reads.Between(c.cfg.Location, h.locations[m.Node])}
 		switch {
-		case m.Node == c.cfg.Node:
+		case m.Node == c.cfg.Node && !src.Scheme.Coded():
 			continue
 		case h.away[m.Node]:
 			holder.Standing = reads.Away
 		case m.Damaged || m.Absent || m.Job != 0 && !m.Verified:
 			holder.Standing = reads.Doubtful
 		default:
-			src.Direct = false
+			good |= 1 << m.Fragment
 		}
 		src.Holders = append(src.Holders, holder)
 	}
+	src.Direct = bits.OnesCount64(good) < src.Scheme.Data()
 	return src
 }
 
-// isLocal reports whether a read tries this node's disk: the node is a member, or no member is known.
+// isLocal reports whether a read tries this node's disk: the node has a full copy, or no member is known.
 func (c *Client) isLocal(row *messages.VolumeRow) bool {
-	return len(row.GetMembers()) == 0 ||
+	return len(row.GetMembers()) == 0 || !row.Scheme().Coded() &&
 		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == c.cfg.Node })
 }
 

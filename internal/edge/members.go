@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 )
 
 // resumeTimeout is how long a download that has begun retries after a timeout. Its client can no longer get an error
@@ -40,7 +41,8 @@ func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to ui
 
 // ProbeExtent returns nil if a member can read the start of an extent from its disk. It fails like ReadExtent.
 func (c *Client) ProbeExtent(ctx context.Context, e *messages.Extent) error {
-	_, err := c.readExtent(ctx, extentRead{extent: e, to: min(1, e.BodyBytes), direct: true}, nil)
+	to := uint64(1 + (c.holders.of(e.Volume).Scheme().Data()-1)*erasure.BlockBytes) // so that it needs k fragments
+	_, err := c.readExtent(ctx, extentRead{extent: e, to: min(to, e.BodyBytes), direct: true}, nil)
 	return err
 }
 
@@ -76,7 +78,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 		}
 		unchanged := slices.Equal(tried, memberNodes(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.fetcher.Now().Sub(failedAt) < resumeTimeout
-		if read.retry && !resumes || unchanged && !c.worthRetry(err, tried, silent) {
+		if read.retry && !resumes || unchanged && !c.worthRetry(err, row, silent) {
 			return dst, stranded(err, row, silent)
 		}
 	}
@@ -84,10 +86,11 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 
 // worthRetry reports whether the same members may deliver if they get more time. A read does not wait for members that
 // are away, or for the only copy if the master does not hear from its worker either.
-func (c *Client) worthRetry(err error, members, silent []string) bool {
-	return model.CodeOf(err) != model.CodeCorrupt && slices.ContainsFunc(members, func(node string) bool {
-		return node != c.cfg.Node && !c.holders.isAway(node) && (len(members) > 1 || !slices.Contains(silent, node))
-	})
+func (c *Client) worthRetry(err error, row *messages.VolumeRow, silent []string) bool {
+	return model.CodeOf(err) != model.CodeCorrupt && row.Tolerates(func(m *messages.VolumeMember) bool {
+		return (m.Node != c.cfg.Node || row.Scheme().Coded()) && !c.holders.isAway(m.Node) &&
+			(len(row.Members) > 1 || !slices.Contains(silent, m.Node))
+	}) >= 0
 }
 
 // readCopies reads from this node's copy if it has one, then from the other members.
@@ -121,8 +124,10 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 	return dst, unreadable(e, memberNodes(row), failed)
 }
 
-// readFrom reads from the worker of another node. It implements fetch.Send.
-func (c *Client) readFrom(ctx context.Context, node string, msg *messages.ReadExtent) ([]byte, error) {
+// askWorker reads from the worker of a node. It implements fetch.Send.
+func (c *Client) askWorker(
+	ctx context.Context, node string, msg *messages.ReadExtent,
+) (*messages.ReadExtentReply, error) {
 	answer, err := c.cfg.Asker.Ask(ctx, c.cfg.Worker(model.NodeID(node)), msg)
 	if err != nil {
 		return nil, err
@@ -137,14 +142,15 @@ func (c *Client) readFrom(ctx context.Context, node string, msg *messages.ReadEx
 		return nil, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body),
 			msg.To-msg.From)
 	}
-	return r.Body, nil
+	return r, nil
 }
 
 // ReadAside reads an extent from any copy of its volume that a node still has, including copies in quarantine.
 func (c *Client) ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error) {
-	return c.readFrom(ctx, node, &messages.ReadExtent{
+	r, err := c.askWorker(ctx, node, &messages.ReadExtent{
 		Header: &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, Extent: e, To: e.BodyBytes, Aside: true,
 	})
+	return r.GetBody(), err
 }
 
 // unreadable returns the error for an extent that no member could give. It is corrupt only if every copy was found to

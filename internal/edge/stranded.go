@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,25 +16,30 @@ func (c *Client) describeVolume(ctx context.Context, volume uint64) (*messages.D
 	})
 }
 
-// stranded replaces the error of a read if the master has not heard from any worker with an undamaged copy either.
+// stranded replaces the error of a read if the master does not hear from enough undamaged members either.
 // Clients do not retry that error.
 func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	var down []string
 	for _, m := range row.GetMembers() {
 		if slices.Contains(silent, m.Node) {
 			down = append(down, m.Node)
-		} else if !m.Damaged {
-			return err
 		}
 	}
-	if len(down) == 0 || model.CodeOf(err) != model.CodeUnavailable {
+	readable := row.Tolerates(func(m *messages.VolumeMember) bool {
+		return !m.Damaged && !slices.Contains(silent, m.Node)
+	}) >= 0
+	if readable || len(down) == 0 || model.CodeOf(err) != model.CodeUnavailable {
 		return err
 	}
 	remedy := "start that worker"
 	if model.Tier(row.Tier) == model.TierRebuildable {
 		remedy += ", store the file again, or delete it with 'tiercel replication drop'"
 	}
-	return model.Errorf(model.CodeUnavailable, "read", "this tier %d file needs %s, which is down; %s",
-		row.Tier, strings.Join(down, " or "), remedy).
+	needs := strings.Join(down, " or ") + ", which is down; " + remedy
+	if s := row.Scheme(); s.Coded() {
+		needs = fmt.Sprintf("%d of its %d fragments; start the workers that are down: %s", s.Data(), s.Fragments(),
+			strings.Join(down, ", "))
+	}
+	return model.Errorf(model.CodeUnavailable, "read", "this tier %d file needs %s", row.Tier, needs).
 		With("workers", strings.Join(down, ",")).With(model.DetailReason, model.ReasonStranded)
 }

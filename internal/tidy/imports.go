@@ -54,6 +54,10 @@ var layers = []layer{
 		dir: "store/datadir", may: append([]string{"store/wal", "store/snapshot"}, belowStore...),
 		tests: []string{"store/internal/storetest", "store/kv"}, outside: anyModule, never: frameless,
 	},
+	{
+		dir: "store/volume", may: append([]string{"store/erasure"}, belowStore...),
+		tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless,
+	},
 	{dir: "store", may: belowStore, tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless},
 	{
 		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime", "internal/traces"},

@@ -14,15 +14,24 @@ import (
 // the record.
 func (v *Store) ReadAside(
 	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64,
-) ([]byte, error) {
+) (body []byte, _ error) {
+	at := Placed{Offset: offset, RecordBytes: recordBytes, HeaderCRC: headerCRC}
+	err := v.readAside(id, at, from, to, func(r bodyReader) (err error) {
+		body, err = r.read(nil)
+		return err
+	})
+	return body, err
+}
+
+func (v *Store) readAside(id model.VolumeID, at Placed, from, to uint64, use func(bodyReader) error) error {
 	const op = "read quarantined copy"
-	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
-		to > model.MaxExtentBytes {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "there is no such record of volume %d", id)
+	r, err := newBodyReader(id, at, from, to)
+	if err != nil {
+		return err
 	}
 	names, err := files.ListIfExists(v.fs, files.QuarantineDir)
 	if err != nil {
-		return nil, files.Unavailable(err, op, "%s/ cannot be listed", files.QuarantineDir)
+		return files.Unavailable(err, op, "%s/ cannot be listed", files.QuarantineDir)
 	}
 	var copies []string
 	for _, tier := range model.Tiers {
@@ -38,15 +47,12 @@ func (v *Store) ReadAside(
 		if err != nil {
 			continue // it is not there, or cannot be read
 		}
-		r := bodyReader{
-			file: f, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC,
-			from: int(from), to: int(to),
-		}
-		body, err := r.read(nil)
+		r.file = f
+		err = use(r)
 		_ = f.Close() // it was only read
 		if err == nil {
-			return body, nil
+			return nil
 		}
 	}
-	return nil, model.Errorf(model.CodeNotFound, op, "no copy of volume %d on this node has the record", id)
+	return model.Errorf(model.CodeNotFound, op, "no copy of volume %d on this node has the record", id)
 }

@@ -70,7 +70,7 @@ func (c *Check) ReadBytes() uint64 { return c.at }
 
 // Step checks about most bytes. It returns the number read, and whether the check reached the end or found damage.
 func (c *Check) Step(most int) (read uint64, done bool, err error) {
-	if !c.meta.sealed {
+	if !c.meta.sealed || c.meta.fragment.Scheme.Coded() {
 		return c.stepRecords(uint64(max(most, 1)))
 	}
 	p := make([]byte, min(uint64(max(most, 1)), c.end-c.at))
@@ -97,8 +97,12 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be measured", c.vol.id)
 	}
 	w, from := files.NewWindow(c.file, min(size, int64(c.end))), c.at
+	if from == 0 && c.meta.sealed && !c.meta.hasFileHeader(w) {
+		c.cause = "the header of its file is damaged"
+		return 0, true, nil
+	}
 	for c.at = max(c.at, DataStart); c.at < c.end && c.at-from < most; {
-		h, _, err := recordAt(w, c.vol.id, int64(c.at))
+		bytes, err := c.meta.hashRecord(w, c.at, c.hash)
 		var bad *recordError
 		switch {
 		case errors.As(err, &bad):
@@ -112,7 +116,7 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		if c.cause != "" {
 			return c.at - from, true, nil
 		}
-		c.at += uint64(h.recordBytes())
+		c.at += bytes
 	}
 	return c.at - from, c.at >= c.end, nil
 }

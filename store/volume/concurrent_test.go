@@ -15,7 +15,7 @@ import (
 func TestVolume_ReadsGoOnBesideAppends(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		v := openVolumes(t, fsys)
-		w, err := v.Create(1, 1, 1, 1)
+		w, err := v.Create(1, 1, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		recs := records(100, 5000, 200_000)
 		placed := make(chan []Placed, 50)
@@ -70,11 +70,11 @@ func TestVolume_ReadsGoOnWhileItsCopyIsReplacedAndDropped(t *testing.T) {
 			})
 		}
 		for gen := uint64(10); gen < 24; gen += 2 {
-			require.NoError(t, v.Receive(1, 5, 2, gen))
+			require.NoError(t, v.Receive(1, 5, 2, gen, model.Fragment{}))
 			require.NoError(t, s.fill(v))
 			_, err := v.Settle(5, s.end(), s.digest, false)
 			require.NoError(t, err)
-			r, err := v.Replace(1, 5, 2, gen+1)
+			r, err := v.Replace(1, 5, 2, gen+1, model.Fragment{})
 			require.NoError(t, err)
 			require.NoError(t, r.Fill(DataStart, s.bytes[DataStart:]))
 			_, err = r.Finish(s.digest, "a test")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
 	"tiercel/store/internal/storetest"
 	"tiercel/store/vfs"
@@ -37,7 +38,7 @@ func volumeScenario(fsys *vfs.MemFS) any {
 	if err != nil {
 		return a
 	}
-	w, err := v.Create(1, 5, 1, 1)
+	w, err := v.Create(1, 5, 1, 1, model.Fragment{})
 	if err != nil {
 		return a
 	}
@@ -94,7 +95,7 @@ func checkVolume(t *testing.T, fsys *vfs.MemFS, v any) {
 	vols := openVolumes(t, fsys)
 	states := vols.States()
 	if !a.created && len(states) == 0 {
-		w, err := vols.Create(1, 5, 1, 1)
+		w, err := vols.Create(1, 5, 1, 1, model.Fragment{})
 		require.NoError(t, err, "what an unfinished creation left is in nobody's way")
 		mustAppend(t, w, records(10))
 		return

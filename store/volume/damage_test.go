@@ -22,7 +22,7 @@ func TestVolume_AFailedWriteIsCutOffAndForgotten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fsys := vfs.NewFaultFS(vfs.NewMemFS(1), 1)
 			v := openVolumes(t, fsys)
-			w, err := v.Create(model.TierCritical, 1, 1, 1)
+			w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 			require.NoError(t, err)
 			recs := records(100, 80_000, 100)
 			first := mustAppend(t, w, recs)
@@ -48,7 +48,7 @@ func TestVolume_AFailedWriteIsCutOffAndForgotten(t *testing.T) {
 func TestVolume_AFailedWriteThatCannotBeCutOffPoisons(t *testing.T) {
 	fsys := vfs.NewFaultFS(vfs.NewMemFS(1), 1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	fsys.Add(vfs.FaultRule{Op: vfs.FaultWrite, ShortWrite: true})
 	fsys.Add(vfs.FaultRule{Op: vfs.FaultTruncate})
@@ -63,7 +63,7 @@ func TestVolume_AFailedWriteThatCannotBeCutOffPoisons(t *testing.T) {
 func TestVolume_AFailedSyncPoisonsForGood(t *testing.T) {
 	fsys := vfs.NewMemFS(1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	recs := records(100, 5000)
 	placed := mustAppend(t, w, recs)
@@ -99,7 +99,7 @@ func TestVolume_WhatAFailedSyncLeftReadableIsWrittenAgainBeforeItCounts(t *testi
 		t.Run(name, func(t *testing.T) {
 			fsys := vfs.NewMemFS(1)
 			v := openVolumes(t, fsys)
-			w, err := v.Create(model.TierCritical, 1, 1, 1)
+			w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 			require.NoError(t, err)
 			recs := records(100, 5000)
 			mustAppend(t, w, recs)
@@ -125,7 +125,7 @@ func TestVolume_AWatermarkHintBoundsTheScan(t *testing.T) {
 	require.NoError(t, fsys.MkdirAll(files.TmpDir))
 	v, _, err := Open(fsys, Options{WatermarkEveryBytes: 10_000})
 	require.NoError(t, err)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	for range 10 {
 		mustAppend(t, w, records(4000))
@@ -180,7 +180,7 @@ func TestVolumes_DamageIsReportedAndStopsNobodyElse(t *testing.T) {
 			v := openVolumes(t, fsys)
 			recs := records(100, 3000)
 			for _, id := range []model.VolumeID{1, 2} {
-				w, err := v.Create(model.Tier(id), id, 1, 1)
+				w, err := v.Create(model.Tier(id), id, 1, 1, model.Fragment{})
 				require.NoError(t, err)
 				mustAppend(t, w, recs)
 			}
@@ -199,7 +199,7 @@ func TestVolumes_DamageIsReportedAndStopsNobodyElse(t *testing.T) {
 				_, err = v.Fence(1)
 				storetest.AssertCode(t, model.CodeCorrupt, err)
 			}
-			_, err := v.Create(1, 1, 1, 1)
+			_, err := v.Create(1, 1, 1, 1, model.Fragment{})
 			storetest.AssertCode(t, model.CodeConflict, err)
 		})
 	}
@@ -209,7 +209,7 @@ func TestVolumes_ReadErrorsOfOneVolumeStopNobodyElse(t *testing.T) {
 	mem := vfs.NewMemFS(1)
 	v := openVolumes(t, mem)
 	for _, id := range []model.VolumeID{1, 2} {
-		w, err := v.Create(model.TierCritical, id, 1, 1)
+		w, err := v.Create(model.TierCritical, id, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		mustAppend(t, w, records(100))
 	}
@@ -224,7 +224,7 @@ func TestVolumes_KeepFewFilesOpenAndStillReadAll(t *testing.T) {
 	recs := records(100)
 	placed := map[model.VolumeID][]Placed{}
 	for id := model.VolumeID(1); id <= 6; id++ {
-		w, err := v.Create(model.TierCritical, id, 1, 1)
+		w, err := v.Create(model.TierCritical, id, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		placed[id] = mustAppend(t, w, recs)
 	}
@@ -243,9 +243,9 @@ func TestVolumes_KeepFewFilesOpenAndStillReadAll(t *testing.T) {
 
 func TestVolume_RefusesRecordsBeyondTheirLimits(t *testing.T) {
 	v := openVolumes(t, vfs.NewMemFS(1))
-	_, err := v.Create(model.Tier(4), 1, 1, 1)
+	_, err := v.Create(model.Tier(4), 1, 1, 1, model.Fragment{})
 	storetest.AssertCode(t, model.CodeInvalidArgument, err)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	_, err = w.AppendBatch([]Record{{Path: "/ok"}, {Path: strings.Repeat("x", 2000)}}, true)
 	storetest.AssertCode(t, model.CodeInvalidArgument, err)

@@ -58,7 +58,7 @@ func TestDrop_SurvivesACrashAnywhere(t *testing.T) {
 func TestDrop_TakesOnlyTheCopyThatWasNamed(t *testing.T) {
 	fsys := newVolumeFS(t)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(1, 5, 1, 3)
+	w, err := v.Create(1, 5, 1, 3, model.Fragment{})
 	require.NoError(t, err)
 	rec := records(100)
 	placed := mustAppend(t, w, rec)
@@ -114,7 +114,7 @@ func TestDrop_AnErrorOfTheDiskDeletesNothingElseAndIsTriedAgain(t *testing.T) {
 			fsys := vfs.NewFaultFS(mem, 1)
 			v, _, err := Open(fsys, Options{})
 			require.NoError(t, err)
-			w, err := v.Create(1, 6, 1, 1)
+			w, err := v.Create(1, 6, 1, 1, model.Fragment{})
 			require.NoError(t, err)
 			rec := records(100)
 			placed := mustAppend(t, w, rec)

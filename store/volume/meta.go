@@ -15,7 +15,7 @@ import (
 // record of a volume.
 const DataStart = 32
 
-// The header of a .vol: magic (8), format version (4), tier (4), volume id (8),
+// The header of a .vol: magic (8), format version (4), tier (1), fragment (1), scheme (2), volume id (8),
 // crc32c of these (4), zeros (4).
 //
 // A .meta has three blocks of 4 KiB, so that writing one cannot tear another:
@@ -46,6 +46,7 @@ const (
 type volumeMeta struct {
 	id         model.VolumeID
 	tier       model.Tier
+	fragment   model.Fragment
 	generation uint64 // of the records that may be appended
 	start      uint64 // where that generation began
 	replicaGen uint64
@@ -84,12 +85,21 @@ func copyName(tier model.Tier, id model.VolumeID, ext string) string {
 	return path.Join(files.TierDir(tier), id.String()+"."+ext)
 }
 
-func encodeVolumeHeader(tier model.Tier, id model.VolumeID) []byte {
+func appendFragment(buf []byte, f model.Fragment) []byte {
+	return le.AppendUint16(append(buf, byte(f.Index)), uint16(f.Scheme))
+}
+
+func decodeFragment(p []byte) model.Fragment {
+	return model.Fragment{Index: int(p[0]), Scheme: model.Scheme(le.Uint16(p[1:]))}
+}
+
+// fileHeader renders the header of the .vol file.
+func (m *volumeMeta) fileHeader() []byte {
 	buf := make([]byte, 0, DataStart)
 	buf = append(buf, volumeMagic...)
 	buf = le.AppendUint32(buf, model.Format)
-	buf = le.AppendUint32(buf, uint32(tier))
-	buf = le.AppendUint64(buf, uint64(id))
+	buf = appendFragment(append(buf, byte(m.tier)), m.fragment)
+	buf = le.AppendUint64(buf, uint64(m.id))
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
 	return le.AppendUint32(buf, 0)
 }
@@ -116,7 +126,7 @@ func (m *volumeMeta) encode() []byte {
 	for _, v := range []uint64{uint64(m.id), m.generation, m.start, m.replicaGen, m.watermark, m.sealedEnd} {
 		buf = le.AppendUint64(buf, v)
 	}
-	buf = append(buf, m.digest[:]...)
+	buf = appendFragment(append(buf, m.digest[:]...), m.fragment)
 	buf = buf[:metaBodyBytes-4]
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
 	return buf[:metaFileBytes]
@@ -152,7 +162,8 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 	m.generation, m.start, m.replicaGen = le.Uint64(p[24:]), le.Uint64(p[32:]), le.Uint64(p[40:])
 	m.watermark, m.sealedEnd = le.Uint64(p[48:]), le.Uint64(p[56:])
 	copy(m.digest[:], p[64:])
-	if !m.tier.Valid() || m.start < DataStart || m.watermark < DataStart {
+	m.fragment = decodeFragment(p[64+digestBytes:])
+	if !m.tier.Valid() || !m.fragment.Valid() || m.start < DataStart || m.watermark < DataStart {
 		return m, errors.New("it has a field out of range")
 	}
 	for i := 1; i <= metaHints && len(p) >= i*metaBlock+hintBytes; i++ {

@@ -40,7 +40,7 @@ func TestVolume_NothingIsAcknowledgedIntoAFileThatIsGone(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 					v := openVolumes(t, fsys)
-					w, err := v.Create(model.TierCritical, 9, 1, 1)
+					w, err := v.Create(model.TierCritical, 9, 1, 1, model.Fragment{})
 					require.NoError(t, err)
 					recs := records(10, 100_000, 7)
 					placed := mustAppend(t, w, recs[:2])
@@ -61,7 +61,7 @@ func TestVolume_NothingIsAcknowledgedIntoAFileThatIsGone(t *testing.T) {
 func TestVolume_ACutFileTakesNothingBehindTheHole(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		v := openVolumes(t, fsys)
-		w, err := v.Create(model.TierCritical, 9, 1, 1)
+		w, err := v.Create(model.TierCritical, 9, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		mustAppend(t, w, records(1000))
 		storetest.CutFile(t, fsys, volName(model.TierCritical, 9), 100)
@@ -81,7 +81,7 @@ func TestVolume_ACutFileTakesNothingBehindTheHole(t *testing.T) {
 func sealedVolumes(t *testing.T, v *Store, ids ...model.VolumeID) (recs []Record, placed map[model.VolumeID][]Placed) {
 	recs, placed = records(10, 100), map[model.VolumeID][]Placed{}
 	for _, id := range ids {
-		w, err := v.Create(model.TierCritical, id, 1, 1)
+		w, err := v.Create(model.TierCritical, id, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		placed[id] = mustAppend(t, w, recs)
 		_, err = v.Fence(id)

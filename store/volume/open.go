@@ -12,9 +12,11 @@ import (
 
 // Create makes a volume that does not exist, durably, and opens it for
 // appending from DataStart. conflict: there is one already.
-func (v *Store) Create(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Writer, error) {
+func (v *Store) Create(
+	tier model.Tier, id model.VolumeID, generation, replicaGen uint64, fragment model.Fragment,
+) (*Writer, error) {
 	const op = "create volume"
-	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	vol, err := newVolume(op, tier, id, generation, replicaGen, fragment)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +69,7 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = f.WriteAt(encodeVolumeHeader(vol.tier, vol.id), 0); err == nil {
+	if _, err = f.WriteAt(vol.meta.fileHeader(), 0); err == nil {
 		err = f.Sync()
 	}
 	if err == nil {
@@ -80,13 +82,16 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 }
 
 // newVolume returns the description of an empty copy. It writes nothing.
-func newVolume(op string, tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*volume, error) {
-	if !tier.Valid() || id == 0 || generation == 0 {
+func newVolume(
+	op string, tier model.Tier, id model.VolumeID, generation, replicaGen uint64, fragment model.Fragment,
+) (*volume, error) {
+	if !tier.Valid() || id == 0 || generation == 0 || !fragment.Valid() {
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"volume %d of tier %d and generation %d is invalid", id, tier, generation)
 	}
 	return &volume{tier: tier, id: id, meta: volumeMeta{
 		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
+		fragment: fragment,
 	}}, nil
 }
 

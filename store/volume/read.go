@@ -25,40 +25,60 @@ var readBuffers = sync.Pool{New: func() any { return new([wholeRead]byte) }}
 // header and the 64 KiB blocks that cover the range are read.
 //
 // Errors: corrupt when the bytes are not that record's; unavailable when the
-// copy is missing or does not reach so far (it is behind); invalid_argument for
+// copy is missing, has only a fragment, or does not reach so far (it is behind); invalid_argument for
 // a range that the record does not have.
 func (v *Store) ReadBody(
 	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64, dst []byte,
 ) ([]byte, error) {
-	const op = "read"
-	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
-		to > model.MaxExtentBytes {
-		return dst, model.Errorf(model.CodeInvalidArgument, op,
-			"bytes %d to %d of a record of %d bytes at %d of volume %d cannot exist", from, to, recordBytes, offset, id)
+	at := Placed{Offset: offset, RecordBytes: recordBytes, HeaderCRC: headerCRC}
+	err := v.read(id, at, from, to, func(r bodyReader) error {
+		out, err := r.read(dst)
+		if err == nil {
+			dst = out
+		}
+		return err
+	})
+	return dst, err
+}
+
+func newBodyReader(id model.VolumeID, at Placed, from, to uint64) (bodyReader, error) {
+	if at.RecordBytes < recordFixedBytes || at.RecordBytes > MaxRecordBytes || at.Offset > 1<<62 || from > to ||
+		to > model.MaxBodyBytes {
+		return bodyReader{}, model.Errorf(model.CodeInvalidArgument, "read",
+			"bytes %d to %d of a record of %d bytes at %d of volume %d cannot exist", from, to, at.RecordBytes,
+			at.Offset, id)
 	}
-	vol, err := v.find(op, id)
+	return bodyReader{
+		volume: id, offset: int64(at.Offset), recordBytes: int(at.RecordBytes), crc: at.HeaderCRC,
+		from: int(from), to: int(to),
+	}, nil
+}
+
+// read calls use with a reader of the copy, and records the damage that it finds.
+func (v *Store) read(id model.VolumeID, at Placed, from, to uint64, use func(bodyReader) error) error {
+	r, err := newBodyReader(id, at, from, to)
 	if err != nil {
-		return dst, err
+		return err
+	}
+	vol, err := v.find("read", id)
+	if err != nil {
+		return err
 	}
 	h, err := v.handles.take(vol)
 	if err != nil {
-		return dst, vol.readError(offset, recordBytes, err)
+		return vol.readError(at.Offset, at.RecordBytes, err)
 	}
-	r := bodyReader{
-		file: h.file, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC,
-		from: int(from), to: int(to),
-	}
-	out, err := r.read(dst)
+	r.file = h.file
+	err = use(r)
 	v.handles.release(h)
 	if err != nil {
-		err = vol.readError(offset, recordBytes, err)
+		err = vol.readError(at.Offset, at.RecordBytes, err)
 		if model.CodeOf(err) == model.CodeCorrupt {
 			v.suspect(id)
 			v.damagedReads.Add(1)
 		}
-		return dst, err
 	}
-	return out, nil
+	return err
 }
 
 // DamagedReads returns how often ReadBody has met damage.
@@ -137,8 +157,17 @@ func (r *bodyReader) read(dst []byte) ([]byte, error) {
 	return append(dst, body[r.from:r.to]...), nil
 }
 
-// header decodes the header at the start of p and checks that it is the one asked for.
+// header is anyHeader for a record with its whole body.
 func (r *bodyReader) header(p []byte) (recordHeader, error) {
+	h, err := r.anyHeader(p)
+	if err == nil && h.fragment.Scheme.Coded() {
+		err = errFragment
+	}
+	return h, err
+}
+
+// anyHeader decodes the header at the start of p and checks that it is the one asked for.
+func (r *bodyReader) anyHeader(p []byte) (recordHeader, error) {
 	h, err := decodeHeader(p)
 	switch {
 	case err != nil:

@@ -15,9 +15,11 @@ import (
 // Receive makes an empty copy, durably, that is filled from other copies. It can never take appends, and it is complete
 // only when Settle has sealed it. After a crash, filling resumes from its last intact record. conflict: there is a copy
 // already.
-func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) error {
+func (v *Store) Receive(
+	tier model.Tier, id model.VolumeID, generation, replicaGen uint64, fragment model.Fragment,
+) error {
 	const op = "receive volume"
-	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	vol, err := newVolume(op, tier, id, generation, replicaGen, fragment)
 	if err != nil {
 		return err
 	}
@@ -125,11 +127,11 @@ func (v *volume) sameDigest(op string, want, got []byte) error {
 		"the copy of volume %d has its full length but other bytes than were sealed", v.id)
 }
 
-// unreadable maps a read error to corrupt if the file is too short or the disk returns EIO, and otherwise to
-// unavailable.
+// unreadable maps a read error to corrupt if the file is damaged or too short, or the disk returns EIO, and
+// otherwise to unavailable.
 func unreadable(op string, vol *volume, err error) error {
 	code := model.CodeUnavailable
-	if errors.Is(err, syscall.EIO) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, syscall.EIO) || errors.Is(err, io.ErrUnexpectedEOF) || isMismatch(err) {
 		code = model.CodeCorrupt
 	}
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
@@ -138,6 +140,13 @@ func unreadable(op string, vol *volume, err error) error {
 // checkRecords verifies every record up to end, which must be a record boundary. It returns the digest.
 func (v *Store) checkRecords(vol *volume, end uint64) (digest []byte, _ error) {
 	const op = "check volume"
+	if vol.meta.fragment.Scheme.Coded() {
+		digest, err := v.digest(vol, end)
+		if err != nil {
+			err = unreadable(op, vol, err)
+		}
+		return digest, err
+	}
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))
 	if err != nil {
 		return nil, files.Unavailable(err, op, "volume %d cannot be opened", vol.id)

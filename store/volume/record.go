@@ -1,18 +1,21 @@
 package volume
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/store/erasure"
 )
 
 // A record is one piece of a file in a volume:
 //
 //	offset size
 //	0      4    magic "TCRD"
-//	4      1    format version
+//	4      1    format version and flags
 //	5      1    tenant length t
 //	6      2    path length p
 //	8      4    crc32c of the header without this field
@@ -23,29 +26,40 @@ import (
 //	40     8    sequence
 //	48     4    part
 //	52     4    parts
-//	56     t    tenant
-//	56+t   p    path
+//	56     8    if it is coded: fragment (1), scheme (2), zero (1), crc32c of the whole body (4)
+//	…      16   if it is encoded: content length (4), crc32c of the content (4), key id (8)
+//	…      t    tenant
+//	…      p    path
 //	…      4·n  crc32c of each 64 KiB block of the body, n = ⌈b / 64 KiB⌉
 //	…      b    body
 //
 // Everything before the body is the header. Because it holds the body's block
 // checksums, its own checksum identifies the whole record. Numbers are
 // little-endian.
+//
+// A member of a coded volume stores one fragment in place of the body, and the block checksums of all fragments. The
+// header's checksum leaves out the fragment's index, so it is the same on all members.
 const (
 	recordMagic      = 0x44524354 // "TCRD"
 	recordVersion    = 1
 	recordFixedBytes = 56
 	recordCRCOffset  = 8
 
+	recordCoded, recordCodedBytes     = 0x40, 8
+	recordEncoded, recordEncodedBytes = 0x80, 16
+	recordIndexOffset                 = recordFixedBytes
+
 	// recordBlock is the unit of the body that is checksummed separately, so that a range of a large record can be read
 	// without reading the rest.
-	recordBlock = 64 << 10
+	recordBlock = erasure.BlockBytes
 
-	maxRecordBlocks = (model.MaxExtentBytes + recordBlock - 1) / recordBlock
-	maxHeaderBytes  = recordFixedBytes + model.MaxTenantBytes + model.MaxStoredPathBytes + 4*maxRecordBlocks
+	maxRecordBlocks = (model.MaxBodyBytes/recordBlock/model.MinDataFragments + 1) *
+		(model.MinDataFragments + model.MaxParityFragments)
+	maxHeaderBytes = recordFixedBytes + recordCodedBytes + recordEncodedBytes + model.MaxTenantBytes +
+		model.MaxStoredPathBytes + 4*maxRecordBlocks
 
 	// MaxRecordBytes bounds a whole record.
-	MaxRecordBytes = maxHeaderBytes + model.MaxExtentBytes
+	MaxRecordBytes = maxHeaderBytes + model.MaxBodyBytes
 )
 
 var (
@@ -58,13 +72,15 @@ type Record struct {
 	Tenant, Path      string
 	Session, Sequence uint64
 	Part, Parts       uint32
-	Body              []byte // up to model.MaxExtentBytes
+	Body              []byte // up to model.MaxBodyBytes; in a coded volume, the member's fragment
+	Encoding          model.Encoding
+	Coded             *erasure.Checksums // nil in a replicated volume
 }
 
 // Placed is the location of a record in its volume.
 type Placed struct {
 	Offset      uint64 // of the record in the volume file
-	RecordBytes uint64 // header and body
+	RecordBytes uint64 // header, and body or fragment
 	BodyBytes   uint64
 	HeaderCRC   uint32 // identifies header and body
 }
@@ -79,23 +95,41 @@ type recordHeader struct {
 	tenantBytes        int
 	pathBytes          int
 	bodyBytes          int
+	fragment           model.Fragment
+	encoded            bool
 	raw                []byte // the whole header
 }
 
 func blocksOf(body int) int { return (body + recordBlock - 1) / recordBlock }
 
-func headerBytes(tenant, path, body int) int {
-	return recordFixedBytes + tenant + path + 4*blocksOf(body)
+// namesAt returns the offset of the tenant in a header.
+func namesAt(coded, encoded bool) int {
+	at := recordFixedBytes
+	if coded {
+		at += recordCodedBytes
+	}
+	if encoded {
+		at += recordEncodedBytes
+	}
+	return at
 }
 
-func (h *recordHeader) bytes() int       { return headerBytes(h.tenantBytes, h.pathBytes, h.bodyBytes) }
-func (h *recordHeader) recordBytes() int { return h.bytes() + h.bodyBytes }
-func (h *recordHeader) tenant() []byte   { return h.raw[recordFixedBytes:][:h.tenantBytes] }
-func (h *recordHeader) path() []byte     { return h.raw[recordFixedBytes+h.tenantBytes:][:h.pathBytes] }
+func (h *recordHeader) bytes() int {
+	return h.namesAt() + h.tenantBytes + h.pathBytes + erasure.ChecksumBytes(h.fragment.Scheme, h.bodyBytes)
+}
 
-// blockCRC is the checksum of the i-th block of the body.
+func (h *recordHeader) namesAt() int { return namesAt(h.fragment.Scheme.Coded(), h.encoded) }
+func (h *recordHeader) memberBytes() int {
+	return int(h.fragment.Scheme.MemberBytes(uint64(h.bodyBytes)))
+}
+func (h *recordHeader) recordBytes() int  { return h.bytes() + h.memberBytes() }
+func (h *recordHeader) tenant() []byte    { return h.raw[h.namesAt():][:h.tenantBytes] }
+func (h *recordHeader) path() []byte      { return h.raw[h.namesAt()+h.tenantBytes:][:h.pathBytes] }
+func (h *recordHeader) checksums() []byte { return h.raw[h.namesAt()+h.tenantBytes+h.pathBytes:] }
+
+// blockCRC is the checksum of the i-th block that this member stores.
 func (h *recordHeader) blockCRC(i int) uint32 {
-	return le.Uint32(h.raw[recordFixedBytes+h.tenantBytes+h.pathBytes+4*i:])
+	return le.Uint32(h.checksums()[4*(h.fragment.Index*blocksOf(h.memberBytes())+i):])
 }
 
 // placed describes the record at offset.
@@ -107,23 +141,59 @@ func (h *recordHeader) placed(offset uint64) Placed {
 
 // record copies the names and refers to body.
 func (h *recordHeader) record(body []byte) Record {
-	return Record{
+	r := Record{
 		Tenant: string(h.tenant()), Path: string(h.path()), Session: h.session, Sequence: h.sequence,
 		Part: h.part, Parts: h.parts, Body: body,
 	}
+	if h.fragment.Scheme.Coded() {
+		r.Coded = &erasure.Checksums{
+			BodyBytes: h.bodyBytes, BodyCRC: le.Uint32(h.raw[recordIndexOffset+4:]),
+			Blocks: slices.Clone(h.checksums()),
+		}
+	}
+	if h.encoded {
+		p := h.raw[h.namesAt()-recordEncodedBytes:]
+		r.Encoding = model.Encoding{ContentBytes: le.Uint32(p), CRC: le.Uint32(p[4:]),
+			Key: model.KeyID(le.Uint64(p[8:]))}
+	}
+	return r
+}
+
+func (r *Record) bodyBytes() int {
+	if r.Coded != nil {
+		return r.Coded.BodyBytes
+	}
+	return len(r.Body)
+}
+
+// ContentCRC returns the CRC-32C of the content. It needs the body only if the record is neither coded nor encoded.
+func (r *Record) ContentCRC() uint32 {
+	switch {
+	case r.Encoding != model.Encoding{}:
+		return r.Encoding.CRC
+	case r.Coded != nil:
+		return r.Coded.BodyCRC
+	}
+	return crc32.Checksum(r.Body, castagnoli)
 }
 
 // RecordsBytes returns the size of the records in a volume file, including headers.
 func RecordsBytes(recs []Record) uint64 {
 	sum := 0
 	for i := range recs {
-		sum += headerBytes(len(recs[i].Tenant), len(recs[i].Path), len(recs[i].Body)) + len(recs[i].Body)
+		r := &recs[i]
+		sum += namesAt(r.Coded != nil, r.Encoding != model.Encoding{}) + len(r.Tenant) + len(r.Path) + len(r.Body)
+		if r.Coded != nil {
+			sum += len(r.Coded.Blocks)
+		} else {
+			sum += 4 * blocksOf(len(r.Body))
+		}
 	}
 	return uint64(sum)
 }
 
-// checkRecord returns an error if a record exceeds the limits of the format.
-func checkRecord(r *Record) error {
+// checkRecord returns an error if a record exceeds the limits of the format, or is not for a member with fragment f.
+func checkRecord(r *Record, f model.Fragment) error {
 	const op = "append"
 	switch {
 	case len(r.Tenant) > model.MaxTenantBytes:
@@ -132,34 +202,59 @@ func checkRecord(r *Record) error {
 	case len(r.Path) > model.MaxStoredPathBytes:
 		return model.Errorf(model.CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed",
 			len(r.Path), model.MaxStoredPathBytes)
-	case len(r.Body) > model.MaxExtentBytes:
+	case len(r.Body) > model.MaxBodyBytes:
 		return model.Errorf(model.CodeInvalidArgument, op,
-			"the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxExtentBytes)
+			"the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxBodyBytes)
+	case (r.Coded != nil) != f.Scheme.Coded() || r.Coded != nil && !isFragment(r, f):
+		return model.Errorf(model.CodeInvalidArgument, op, "the record is not the fragment that this member stores")
 	}
 	return nil
 }
 
+// isFragment reports whether the body of a coded record matches the checksums of fragment f.
+func isFragment(r *Record, f model.Fragment) bool {
+	size := r.Coded.BodyBytes
+	return size <= model.MaxBodyBytes && uint64(len(r.Body)) == f.Scheme.MemberBytes(uint64(size)) &&
+		len(r.Coded.Blocks) == erasure.ChecksumBytes(f.Scheme, size) &&
+		bytes.HasPrefix(r.Coded.Blocks[4*f.Index*blocksOf(len(r.Body)):], appendChecksums(nil, r.Body))
+}
+
+func appendChecksums(buf, body []byte) []byte {
+	for block := range slices.Chunk(body, recordBlock) {
+		buf = le.AppendUint32(buf, crc32.Checksum(block, castagnoli))
+	}
+	return buf
+}
+
 // appendRecordHeader appends the header of a checked record to buf and returns
 // its checksum.
-func appendRecordHeader(buf []byte, volume, generation uint64, r *Record) ([]byte, uint32) {
+func appendRecordHeader(buf []byte, volume, generation uint64, r *Record, f model.Fragment) ([]byte, uint32) {
 	start := len(buf)
 	buf = le.AppendUint32(buf, recordMagic)
 	buf = append(buf, recordVersion, byte(len(r.Tenant)))
 	buf = le.AppendUint16(buf, uint16(len(r.Path)))
 	buf = le.AppendUint32(buf, 0) // the checksum, below
-	buf = le.AppendUint32(buf, uint32(len(r.Body)))
+	buf = le.AppendUint32(buf, uint32(r.bodyBytes()))
 	buf = le.AppendUint64(buf, volume)
 	buf = le.AppendUint64(buf, generation)
 	buf = le.AppendUint64(buf, r.Session)
 	buf = le.AppendUint64(buf, r.Sequence)
 	buf = le.AppendUint32(buf, r.Part)
 	buf = le.AppendUint32(buf, r.Parts)
+	if r.Coded != nil {
+		buf[start+4] |= recordCoded
+		buf = le.AppendUint32(append(appendFragment(buf, f), 0), r.Coded.BodyCRC)
+	}
+	if e := r.Encoding; e != (model.Encoding{}) {
+		buf[start+4] |= recordEncoded
+		buf = le.AppendUint64(le.AppendUint32(le.AppendUint32(buf, e.ContentBytes), e.CRC), uint64(e.Key))
+	}
 	buf = append(buf, r.Tenant...)
 	buf = append(buf, r.Path...)
-	for body := r.Body; len(body) > 0; {
-		n := min(len(body), recordBlock)
-		buf = le.AppendUint32(buf, crc32.Checksum(body[:n], castagnoli))
-		body = body[n:]
+	if r.Coded != nil {
+		buf = append(buf, r.Coded.Blocks...)
+	} else {
+		buf = appendChecksums(buf, r.Body)
 	}
 	crc := headerCRC(buf[start:])
 	le.PutUint32(buf[start+recordCRCOffset:], crc)
@@ -168,6 +263,10 @@ func appendRecordHeader(buf []byte, volume, generation uint64, r *Record) ([]byt
 
 func headerCRC(header []byte) uint32 {
 	crc := crc32.Update(0, castagnoli, header[:recordCRCOffset])
+	if header[4]&recordCoded != 0 {
+		crc = crc32.Update(crc, castagnoli, header[recordCRCOffset+4:recordIndexOffset])
+		return crc32.Update(crc, castagnoli, header[recordIndexOffset+1:])
+	}
 	return crc32.Update(crc, castagnoli, header[recordCRCOffset+4:])
 }
 
@@ -199,12 +298,21 @@ func decodeFixed(p []byte) (recordHeader, error) {
 	switch {
 	case le.Uint32(p) != recordMagic:
 		return recordHeader{}, errRecordMagic
-	case p[4] != recordVersion:
+	case p[4]&^(recordCoded|recordEncoded) != recordVersion:
 		return recordHeader{}, errRecordVersion
-	case h.tenantBytes > model.MaxTenantBytes, h.pathBytes > model.MaxStoredPathBytes, body > model.MaxExtentBytes:
+	case h.tenantBytes > model.MaxTenantBytes, h.pathBytes > model.MaxStoredPathBytes, body > model.MaxBodyBytes:
 		return recordHeader{}, errRecordLimits
 	}
-	h.bodyBytes = int(body)
+	h.bodyBytes, h.encoded = int(body), p[4]&recordEncoded != 0
+	if p[4]&recordCoded != 0 {
+		if p = p[recordIndexOffset:]; len(p) < recordCodedBytes {
+			return recordHeader{}, errRecordShort
+		}
+		h.fragment = decodeFragment(p)
+		if !h.fragment.Scheme.Coded() || !h.fragment.Valid() {
+			return recordHeader{}, errRecordLimits
+		}
+	}
 	return h, nil
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func encodeRecord(r Record) []byte {
-	buf, _ := appendRecordHeader(nil, 7, 3, &r)
+	buf, _ := appendRecordHeader(nil, 7, 3, &r, model.Fragment{})
 	return append(buf, r.Body...)
 }
 
@@ -65,9 +65,9 @@ func TestRecord_RefusesWhatIsBeyondItsLimits(t *testing.T) {
 	for name, r := range map[string]Record{
 		"tenant": {Tenant: strings.Repeat("a", model.MaxTenantBytes+1)},
 		"path":   {Path: strings.Repeat("a", model.MaxStoredPathBytes+1)},
-		"body":   {Body: make([]byte, model.MaxExtentBytes+1)},
+		"body":   {Body: make([]byte, model.MaxBodyBytes+1)},
 	} {
-		storetest.AssertCode(t, model.CodeInvalidArgument, checkRecord(&r), name)
+		storetest.AssertCode(t, model.CodeInvalidArgument, checkRecord(&r, model.Fragment{}), name)
 	}
 }
 
@@ -88,7 +88,8 @@ func FuzzRecordDecoder(f *testing.F) {
 		again, crc := appendRecordHeader(nil, h.volume, h.generation, &Record{
 			Tenant: string(h.tenant()), Path: string(h.path()), Session: h.session, Sequence: h.sequence,
 			Part: h.part, Parts: h.parts, Body: got,
-		})
+		}, model.Fragment{})
+
 		if crc != h.crc || !bytes.Equal(append(again, got...), p[:h.recordBytes()]) {
 			t.Fatal("what was decoded does not encode to the same bytes")
 		}

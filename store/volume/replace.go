@@ -21,9 +21,11 @@ type Replacement struct {
 }
 
 // Replace begins a replacement of a sealed volume's copy.
-func (v *Store) Replace(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Replacement, error) {
+func (v *Store) Replace(
+	tier model.Tier, id model.VolumeID, generation, replicaGen uint64, fragment model.Fragment,
+) (*Replacement, error) {
 	const op = "replace copy"
-	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	vol, err := newVolume(op, tier, id, generation, replicaGen, fragment)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +36,7 @@ func (v *Store) Replace(tier model.Tier, id model.VolumeID, generation, replicaG
 	v.opening.Unlock()
 	r := &Replacement{volumes: v, name: name, end: DataStart, vol: vol}
 	if r.file, err = files.CreateTmp(v.fs, name); err == nil {
-		_, err = r.file.WriteAt(encodeVolumeHeader(tier, id), 0)
+		_, err = r.file.WriteAt(vol.meta.fileHeader(), 0)
 	}
 	if err != nil {
 		return nil, files.Unavailable(errors.Join(err, r.Discard()), op,
@@ -73,7 +75,9 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	if err := r.file.Sync(); err != nil {
 		return nil, files.Unavailable(err, op, "%s", what)
 	}
-	if digest, err = digestOf(r.file, r.end); err != nil {
+	if digest, err = vol.meta.digestOf(r.file, r.end); isMismatch(err) {
+		return nil, unreadable(op, vol, err)
+	} else if err != nil {
 		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if len(want) > 0 {

@@ -61,7 +61,7 @@ func TestReplace_ThatIsNotWhatWasSealedChangesNothing(t *testing.T) {
 	require.NoError(t, s.olderCopy(fsys, len(s.bytes), true))
 	v := openVolumes(t, fsys)
 	for _, want := range [][]byte{s.digest, nil} {
-		r, err := v.Replace(1, 5, 2, 7)
+		r, err := v.Replace(1, 5, 2, 7, model.Fragment{})
 		require.NoError(t, err)
 		p := append([]byte(nil), s.bytes[DataStart:]...)
 		p[300] ^= 1
@@ -69,7 +69,7 @@ func TestReplace_ThatIsNotWhatWasSealedChangesNothing(t *testing.T) {
 		_, err = r.Finish(want, "a test")
 		storetest.AssertCode(t, model.CodeCorrupt, err)
 	}
-	r, err := v.Replace(1, 5, 2, 2)
+	r, err := v.Replace(1, 5, 2, 2, model.Fragment{})
 	require.NoError(t, err)
 	require.NoError(t, r.Fill(DataStart, s.bytes[DataStart:]))
 	_, err = r.Finish(s.digest, "a test")

@@ -12,7 +12,8 @@ import (
 )
 
 // Seal fences a copy, ends its writer and stores end and the digest of the file
-// up to it; the bytes beyond stay. It returns the digest: XXH3-128 of [0,end).
+// up to it; the bytes beyond stay. It returns the digest: XXH3-128 of [0,end),
+// or of the record headers in a coded volume.
 // Sealing again at the same end returns what is stored.
 //
 // Every record is verified first. All other copies will be compared with this digest, so it must not cover bytes that
@@ -69,16 +70,11 @@ func (v *Store) digest(vol *volume, end uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum, err := digestOf(f, end)
+	sum, err := vol.meta.digestOf(f, end)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	return sum, nil
-}
-
-// digestOf reads the file up to end.
-func digestOf(f vfs.File, end uint64) ([]byte, error) {
-	return newDigester(f, end).sum()
 }
 
 // digester computes the digest of a file from the reads of a scan, so that the file is read only once.

@@ -27,7 +27,7 @@ func newSource(t *testing.T) *sealedSource {
 	t.Helper()
 	fsys := newVolumeFS(t)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(1, 5, 1, 1)
+	w, err := v.Create(1, 5, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	s := &sealedSource{recs: records(100, 5000, 10, 70_000)}
 	s.placed = mustAppend(t, w, s.recs)
@@ -85,7 +85,7 @@ func (s *sealedSource) settle(v *Store) error {
 			return err
 		}
 	}
-	if err := v.Receive(1, 5, 2, 7); err != nil {
+	if err := v.Receive(1, 5, 2, 7, model.Fragment{}); err != nil {
 		return err
 	}
 	if err := s.fill(v); err != nil {
@@ -96,7 +96,7 @@ func (s *sealedSource) settle(v *Store) error {
 }
 
 func (s *sealedSource) replace(v *Store) error {
-	r, err := v.Replace(1, 5, 2, 7)
+	r, err := v.Replace(1, 5, 2, 7, model.Fragment{})
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (s *sealedSource) olderCopy(fsys *vfs.MemFS, bytes int, other bool) error {
 	if err != nil {
 		return err
 	}
-	if err := v.Receive(1, 5, 2, 3); err != nil {
+	if err := v.Receive(1, 5, 2, 3, model.Fragment{}); err != nil {
 		return err
 	}
 	p := append([]byte(nil), s.bytes[DataStart:bytes]...)

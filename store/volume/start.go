@@ -176,11 +176,16 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 	if err := vfs.ReadFull(f, header, 0); err != nil {
 		return 0, "", err
 	}
-	if !bytes.Equal(header, encodeVolumeHeader(v.tier, v.id)) {
+	expected := v.meta
+	if v.broken && size >= DataStart {
+		expected.fragment = decodeFragment(header[13:])
+	}
+	if !bytes.Equal(header, expected.fileHeader()) {
 		v.broken = true
 		return 0, fmt.Sprintf("%s is damaged: the first %d bytes are not the header of volume %d of tier %d",
 			name, DataStart, v.id, v.tier), nil
 	}
+	v.meta.fragment = expected.fragment
 	meta, from := v.meta, v.meta.watermark
 	if v.broken {
 		// Without the meta, accept records of any generation.

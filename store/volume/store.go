@@ -23,6 +23,7 @@ type Options struct {
 type State struct {
 	Tier           model.Tier
 	ID             model.VolumeID
+	Fragment       model.Fragment
 	Generation     uint64
 	ReplicaGen     uint64
 	End            uint64 // the end of the intact records
@@ -88,7 +89,7 @@ func (v *volume) publish(end, watermark uint64, damage string) {
 	v.state = State{
 		Tier: v.tier, ID: v.id, Generation: v.meta.generation, ReplicaGen: v.meta.replicaGen,
 		End: end, Watermark: watermark, Fenced: v.meta.fenced, Sealed: v.meta.sealed, Damage: damage,
-		Broken: v.broken, Partial: v.meta.received && !v.meta.sealed,
+		Fragment: v.meta.fragment, Broken: v.broken, Partial: v.meta.received && !v.meta.sealed,
 	}
 }
 

@@ -57,7 +57,7 @@ func assertReadable(t *testing.T, v *Store, id model.VolumeID, recs []Record, pl
 func TestVolume_ReadsEveryRangeOfEveryRecord(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		v := openVolumes(t, fsys)
-		w, err := v.Create(model.TierCritical, 9, 1, 1)
+		w, err := v.Create(model.TierCritical, 9, 1, 1, model.Fragment{})
 		require.NoError(t, err)
 		recs := records(0, 10, 1024, recordBlock-1, recordBlock, wholeRead, 3*recordBlock, 3*recordBlock+100, 1<<20+1)
 		placed := mustAppend(t, w, recs)
@@ -96,7 +96,7 @@ func TestVolume_ReadsEveryRangeOfEveryRecord(t *testing.T) {
 func TestVolume_AReadTellsDamageFromBehindFromMissing(t *testing.T) {
 	fsys := vfs.NewMemFS(1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierImportant, 4, 1, 1)
+	w, err := v.Create(model.TierImportant, 4, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	recs := records(100, 5*recordBlock, 100)
 	placed := mustAppend(t, w, recs)
@@ -148,7 +148,7 @@ func TestVolume_AReadTellsDamageFromBehindFromMissing(t *testing.T) {
 func TestVolume_ReopenTruncatesTheTornTail(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		v := openVolumes(t, fsys)
-		w, err := v.Create(model.TierCritical, 1, 1, 10)
+		w, err := v.Create(model.TierCritical, 1, 1, 10, model.Fragment{})
 		require.NoError(t, err)
 		recs := records(100, 200, 70_000)
 		placed := mustAppend(t, w, recs)
@@ -186,7 +186,7 @@ func TestVolume_ReopenTruncatesTheTornTail(t *testing.T) {
 func TestVolume_RecordsOfACutOffGenerationStayCutOff(t *testing.T) {
 	fsys := vfs.NewMemFS(1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	recs := records(100, 100, 100)
 	placed := mustAppend(t, w, recs)
@@ -207,7 +207,7 @@ func TestVolume_RecordsOfACutOffGenerationStayCutOff(t *testing.T) {
 func TestVolume_AFenceEndsAppendsForGood(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		v := openVolumes(t, fsys)
-		w, err := v.Create(model.TierRebuildable, 1, 5, 1)
+		w, err := v.Create(model.TierRebuildable, 1, 5, 1, model.Fragment{})
 		require.NoError(t, err)
 		recs := records(100, 100)
 		_, err = w.AppendBatch(recs, false)
@@ -248,7 +248,7 @@ func TestVolume_AFenceEndsAppendsForGood(t *testing.T) {
 func TestVolume_OneBatchOfSmallRecordsIsOneWrite(t *testing.T) {
 	fsys := vfs.NewMemFS(1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierCritical, 1, 1, 1)
+	w, err := v.Create(model.TierCritical, 1, 1, 1, model.Fragment{})
 	require.NoError(t, err)
 	mustAppend(t, w, records(1))
 	before := fsys.Mutations()

@@ -12,7 +12,11 @@ import (
 // Walk visits the records of a volume in order, starting at the record boundary from (DataStart for all). It reads only
 // headers, so rec has no body and bodies are not verified. It skips damaged bytes up to the next intact record, so it
 // may visit records beyond State.End.
-func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) (err error) {
+func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) error {
+	return v.walk(id, from, func(h *recordHeader, offset uint64) error { return fn(h.record(nil), h.placed(offset)) })
+}
+
+func (v *Store) walk(id model.VolumeID, from uint64, fn func(*recordHeader, uint64) error) (err error) {
 	_, f, err := v.openToRead("walk volume", id)
 	if err != nil {
 		return err
@@ -40,7 +44,7 @@ func (v *Store) Header(id model.VolumeID, offset uint64) (found Record, err erro
 	return found, model.Errorf(model.CodeUnavailable, "read header", "volume %d has no record at %d", id, offset)
 }
 
-func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, Placed) error) error {
+func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(*recordHeader, uint64) error) error {
 	buf := make([]byte, maxHeaderBytes)
 	var p []byte // what was read from off on; one read has the headers of several small records
 	for off < end {
@@ -53,7 +57,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 			h, err = decodeHeader(p)
 		}
 		if err == nil && h.volume == uint64(id) && off+int64(h.recordBytes()) <= end {
-			if err := fn(h.record(nil), h.placed(uint64(off))); err != nil {
+			if err := fn(&h, uint64(off)); err != nil {
 				return err
 			}
 			off, p = off+int64(h.recordBytes()), p[min(len(p), h.recordBytes()):]

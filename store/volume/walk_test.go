@@ -13,7 +13,7 @@ import (
 func TestWalk_SeesEveryHeaderFromABoundaryOnAndPassesOverWhatIsNone(t *testing.T) {
 	fsys := vfs.NewMemFS(1)
 	v := openVolumes(t, fsys)
-	w, err := v.Create(model.TierCritical, 1, 1, 10)
+	w, err := v.Create(model.TierCritical, 1, 1, 10, model.Fragment{})
 	require.NoError(t, err)
 	recs := records(100, 200_000, 300, 70_000)
 	placed := mustAppend(t, w, recs)

@@ -45,8 +45,9 @@ type Writer struct {
 // unavailable when the disk failed (see Poisoned).
 func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err error) {
 	const op = "append"
+	fragment := w.volume.snapshot().Fragment
 	for i := range recs {
-		if err := checkRecord(&recs[i]); err != nil {
+		if err := checkRecord(&recs[i], fragment); err != nil {
 			return nil, err
 		}
 	}
@@ -102,9 +103,9 @@ func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64
 		}
 		var crc uint32
 		before := len(buf)
-		buf, crc = appendRecordHeader(buf, uint64(w.volume.id), w.generation, r)
+		buf, crc = appendRecordHeader(buf, uint64(w.volume.id), w.generation, r, w.volume.meta.fragment)
 		p := Placed{
-			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(len(r.Body)),
+			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(r.bodyBytes()),
 			HeaderCRC: crc,
 		}
 		if len(r.Body) < directBody {

@@ -30,10 +30,16 @@ type ghost struct {
 	from, to uint64
 }
 
-func (g ghost) weight() int64  { return int64(g.to-g.from) + entryBytes }
-func (p *piece) weight() int64 { return int64(cap(p.body)) + entryBytes }
-func (p *piece) ghost() ghost  { return ghost{p.block, p.from, p.to} }
-func (c *cache) bytes() int64  { return c.cold.bytes + c.hot.bytes }
+func (g ghost) weight() int64 { return int64(g.to-g.from) + entryBytes }
+func (p *piece) ghost() ghost { return ghost{p.block, p.from, p.to} }
+func (c *cache) bytes() int64 { return c.cold.bytes + c.hot.bytes }
+
+func (p *piece) weight() int64 {
+	if p.read != nil {
+		return int64(p.read.HeldBytes()) + entryBytes
+	}
+	return int64(cap(p.body)) + entryBytes
+}
 
 func (c *cache) add(p *piece) {
 	c.insert(p, p.served > p.bytes() || c.ghosts[p.ghost()] > 0)

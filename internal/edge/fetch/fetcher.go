@@ -43,7 +43,7 @@ type Config struct {
 
 // Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
 // makes no progress for the budget in its header.
-type Send func(ctx context.Context, node string, msg *messages.ReadExtent) ([]byte, error)
+type Send func(ctx context.Context, node string, msg *messages.ReadExtent) (*messages.ReadExtentReply, error)
 
 // Stats counts bytes of content.
 type Stats struct {
@@ -66,6 +66,7 @@ type Fetcher struct {
 	ahead        int64                // bytes that readers have prefetched and not passed
 	readers      uint64               // id of the newest
 	starting     []*attempt           // sent by unlock
+	decoding     []*piece             // decoded by unlock
 	ticking      bool
 	stats        Stats
 }
@@ -97,19 +98,22 @@ func (f *Fetcher) Stats() Stats {
 func (f *Fetcher) unlock() {
 	f.small.dispatch()
 	f.large.dispatch()
-	starting := f.starting
-	f.starting = nil
+	starting, decoding := f.starting, f.decoding
+	f.starting, f.decoding = nil, nil
 	if !f.ticking && f.small.inFlight.Len()+f.large.inFlight.Len() > 0 {
 		f.ticking = true
 		f.cfg.Env.After(reads.MinHedgeDelay, f.tick)
 	}
 	f.mu.Unlock()
+	for _, p := range decoding {
+		f.cfg.Env.Go(func() { f.decode(p) })
+	}
 	for _, a := range starting {
 		f.cfg.Env.Go(func() {
-			body, err := f.send(a.ctx, a.holder.Node, a.request())
+			reply, err := f.send(a.ctx, a.holder.Node, a.request())
 			f.mu.Lock()
 			defer f.unlock()
-			a.piece.lane.onReply(a, body, err)
+			a.piece.lane.onReply(a, reply, err)
 		})
 	}
 }

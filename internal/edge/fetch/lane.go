@@ -47,6 +47,8 @@ type attempt struct {
 	piece    *piece
 	src      *Source
 	holder   Holder
+	index    int // of holder in src
+	hedged   bool
 	peer     *peer
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -57,10 +59,22 @@ type attempt struct {
 }
 
 func (a *attempt) request() *messages.ReadExtent {
-	return &messages.ReadExtent{
-		Header: &messages.Header{BudgetMs: a.src.timeout(a.holder).Milliseconds()},
-		Extent: a.src.Extent, From: a.piece.from, To: a.piece.to,
+	m := &messages.ReadExtent{
+		Header: &messages.Header{BudgetMs: a.src.timeout(a.holder).Milliseconds()}, Extent: a.src.Extent,
 	}
+	if m.From, m.To = a.piece.requested(); a.src.Scheme.Coded() {
+		m.Fragment = &a.holder.Fragment
+	}
+	return m
+}
+
+// lose records that a hedge has made the attempt unnecessary, if it had one.
+func (a *attempt) lose(now time.Time) *attempt {
+	if a.hedged {
+		a.peer.stuck = !a.peer.active.After(a.sent)
+		a.peer.estimate = reads.AfterLoss(now.Sub(a.sent), a.load, a.peer.stuck)
+	}
+	return a
 }
 
 func newLane(f *Fetcher, largest int64) lane {
@@ -85,16 +99,19 @@ func (l *lane) peer(node string) *peer {
 }
 
 func (l *lane) enqueue(p *piece) {
+	if l.changed = true; p.queued {
+		return
+	}
 	i := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].turn > p.turn })
-	l.queue, l.changed = slices.Insert(l.queue, i, p), true
+	l.queue, p.queued = slices.Insert(l.queue, i, p), true
 }
 
 // view describes the holders of a piece for the rules. The result is valid until the next call.
 func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 	// A probe may have to be hedged, so it needs the budget.
-	mayProbe := len(p.attempts) == 0 && l.budget.Covers(p.cost())
+	mayProbe := (len(p.attempts) == 0 || p.read != nil) && l.budget.Covers(p.requestCost())
 	l.views = l.views[:0]
-	for _, h := range p.src.Holders {
+	for i, h := range p.src.Holders {
 		peer := l.peer(h.Node)
 		v := reads.Holder{
 			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
@@ -104,7 +121,8 @@ func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 			v.Quiet = now.Sub(peer.active)
 		}
 		switch {
-		case p.failed[h.Node] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer:
+		case p.failed[h.Node] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer, p.read != nil &&
+			p.read.Asked(i):
 			v.Standing = reads.Excluded
 		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
 			v.Estimate = reads.Estimate{}
@@ -118,31 +136,38 @@ func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 
 // dispatch sends the queued pieces whose holders have room, and fails those that have no holder left.
 func (l *lane) dispatch() {
-	if !l.changed || len(l.queue) == 0 {
-		return
+	for l.changed && len(l.queue) > 0 {
+		now := l.now()
+		clear(l.blocked)
+		l.changed = false
+		l.queue = slices.DeleteFunc(l.queue, func(p *piece) bool {
+			p.queued = !l.dispatchPiece(p, now)
+			return !p.queued
+		})
 	}
-	now := l.now()
-	clear(l.blocked)
-	l.queue = slices.DeleteFunc(l.queue, func(p *piece) bool {
-		switch {
-		case p.err != nil: // cancelled
-			return true
-		case len(p.failed) == len(p.src.Holders):
-			l.fetcher.finish(p, nil, p.failed)
-			return true
-		case p.failed == nil && l.blocked[p.block.volume], p.chained():
-			return false
-		}
-		views := l.view(p, now)
-		i := reads.Choose(views, p.cost())
-		if i >= 0 {
-			l.start(p, p.src.Holders[i], views[i], now)
-		} else if p.failed == nil {
-			l.blocked[p.block.volume] = true
-		}
-		return i >= 0
-	})
-	l.changed = false
+}
+
+// dispatchPiece returns false if the piece must stay in the queue.
+func (l *lane) dispatchPiece(p *piece, now time.Time) bool {
+	switch {
+	case p.err != nil: // cancelled
+		return true
+	case p.read != nil:
+		return !p.chained() && l.dispatchCoded(p, now)
+	case len(p.failed) == len(p.src.Holders):
+		l.fetcher.finish(p, nil, p.failed)
+		return true
+	case p.failed == nil && l.blocked[p.block.volume], p.chained():
+		return false
+	}
+	views := l.view(p, now)
+	i := reads.Choose(views, p.requestCost())
+	if i >= 0 {
+		l.start(p, i, views[i], now)
+	} else if p.failed == nil {
+		l.blocked[p.block.volume] = true
+	}
+	return i >= 0
 }
 
 // hedge sends late requests to a second holder.
@@ -152,23 +177,31 @@ func (l *lane) hedge() {
 	for e := l.inFlight.Front(); e != nil; e = e.Next() {
 		a := e.Value.(*attempt)
 		p := a.piece
-		if len(p.attempts) > 1 {
+		if p.read == nil && len(p.attempts) > 1 || p.read != nil && a.hedged {
 			continue
 		}
 		request := reads.Request{
-			Cost: p.cost(), Age: now.Sub(a.sent), Expected: a.expected, Distance: a.holder.Distance,
+			Cost: p.requestCost(), Age: now.Sub(a.sent), Expected: a.expected, Distance: a.holder.Distance,
 			Stuck: a.peer.stuck,
 		}
 		views := l.view(p, now)
 		if i := reads.Hedge(request, views, l.budget); i >= 0 {
-			l.budget = l.budget.Spend(p.cost())
-			l.fetcher.stats.Hedged += p.bytes()
-			l.start(p, p.src.Holders[i], views[i], now)
+			l.budget = l.budget.Spend(p.requestCost())
+			l.fetcher.stats.Hedged += p.requestBytes()
+			l.start(p, i, views[i], now)
+			if a.hedged = true; p.read != nil {
+				p.read.Late(a.index)
+				l.enqueue(p) // a single block needs further fragments
+			}
 		}
 	}
 }
 
-func (l *lane) start(p *piece, h Holder, view reads.Holder, now time.Time) {
+func (l *lane) start(p *piece, index int, view reads.Holder, now time.Time) {
+	h := p.src.Holders[index]
+	if p.read != nil {
+		p.read.Ask(index)
+	}
 	for _, other := range p.src.Holders {
 		l.peer(other.Node).skipped++
 	}
@@ -176,10 +209,11 @@ func (l *lane) start(p *piece, h Holder, view reads.Holder, now time.Time) {
 	if peer.inFlight == 0 {
 		peer.active, peer.stuck = now, false
 	}
-	peer.inFlight += p.cost()
+	peer.inFlight += p.requestCost()
 	peer.skipped, peer.estimate = 0, view.Estimate // a probe discards the old estimate
 	a := &attempt{
-		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, expected: view.Expected(p.cost()),
+		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, index: index,
+		expected: view.Expected(p.requestCost()),
 	}
 	a.ctx, a.cancel = context.WithCancel(p.ctx)
 	a.entry = l.inFlight.PushBack(a)
@@ -194,33 +228,36 @@ func (l *lane) end(a *attempt) {
 	l.inFlight.Remove(a.entry)
 	a.entry, l.changed = nil, true
 	a.piece.attempts = slices.DeleteFunc(a.piece.attempts, func(other *attempt) bool { return other == a })
-	a.peer.inFlight -= a.piece.cost()
+	a.peer.inFlight -= a.piece.requestCost()
 	if a.peer.inFlight == 0 {
 		a.peer.active = l.now()
 	}
 }
 
-func (l *lane) onReply(a *attempt, body []byte, err error) {
+func (l *lane) onReply(a *attempt, r *messages.ReadExtentReply, err error) {
 	switch {
 	case a.entry == nil: // it was cancelled
 	case err != nil:
 		l.onFailure(a, err)
 	default:
-		l.onContent(a, body)
+		l.onContent(a, r)
 	}
 }
 
-func (l *lane) onContent(a *attempt, body []byte) {
+func (l *lane) onContent(a *attempt, r *messages.ReadExtentReply) {
 	p, peer, now := a.piece, a.peer, l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
 	peer.active, peer.failed, peer.stuck = now, false, false
-	if loser := p.attempts[0]; loser != a {
-		loser.peer.stuck = !loser.peer.active.After(a.sent)
-		loser.peer.estimate = reads.AfterLoss(now.Sub(loser.sent), loser.load, loser.peer.stuck)
+	l.budget = l.budget.Earn(p.requestCost(), l.largest)
+	l.fetcher.stats.Fetched[a.holder.Distance] += p.requestBytes()
+	if p.read != nil {
+		l.onFragment(a, r, nil)
+		return
 	}
-	l.budget = l.budget.Earn(p.cost(), l.largest)
-	l.fetcher.stats.Fetched[a.holder.Distance] += p.bytes()
-	l.fetcher.finish(p, body, nil)
+	if p.attempts[0] != a {
+		p.attempts[0].lose(now)
+	}
+	l.fetcher.finish(p, r.Body, nil)
 }
 
 // onFailure queues the piece for its other holders. A timeout is charged to the budget, because the content may have
@@ -229,14 +266,18 @@ func (l *lane) onFailure(a *attempt, err error) {
 	p := a.piece
 	a.peer.failed = true
 	if model.CodeOf(err) == model.CodeDeadlineExceeded {
-		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.cost())
-		l.budget = l.budget.Spend(p.cost())
-		l.fetcher.stats.Retried += p.bytes()
+		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.requestCost())
+		l.budget = l.budget.Spend(p.requestCost())
+		l.fetcher.stats.Retried += p.requestBytes()
 		if !a.peer.active.After(a.sent) { // the queue must not wait for a dead holder one window at a time
 			for _, queued := range l.queue {
 				queued.exclude(a, err)
 			}
 		}
+	}
+	if p.read != nil {
+		l.onFragment(a, nil, err)
+		return
 	}
 	l.end(a)
 	p.exclude(a, err)

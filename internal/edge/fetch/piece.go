@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"tiercel/cluster/reads"
+	"tiercel/store/erasure"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 	urgentBytes = 16 << 10
 )
 
-// block names reads.BlockBytes of a record.
+// block names Source.BlockBytes of a record.
 type block struct {
 	record
 	index uint64
@@ -33,15 +34,17 @@ type piece struct {
 	done chan struct{} // closed when body or err is set; they do not change afterwards
 	body []byte
 	err  error
+	read *erasure.Read // of a coded record; it has the bytes, and body is empty
 
 	// While it is being fetched:
 	ctx      context.Context // carries the owner's trace, and never ends
 	src      *Source
 	lane     *lane
 	turn     int64      // its place in the lane's queue
-	attempts []*attempt // in flight, oldest first; none: it is queued
+	attempts []*attempt // in flight, oldest first
 	after    *piece     // is fetched first, unless a read waits for this one
 	failed   Failures
+	queued   bool
 
 	// For the cache:
 	served int64 // bytes that were read from it
@@ -51,6 +54,30 @@ type piece struct {
 
 func (p *piece) bytes() int64 { return int64(p.to - p.from) }
 func (p *piece) cost() int64  { return reads.Cost(p.bytes()) }
+
+// requested returns the range that a holder is asked for: of the body, or of its fragment.
+func (p *piece) requested() (from, to uint64) {
+	if p.read != nil {
+		return p.read.Range()
+	}
+	return p.from, p.to
+}
+
+func (p *piece) requestBytes() int64 {
+	from, to := p.requested()
+	return int64(to - from)
+}
+
+func (p *piece) requestCost() int64 { return reads.Cost(p.requestBytes()) }
+
+// appendTo appends the piece's part of the bytes [from, to) of the body.
+func (p *piece) appendTo(dst []byte, from, to uint64) []byte {
+	from, to = max(from, p.from), min(to, p.to)
+	if p.read != nil {
+		return p.read.Append(dst, from, to)
+	}
+	return append(dst, p.body[from-p.from:to-p.from]...)
+}
 
 // chained reports whether the piece must wait for another one. It does not while all its holders are unmeasured:
 // otherwise hedges would measure the idle ones.
@@ -73,16 +100,17 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 		f.readers++
 		r.id = f.readers
 	}
-	for from < to {
-		b := block{src.record(), from / reads.BlockBytes}
-		start := from / alignBytes * alignBytes
-		end := min((to+alignBytes-1)/alignBytes*alignBytes, (b.index+1)*reads.BlockBytes, src.Extent.BodyBytes)
+	for size, align := src.BlockBytes(), src.alignBytes(); from < to; {
+		b := block{src.record(), from / size}
+		start := from / align * align
+		end := min((to+align-1)/align*align, (b.index+1)*size, src.Extent.BodyBytes)
 		known := f.blocks[b]
 		i := sort.Search(len(known), func(i int) bool { return known[i].to > from })
 		found := i < len(known) && known[i].from <= from
 		var p *piece
 		switch {
-		case src.Direct, found && urgent && known[i].body == nil && known[i].lane == &f.large:
+		case src.Direct, found && src.Retry && known[i].body == nil && known[i].read != nil,
+			found && urgent && known[i].body == nil && known[i].lane == &f.large:
 			p = r.newPiece(ctx, src, b, from, min(to, end))
 		case found:
 			p = known[i]
@@ -108,6 +136,7 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to uint64) *piece {
 	p := &piece{
 		block: b, from: from, to: to, owner: r.id, done: make(chan struct{}), ctx: context.WithoutCancel(ctx), src: src,
+		read: src.newRead(from, to),
 	}
 	if p.bytes() <= reads.SmallBytes {
 		p.lane = &r.fetcher.small

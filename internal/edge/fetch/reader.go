@@ -55,7 +55,7 @@ func (f *Fetcher) Sequential(first *messages.Extent, from, to uint64) *Reader {
 }
 
 // Read appends the bytes [from, to) of an extent to dst. It waits for as long as a holder makes progress. It returns
-// Failures if none delivers, and deadline_exceeded if ctx ends.
+// Failures if none delivers, and deadline_exceeded if ctx ends. A coded record fails like erasure.Read.Finish.
 func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []byte) (out []byte, err error) {
 	if from > to || to > src.Extent.BodyBytes {
 		return dst, model.Errorf(model.CodeInvalidArgument, "read", "an extent of %d bytes has no bytes %d to %d",
@@ -100,7 +100,7 @@ func (f *Fetcher) collect(ctx context.Context, pieces []*piece, from, to uint64,
 		if p.err != nil {
 			return dst, p.err
 		}
-		out = append(out, p.body[max(from, p.from)-p.from:min(to, p.to)-p.from]...)
+		out = p.appendTo(out, from, to)
 	}
 	return out, nil
 }

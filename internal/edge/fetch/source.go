@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"tiercel/cluster/model"
 	"tiercel/cluster/reads"
 	"tiercel/messages"
 )
@@ -19,7 +20,8 @@ const (
 // Source is an extent and the other nodes that hold it. It must not change once it has been used.
 type Source struct {
 	Extent  *messages.Extent
-	Holders []Holder // at least one
+	Holders []Holder // at least one. Of a coded record, this node may be among them
+	Scheme  model.Scheme
 	// The generation of the cluster and the log index that created the volume. They distinguish volumes that have the
 	// same id before and after a restore.
 	Generation, CreatedAt uint64
@@ -31,6 +33,7 @@ type Source struct {
 // Holder is a node with a copy, as the catalog describes it.
 type Holder struct {
 	Node     string
+	Fragment uint32
 	Distance reads.Distance
 	Standing reads.Standing
 }

@@ -63,7 +63,7 @@ func newRig(t *testing.T) *rig {
 	for _, tier := range model.Tiers {
 		id := r.do(&messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: &messages.CreateVolume{
 			Tier: uint32(tier), Members: []string{string(r.dir.Identity().NodeID)}, Decision: "only one"}}}).Id
-		r.writers[id], err = r.volumes.Create(tier, model.VolumeID(id), 1, id)
+		r.writers[id], err = r.volumes.Create(tier, model.VolumeID(id), 1, id, model.Fragment{})
 		require.NoError(t, err)
 	}
 	r.session = r.do(&messages.Command{Kind: &messages.Command_OpenSession{

@@ -1,0 +1,92 @@
+package fetch
+
+import (
+	"slices"
+	"time"
+
+	"tiercel/cluster/reads"
+	"tiercel/messages"
+	"tiercel/store/erasure"
+)
+
+// maxCodedBlocks limits the blocks of all fragments in one piece of a coded record.
+const maxCodedBlocks = 32
+
+// BlockBytes returns the size of the largest piece. For a coded record that is a number of whole stripes.
+func (s *Source) BlockBytes() uint64 {
+	k := s.Scheme.Data()
+	return uint64(k * min(reads.BlockBytes, maxCodedBlocks/k*erasure.BlockBytes))
+}
+
+func (s *Source) alignBytes() uint64 {
+	if s.Scheme.Coded() {
+		return erasure.BlockBytes
+	}
+	return alignBytes
+}
+
+// newRead returns nil unless the record is coded.
+func (s *Source) newRead(from, to uint64) *erasure.Read {
+	if !s.Scheme.Coded() {
+		return nil
+	}
+	holders := make([]erasure.Holder, len(s.Holders))
+	for i, h := range s.Holders {
+		holders[i] = erasure.Holder{Node: h.Node, Fragment: int(h.Fragment)}
+	}
+	return erasure.NewRead(s.Scheme, s.Extent.BodyBytes, holders, from, to)
+}
+
+// dispatchCoded sends as many requests as a coded piece needs, each to the best holder that is left. Parity is as good
+// as data, because decoding costs less than waiting. It returns false if the piece must wait for room in a window.
+func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
+	for i, h := range p.src.Holders {
+		if err := p.failed[h.Node]; err != nil && !p.read.Asked(i) {
+			p.read.Deliver(i, erasure.Piece{}, err)
+		}
+	}
+	for !p.read.Done() {
+		views := l.view(p, now)
+		candidates := p.read.Candidates(func(i int) bool { return views[i].Standing == reads.Good })
+		if len(candidates) == 0 {
+			return true
+		}
+		for i := range views {
+			if !slices.Contains(candidates, i) {
+				views[i].Standing = reads.Excluded
+			}
+		}
+		i := reads.Choose(views, p.requestCost())
+		if i < 0 {
+			return false
+		}
+		p.after = nil
+		l.start(p, i, views[i], now)
+	}
+	for len(p.attempts) > 0 {
+		l.end(p.attempts[0].lose(now))
+	}
+	l.fetcher.decoding = append(l.fetcher.decoding, p)
+	return true
+}
+
+func (l *lane) onFragment(a *attempt, r *messages.ReadExtentReply, err error) {
+	a.piece.read.Deliver(a.index,
+		erasure.Piece{Data: r.GetBody(), Damaged: r.GetDamagedBlocks(), Checksums: r.GetBlockChecksums()}, err)
+	l.end(a)
+	l.enqueue(a.piece)
+}
+
+// decode completes a coded piece. It runs without the mutex.
+func (f *Fetcher) decode(p *piece) {
+	var body []byte
+	err := p.read.Finish()
+	if err == nil {
+		body = []byte{} // the blocks stay where they were received
+	}
+	f.mu.Lock()
+	defer f.unlock()
+	if p.err == nil { // it was not cancelled meanwhile
+		f.finish(p, body, err)
+	}
+}

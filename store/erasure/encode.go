@@ -1,0 +1,135 @@
+package erasure
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"sync"
+
+	"github.com/klauspost/reedsolomon"
+
+	"tiercel/cluster/model"
+)
+
+// BlockBytes is the size of a block, except in the last stripe.
+const BlockBytes = 64 << 10
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Checksums is what all fragments of a record have in common.
+type Checksums struct {
+	BodyBytes int
+	BodyCRC   uint32 // CRC-32C of the whole body
+	Blocks    []byte // CRC-32C of each block, little-endian, fragment by fragment
+}
+
+// Stripes returns the number of stripes of a body, which is the number of blocks in each fragment.
+func Stripes(s model.Scheme, bodyBytes int) int {
+	return (int(s.MemberBytes(uint64(bodyBytes))) + BlockBytes - 1) / BlockBytes
+}
+
+// ChecksumBytes returns the length of Checksums.Blocks.
+func ChecksumBytes(s model.Scheme, bodyBytes int) int {
+	return 4 * s.Fragments() * Stripes(s, bodyBytes)
+}
+
+// layout is the shape of one coded body.
+type layout struct {
+	scheme                 model.Scheme
+	stripes, fragmentBytes int
+}
+
+func layoutOf(s model.Scheme, bodyBytes int) layout {
+	return layout{s, Stripes(s, bodyBytes), int(s.MemberBytes(uint64(bodyBytes)))}
+}
+
+func (l layout) blockBytes(stripe int) int { return min(BlockBytes, l.fragmentBytes-stripe*BlockBytes) }
+
+// locate returns the block that holds a byte of the body, and the byte's offset in it.
+func (l layout) locate(offset int) (stripe, fragment, within int) {
+	stripeBytes := l.scheme.Data() * BlockBytes
+	stripe, offset = offset/stripeBytes, offset%stripeBytes
+	return stripe, offset / l.blockBytes(stripe), offset % l.blockBytes(stripe)
+}
+
+// checksum returns the place of a block's checksum in Checksums.Blocks.
+func (l layout) checksum(all []byte, stripe, fragment int) []byte {
+	return all[4*(fragment*l.stripes+stripe):]
+}
+
+var coders sync.Map // of reedsolomon.Encoder, by model.Scheme
+
+// coder returns the code of a scheme. The library's default matrix is part of the format.
+func coder(s model.Scheme) (reedsolomon.Encoder, error) {
+	if c, ok := coders.Load(s); ok {
+		return c.(reedsolomon.Encoder), nil
+	}
+	c, err := reedsolomon.New(s.Data(), s.Parity(), reedsolomon.WithMaxGoroutines(1))
+	if err != nil || !s.Valid() {
+		return nil, model.Errorf(model.CodeInvalidArgument, "erasure coding", "%q is not a valid scheme", s)
+	}
+	coders.Store(s, c)
+	return c, nil
+}
+
+// Encode overwrites the k+m fragments, which must have s.MemberBytes(len(body)) bytes each. Checksums cannot reveal
+// wrong parity, so it also decodes one stripe again, and returns corrupt if that differs.
+func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) {
+	sums := Checksums{BodyBytes: len(body), Blocks: make([]byte, ChecksumBytes(s, len(body)))}
+	code, err := coder(s)
+	if err != nil || len(body) == 0 {
+		return sums, err
+	}
+	l, blocks := layoutOf(s, len(body)), make([][]byte, len(fragments))
+	selectStripe := func(stripe int) {
+		for i, fragment := range fragments {
+			blocks[i] = fragment[stripe*BlockBytes:][:l.blockBytes(stripe)]
+		}
+	}
+	for stripe := range l.stripes {
+		selectStripe(stripe)
+		for _, block := range blocks[:s.Data()] {
+			n := copy(block, body)
+			clear(block[n:])
+			sums.BodyCRC, body = crc32.Update(sums.BodyCRC, castagnoli, block[:n]), body[n:]
+		}
+		if err := code.Encode(blocks); err != nil {
+			return sums, err
+		}
+		for i, block := range blocks {
+			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Checksum(block, castagnoli))
+		}
+	}
+	sample := int(sums.BodyCRC % uint32(l.stripes))
+	selectStripe(sample)
+	clear(blocks[:s.Parity()])
+	return sums, l.reconstruct(blocks, 1<<s.Parity()-1, sample, sums.Blocks)
+}
+
+// set is a set of fragments.
+type set uint32
+
+func (s set) has(fragment int) bool { return s>>fragment&1 != 0 }
+
+// reconstruct computes and verifies the missing blocks of a stripe. The library does not notice damaged input.
+func (l layout) reconstruct(blocks [][]byte, missing set, stripe int, checksums []byte) error {
+	const op = "reconstruct"
+	code, err := coder(l.scheme)
+	switch {
+	case err != nil:
+	case missing>>l.scheme.Data() == 0:
+		err = code.ReconstructData(blocks)
+	default:
+		err = code.Reconstruct(blocks)
+	}
+	if err != nil {
+		return model.Errorf(model.CodeInternal, op, "stripe %d: %w", stripe, err)
+	}
+	for i, block := range blocks {
+		if missing.has(i) &&
+			crc32.Checksum(block, castagnoli) != binary.LittleEndian.Uint32(l.checksum(checksums, stripe, i)) {
+			return model.Errorf(model.CodeCorrupt, op,
+				"block %d of fragment %d does not match its checksum after reconstruction", stripe, i)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package volume
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"syscall"
+
+	"github.com/zeebo/xxh3"
+
+	"tiercel/cluster/model"
+	"tiercel/store/erasure"
+	"tiercel/store/internal/files"
+	"tiercel/store/vfs"
+)
+
+// errFragment means that a copy stores another part of the record than was asked for.
+var errFragment = errors.New("this copy has another fragment of it")
+
+// ReadFragment returns the bytes [from, to) of a coded record's fragment, which must be whole blocks. It lists damaged
+// blocks in the piece. Otherwise it fails like ReadBody, or with unavailable if this copy has another fragment.
+func (v *Store) ReadFragment(id model.VolumeID, at Placed, fragment int, from, to uint64) (p erasure.Piece, _ error) {
+	err := v.read(id, at, from, to, func(r bodyReader) (err error) {
+		p, err = r.readFragment(fragment)
+		return err
+	})
+	if state, _ := v.State(id); len(p.Damaged) > 0 && at.Offset+at.RecordBytes <= state.End {
+		v.suspect(id)
+		v.damagedReads.Add(1)
+	}
+	return p, err
+}
+
+// ReadFragmentAside is like ReadFragment, but searches the copies as ReadAside does.
+func (v *Store) ReadFragmentAside(
+	id model.VolumeID, at Placed, fragment int, from, to uint64,
+) (p erasure.Piece, _ error) {
+	err := v.readAside(id, at, from, to, func(r bodyReader) (err error) {
+		p, err = r.readFragment(fragment)
+		return err
+	})
+	return p, err
+}
+
+func (r *bodyReader) readFragment(fragment int) (erasure.Piece, error) {
+	head := make([]byte, min(r.recordBytes, maxHeaderBytes))
+	if err := vfs.ReadFull(r.file, head, r.offset); err != nil {
+		return erasure.Piece{}, err
+	}
+	h, err := r.anyHeader(head)
+	switch {
+	case err != nil:
+		return erasure.Piece{}, err
+	case !h.fragment.Scheme.Coded() || h.fragment.Index != fragment:
+		return erasure.Piece{}, errFragment
+	case r.to > h.memberBytes() || r.from%recordBlock != 0 || r.to%recordBlock != 0 && r.to != h.memberBytes():
+		return erasure.Piece{}, errRange
+	}
+	p := erasure.Piece{Data: make([]byte, r.to-r.from), Checksums: h.checksums()}
+	bodyAt := r.offset + int64(h.bytes())
+	err = vfs.ReadFull(r.file, p.Data, bodyAt+int64(r.from))
+	if err != nil && !errors.Is(err, syscall.EIO) {
+		return erasure.Piece{}, err
+	}
+	number := r.from / recordBlock
+	for block := range slices.Chunk(p.Data, recordBlock) {
+		unread := err != nil && vfs.ReadFull(r.file, block, bodyAt+int64(number*recordBlock)) != nil
+		if unread || h.checkBlocks(block, number) != nil {
+			p.Damaged = append(p.Damaged, uint32(number))
+		}
+		number++
+	}
+	return p, nil
+}
+
+// RawHeader returns the header of the record that contains an offset, and where that record begins. It searches from
+// the record boundary from. unavailable: this copy has no such intact header.
+func (v *Store) RawHeader(id model.VolumeID, from, offset uint64) (header []byte, at uint64, _ error) {
+	err := v.walk(id, from, func(h *recordHeader, begin uint64) error {
+		if begin+uint64(h.recordBytes()) <= offset {
+			return nil
+		}
+		header, at = slices.Clone(h.raw), begin
+		return io.EOF
+	})
+	if !errors.Is(err, io.EOF) || at > offset {
+		return nil, 0, model.Errorf(model.CodeUnavailable, "read header", "volume %d has no record at %d", id, offset)
+	}
+	return header, at, nil
+}
+
+// HeaderFor converts the RawHeader of a record at an offset to the header that the member with fragment f stores.
+// corrupt: it is not the header of a record of that scheme.
+func HeaderFor(f model.Fragment, raw []byte, offset uint64) ([]byte, Placed, error) {
+	h, err := decodeHeader(slices.Clone(raw))
+	if err != nil || !f.Scheme.Coded() || h.fragment.Scheme != f.Scheme {
+		return nil, Placed{}, model.Errorf(model.CodeCorrupt, "read header", "it is no header of a %s record", f.Scheme)
+	}
+	h.raw[recordIndexOffset] = byte(f.Index)
+	return h.raw, h.placed(offset), nil
+}
+
+// hashRecord verifies the record at an offset, and returns its length. It adds the header to the digest of a coded
+// volume, which is therefore the same for all members.
+func (m *volumeMeta) hashRecord(w *files.Window, offset uint64, digest *xxh3.Hasher) (uint64, error) {
+	h, _, err := recordAt(w, m.id, int64(offset))
+	switch {
+	case err != nil:
+		return 0, err
+	case h.fragment != m.fragment:
+		return 0, &recordError{what: fmt.Sprintf("the record has fragment %d", h.fragment.Index)}
+	case m.fragment.Scheme.Coded():
+		_, _ = digest.Write(h.raw[:recordIndexOffset]) // it never fails
+		_, _ = digest.Write(h.raw[recordIndexOffset+1:])
+	}
+	return uint64(h.recordBytes()), nil
+}
+
+// hasFileHeader is false if the file's header can be read and is wrong.
+func (m *volumeMeta) hasFileHeader(w *files.Window) bool {
+	header, err := w.Need(0, DataStart)
+	return err != nil || bytes.Equal(header, m.fileHeader())
+}
+
+// digestOf reads the copy's file up to end. Of a coded volume, it verifies every record.
+func (m *volumeMeta) digestOf(f vfs.File, end uint64) ([]byte, error) {
+	if !m.fragment.Scheme.Coded() {
+		return newDigester(f, end).sum()
+	}
+	w, digest := files.NewWindow(f, int64(end)), xxh3.New()
+	if !m.hasFileHeader(w) {
+		return nil, &recordError{what: "the header of the file is damaged"}
+	}
+	for offset := uint64(DataStart); offset < end; {
+		n, err := m.hashRecord(w, offset, digest)
+		if err != nil {
+			return nil, fmt.Errorf("the record at byte %d: %w", offset, err)
+		}
+		offset += n
+	}
+	sum := digest.Sum128().Bytes()
+	return sum[:], nil
+}
