@@ -89,7 +89,7 @@ func (c *codedRig) file(worker int) []byte {
 }
 
 func (c *codedRig) flip(worker, offset int) {
-	f, err := c.nodes[worker].Runtime().FS().Open(fmt.Sprintf("volumes/%s/%s.vol", "tier2", model.VolumeID(1)))
+	f, err := c.nodes[worker].Runtime().FS().Open(fmt.Sprintf("volumes/t2/%s.vol", model.VolumeID(1)))
 	require.NoError(c.t, err)
 	_, err = f.WriteAt([]byte{c.file(worker)[offset] ^ 1}, int64(offset))
 	require.NoError(c.t, err)

@@ -61,9 +61,10 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	if r.volumes, _, err = volume.Open(dir.FS, volume.Options{}); err != nil {
 		return err
 	}
+	volumes := r.volumes
 	_, err = rt.SpawnRoot(workerPath, func() runtime.Actor {
 		return New(Config{
-			Volumes: r.volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair",
+			Volumes: volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair",
 			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: r.timeout,
 			Epoch: dir.Identity().HighestEpoch, UpdateNode: dir.UpdateNode,
 		})

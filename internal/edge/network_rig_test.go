@@ -48,6 +48,7 @@ type network struct {
 	t       *testing.T
 	mu      sync.Mutex
 	a, b, c holderLink
+	links   []*holderLink // these, and those of a coded volume
 	catalog *messages.DescribeVolumesReply
 	records uint64
 	peak    int // of the bytes in flight from all holders
@@ -56,6 +57,7 @@ type network struct {
 func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{t: t}
+		n.links = []*holderLink{&n.a, &n.b, &n.c}
 		n.catalog = &messages.DescribeVolumesReply{Volumes: []*messages.VolumeRow{on(1, "a", "b", "c")}}
 		n.set(func(l *holderLink) { l.rate, l.roundTrip, l.busy = gigabit, time.Millisecond/5, make(chan struct{}, 1) })
 		n.Client = New(Config{
@@ -71,7 +73,13 @@ func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) 
 }
 
 // set calls f with each link.
-func (n *network) set(f func(*holderLink)) { n.locked(func() { f(&n.a); f(&n.b); f(&n.c) }) }
+func (n *network) set(f func(*holderLink)) {
+	n.locked(func() {
+		for _, l := range n.links {
+			f(l)
+		}
+	})
+}
 
 func (n *network) locked(f func()) {
 	n.mu.Lock()
@@ -102,7 +110,7 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 	if !ok {
 		return n.catalog, nil
 	}
-	l, size := map[string]*holderLink{"a": &n.a, "b": &n.b, "c": &n.c}[to.Id], int(m.To-m.From)
+	l, size := n.links[to.Id[0]-'a'], int(m.To-m.From)
 	var link holderLink
 	n.locked(func() { l.inFlight += size; l.peak = max(l.peak, l.inFlight); link = *l })
 	n.locked(func() { n.peak = max(n.peak, n.a.inFlight+n.b.inFlight+n.c.inFlight) })
@@ -112,7 +120,8 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer: %w", context.DeadlineExceeded)
 	}
 	// Requests of the same instant arrive in the order of the file. Otherwise Go's scheduler would decide the results.
-	elapse(ctx, link.roundTrip+time.Duration((m.Extent.Offset*model.MaxExtentBytes+m.From)/reads.BlockBytes))
+	record := m.Extent.Offset + m.Extent.Generation
+	elapse(ctx, link.roundTrip+time.Duration((record*model.MaxExtentBytes+m.From)/reads.BlockBytes))
 	if size > reads.SmallBytes {
 		select {
 		case link.busy <- struct{}{}:
@@ -123,6 +132,11 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 	for left := size; left > 0 && ctx.Err() == nil; left -= reads.SmallBytes {
 		n.locked(func() { l.sent += min(left, reads.SmallBytes) })
 		elapse(ctx, transferTime(min(left, reads.SmallBytes), link.rate))
+	}
+	if m.Fragment != nil {
+		fragments, sums := codedNoise()
+		body := fragments[*m.Fragment][m.From:m.To]
+		return &messages.ReadExtentReply{Body: body, BlockChecksums: sums.Blocks}, ctx.Err()
 	}
 	return &messages.ReadExtentReply{Body: noise()[m.Extent.Offset:][m.From:m.To:m.To]}, ctx.Err()
 }

@@ -1,0 +1,100 @@
+package edge
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/erasure"
+)
+
+// codedNoise has the fragments of all coded extents.
+var codedNoise = sync.OnceValues(func() (fragments [][]byte, sums erasure.Checksums) {
+	for range 6 {
+		fragments = append(fragments, make([]byte, model.MaxExtentBytes/4))
+	}
+	sums, _ = erasure.Encode(model.SchemeOf(4, 2), noise()[:model.MaxExtentBytes], fragments)
+	return fragments, sums
+})
+
+// onCodedNetwork makes the volume 4+2, with three more holders.
+func onCodedNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) {
+	onNetwork(t, cacheBytes, func(t *testing.T, n *network) {
+		row := on(1, "a", "b", "c", "d", "e", "f")
+		row.Erasure = uint32(model.SchemeOf(4, 2))
+		for i, m := range row.Members {
+			m.Fragment = uint32(i)
+		}
+		for range 3 {
+			n.links = append(n.links,
+				&holderLink{rate: gigabit, roundTrip: n.a.roundTrip, busy: make(chan struct{}, 1)})
+		}
+		n.catalog.Volumes[0] = row
+		n.holders.learn(n.catalog)
+		test(t, n)
+	})
+}
+
+func (n *network) codedFile(extents uint64) []*messages.Extent {
+	file := n.file(extents * model.MaxExtentBytes)
+	for _, e := range file {
+		e.Generation, e.Offset = e.Offset, 0
+	}
+	return file
+}
+
+func TestCodedNetwork_ADownloadFetchesItsSizeFromTheFastestHolders(t *testing.T) {
+	for name, fault := range map[string]func(*holderLink){
+		"none":        func(*holderLink) {},
+		"a hundredth": func(l *holderLink) { l.rate /= 100 },
+		"dead":        func(l *holderLink) { l.downUntil = time.Now().Add(time.Hour) },
+	} {
+		onCodedNetwork(t, 0, func(t *testing.T, n *network) {
+			n.get(n.codedFile(2))
+			n.traffic()
+			fault(&n.a)
+			fault(&n.c)
+			for range 2 {
+				assert.Greater(t, n.get(n.codedFile(16)), 0.7*4*gigabit, name)
+				elapse(t.Context(), 10*time.Second)
+			}
+			assert.Less(t, n.traffic(), 256*mib*103/100, name)
+		})
+	}
+}
+
+func TestCodedNetwork_ASmallRangeNeedsOneBlockOrOneStripe(t *testing.T) {
+	onCodedNetwork(t, 0, func(t *testing.T, n *network) {
+		require.NoError(t, n.download(t.Context(), n.codedFile(1), mib+5, mib+999, 0))
+		assert.Equal(t, erasure.BlockBytes, n.traffic())
+		began := time.Now()
+		n.a.downUntil = began.Add(time.Hour)
+		require.NoError(t, n.download(t.Context(), n.codedFile(1), mib+5, mib+999, 0))
+		assert.Equal(t, 4*erasure.BlockBytes, n.traffic())
+		assert.Less(t, time.Since(began), time.Second/4)
+	})
+}
+
+func TestCodedNetwork_ThreeLostHoldersAreNamedAndMayReturn(t *testing.T) {
+	onCodedNetwork(t, 16*mib, func(t *testing.T, n *network) {
+		file := n.codedFile(1)
+		for _, l := range n.links[1:4] {
+			l.downUntil = time.Now().Add(time.Minute)
+		}
+		err := n.download(t.Context(), file, 0, 8*mib, 0)
+		assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
+		assert.ErrorContains(t, err, "needs 4 of its 6 fragments, and b, c, d cannot be read now")
+		n.catalog.Silent = []string{"b", "c", "d"}
+		assert.Equal(t, model.ReasonStranded, model.ReasonOf(n.ProbeExtent(t.Context(), file[0])))
+		elapse(t.Context(), time.Minute)
+		n.get(file)
+		n.traffic()
+		n.get(file, file)
+		assert.Zero(t, n.traffic(), "it is cached")
+	})
+}
