@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -80,7 +81,8 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			continue
 		}
 		g.resolveTier(o)
-		o.large = o.large || o.needs > largeBytes.Get(ctx)
+		o.wanted = g.schemeFor(o)
+		o.large = o.large || o.wanted.Coded() || o.needs > largeBytes.Get(ctx)
 		if !g.enterFlow(ctx, o) {
 			continue
 		}
@@ -90,7 +92,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
 			Part: o.file.Part,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
-			ReserveOnly: o.opening,
+			ReserveOnly: o.opening, Erasure: uint32(o.wanted),
 		}
 		if o.large {
 			item.LargeFrom = string(ctx.Runtime().Node())
@@ -118,6 +120,31 @@ func (g *Gateway) resolveTier(o *op) {
 		file.Tier = uint32(g.tierOf(file))
 	}
 	o.file.Tier = file.Tier
+}
+
+// schemeFor returns the scheme of o's rule if its body is large enough and its tier allows that, or else Replicated.
+func (g *Gateway) schemeFor(o *op) model.Scheme {
+	file, bytes := o.file, uint64(len(o.body))
+	if o.upload != nil {
+		file = o.upload.file
+	}
+	if o.opening {
+		bytes = o.needs
+	}
+	scheme, cluster := model.Scheme(file.Erasure), g.master.GetCluster()
+	if !scheme.Coded() || bytes < max(1, cluster.GetSettings().GetErasureMinBytes()) ||
+		!tier.AllowsScheme(cluster.GetTiers(), model.Tier(file.Tier), int(cluster.GetReplicationFactor()), scheme) {
+		return model.Replicated
+	}
+	return scheme
+}
+
+// missedScheme returns the scheme that o asked for if its content went to replicas, or else 0.
+func (o *op) missedScheme() uint32 {
+	if o.scheme.Coded() {
+		return 0
+	}
+	return uint32(o.wanted)
 }
 
 func (g *Gateway) tierOf(f *messages.FileAttributes) model.Tier {
@@ -167,7 +194,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			batches[t], bytes[t] = b, 0
 		}
 		bytes[t] += len(o.body)
-		o.volume, o.replicas = grant.Volume, grant.Members
+		o.volume, o.replicas, o.scheme = grant.Volume, grant.Members, model.Scheme(grant.Erasure)
 		o.appends++
 		g.to(ctx, o, appending)
 		b.Items = append(b.Items, &messages.AppendItem{

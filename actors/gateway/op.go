@@ -42,6 +42,8 @@ type op struct {
 	appends  int // times the body was handed to a volume
 	extent   *messages.Extent
 	replicas []string
+	// wanted is the scheme that it asked for, and scheme that of the granted volume.
+	wanted, scheme model.Scheme
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
 	refusal           error // why the master last refused a volume

@@ -32,7 +32,8 @@ type upload struct {
 	reserved   bool // the master holds a quota reservation for it
 	singleNode bool // as in OpenUploadReply
 
-	volumes []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
+	volumes      []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
+	missedScheme uint32                // of any part; see op.missedScheme
 }
 
 // hold adds the volume of a part that is stored.
@@ -207,6 +208,7 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		u.logID, u.lastActive = result.Id, ctx.Now()
 		u.staged++
 		u.hold(g.volumeOf(o))
+		u.missedScheme = max(u.missedScheme, o.missedScheme())
 	}
 	ctx.Send(o.from, &messages.UploadPartReply{
 		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Upload: o.upload.id,

@@ -81,11 +81,11 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 		}
 		r.Row.SetAttributes(o.file)
 		if o.extent != nil {
-			r.InSync = o.inSync
+			r.InSync, r.ErasureWanted = o.inSync, o.missedScheme()
 			r.Row.Extents = []*messages.Extent{o.extent}
 			r.Volumes = []*messages.VolumeRow{g.volumeOf(o)}
 		} else if o.upload != nil {
-			r.Volumes = o.upload.volumes
+			r.Volumes, r.ErasureWanted = o.upload.volumes, o.upload.missedScheme
 		}
 		r.Earlier = result.Version != o.index
 		r.EpochGeneration, r.EpochTerm = g.master.EpochGeneration, g.master.EpochTerm
@@ -107,12 +107,15 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	}
 	v := &messages.VolumeRow{
 		Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN,
+		Erasure: uint32(o.scheme),
 	}
 	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
-	for _, node := range o.replicas {
-		v.Members = append(v.Members, &messages.VolumeMember{Node: node, Verified: slices.Contains(o.durableOn, node)})
+	for i, node := range o.replicas {
+		v.Members = append(v.Members, &messages.VolumeMember{
+			Node: node, Verified: slices.Contains(o.durableOn, node), Fragment: uint32(i % o.scheme.Fragments()),
+		})
 	}
 	g.described = describedVolume{row: v, master: g.master, replicas: o.replicas, durableOn: o.durableOn}
 	return v

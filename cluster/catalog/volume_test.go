@@ -51,6 +51,25 @@ func TestCreateVolume_Refusals(t *testing.T) {
 	r.refuses(model.CodeInvalidArgument, wordy)
 }
 
+func TestCreateVolume_GivesEachMemberOfACodedVolumeItsFragment(t *testing.T) {
+	r := newRig(t)
+	coded := func(cmd *messages.Command) *messages.Command {
+		cmd.GetCreateVolume().Erasure = uint32(model.SchemeOf(2, 1))
+		return cmd
+	}
+	for why, cmd := range map[string]*messages.Command{
+		"too little parity": createVolume(1, "n-1", "n-2", "n-3"),
+		"too few members":   createVolume(2, "n-1", "n-2"),
+		"tier 3":            createVolume(3, "n-1", "n-2", "n-3"),
+	} {
+		assert.Equal(t, "erasure", r.refuses(model.CodeInvalidArgument, coded(cmd)).Details["field"], why)
+	}
+	row := r.volume(r.mustDo(coded(createVolume(2, "n-3", "n-1", "n-2"))).Id)
+	assert.Equal(t, "2+1", row.Scheme().String())
+	assert.True(t, row.Large)
+	assert.EqualValues(t, 2, row.MemberOn("n-2").Fragment)
+}
+
 func TestSealVolume_EndsAtWhatWasCommittedOrSurvived(t *testing.T) {
 	for _, c := range []struct{ committed, survivor, sealed uint64 }{
 		{0, 0, 0}, {50, 0, 50}, {50, 50, 50}, {50, 80, 80},

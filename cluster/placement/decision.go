@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// maxListedBytes ends the list of workers in a decision, so that the text for a wide volume fits into its row.
+const maxListedBytes = 600
+
 // Decision describes a choice for the volume's row: the chosen workers with their terms, and how many were eligible.
 func Decision(judged []Evaluation, copies int) string {
 	var b strings.Builder
@@ -15,7 +18,7 @@ func Decision(judged []Evaluation, copies int) string {
 		if j.Refusal == "" || j.Chosen > 0 {
 			eligible++
 		}
-		if j.Chosen == 0 {
+		if j.Chosen == 0 || b.Len() > maxListedBytes {
 			continue
 		}
 		if b.Len() > 0 {

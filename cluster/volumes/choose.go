@@ -4,25 +4,30 @@ import (
 	"fmt"
 	"slices"
 
-	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
-// minCopies returns the tier's minimum number of copies, or 1 if the licence allows no more.
-func (p *planner) minCopies(t model.Tier) int {
-	if p.in.Single[t] {
+// minCopies returns the minimum number of members, which is 1 if the licence allows no more copies.
+func (p *planner) minCopies(t Class) int {
+	if t.Scheme.Coded() {
+		return t.Scheme.Fragments()
+	}
+	if p.in.Single[t.Tier] {
 		return 1
 	}
-	return tier.MinCopies(p.in.Tiers, t, p.present)
+	return tier.MinCopies(p.in.Tiers, t.Tier, p.present)
 }
 
-func (p *planner) wanted(t model.Tier) int {
-	if p.in.Single[t] {
+func (p *planner) wanted(t Class) int {
+	if t.Scheme.Coded() {
+		return t.Scheme.Fragments()
+	}
+	if p.in.Single[t.Tier] {
 		return 1
 	}
-	return tier.Wanted(p.in.Tiers, t, p.in.ReplicationFactor)
+	return tier.Wanted(p.in.Tiers, t.Tier, p.in.ReplicationFactor)
 }
 
 // reach says how full the disks of a tier's volumes may be. It grows only while the tier has no other place. So every
@@ -36,10 +41,10 @@ const (
 )
 
 // within returns a worker as placement should see it for a tier.
-func (p *planner) within(t model.Tier, w placement.Worker) placement.Worker {
+func (p *planner) within(t Class, w placement.Worker) placement.Worker {
 	switch p.reach[t] {
 	case withinClass:
-		w.Low = w.Low || w.Crowded[t]
+		w.Low = w.Low || w.Crowded[t.Tier]
 	case intoReserve:
 		w.Low, w.Writable = false, max(w.Writable, w.CompactionRoom)
 		fallthrough
@@ -52,7 +57,7 @@ func (p *planner) within(t model.Tier, w placement.Worker) placement.Worker {
 // best returns the workers on which a new volume of a tier would be if nothing but the
 // lasting part of their scores counted, the primary first. It returns no members, with the
 // reason, when there are too few for the tier.
-func (p *planner) best(t model.Tier) (members []string, judged []placement.Evaluation, why string) {
+func (p *planner) best(t Class) (members []string, judged []placement.Evaluation, why string) {
 	members, judged = p.pick(t, "", true)
 	for p.reach[t] < intoReserve && !p.enough(t, members) {
 		p.reach[t]++
@@ -60,7 +65,7 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Evalu
 	}
 	if least := p.minCopies(t); len(members) < least {
 		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
-			t.Name(), least, len(members), p.present, placement.Refusals(judged))
+			t.Tier.Name(), least, len(members), p.present, placement.Refusals(judged))
 		if slices.ContainsFunc(judged, func(j placement.Evaluation) bool { return j.Refusal == placement.SameHost }) {
 			why += "; add a worker on another host or, for a local test, restart each node with its own --host"
 		}
@@ -71,14 +76,14 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Evalu
 
 // enough reports whether a tier can do with these members, so that it need not reach for fuller disks. It does with
 // fewer copies than it could have there only if the members have plenty of room.
-func (p *planner) enough(t model.Tier, members []string) bool {
+func (p *planner) enough(t Class, members []string) bool {
 	if len(members) < p.minCopies(t) {
 		return false
 	}
 	reach := p.reach[t]
 	tight := slices.ContainsFunc(members, func(node string) bool {
 		w := p.byNode[node]
-		return reach == withinClass && w.Tight[t] || w.Writable < placement.Plenty(w.Total)
+		return reach == withinClass && w.Tight[t.Tier] || w.Writable < placement.Plenty(w.Total)
 	})
 	if !tight || len(members) >= p.wanted(t) {
 		return true
@@ -97,7 +102,7 @@ func outOfOrder(w Worker) bool {
 
 // pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
 // out load, latency and open volumes. Workers in without are not chosen.
-func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
+func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
 	workers := make([]placement.Worker, 0, len(p.in.Workers))
 	for i := range p.in.Workers {
 		w := p.within(t, p.in.Workers[i].Worker)
@@ -113,9 +118,9 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 }
 
 func (p *planner) pickFrom(
-	workers []placement.Worker, t model.Tier, lead string, lasting bool,
+	workers []placement.Worker, t Class, lead string, lasting bool,
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
-		Tier: t, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
+		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
 	}, workers, p.in.Ranking)
 }

@@ -22,11 +22,12 @@ func maxOpen(workers int) int { return min(max(32, workers/4), 256) }
 //     takes writes only while the others cannot.
 func (p *planner) follow() {
 	plans := make(map[model.Tier]*tierPlan)
-	for _, t := range model.Tiers {
+	for _, tier := range model.Tiers {
+		t := Class{Tier: tier}
 		members, judged, why := p.best(t)
 		if len(members) == 0 {
 			if len(p.open[t]) == 0 {
-				p.short[t] = why
+				p.short[tier] = why
 			}
 			p.stay(p.open[t])
 			continue
@@ -36,23 +37,27 @@ func (p *planner) follow() {
 		p.sealSpare(plan)
 		p.move(t, plan)
 		p.stay(plan.stay)
-		plans[t] = plan
+		plans[tier] = plan
 	}
 	for _, t := range model.Tiers {
 		if plans[t] != nil {
-			p.fill(t, plans[t])
+			p.fill(Class{Tier: t}, plans[t])
 		}
-		p.routeLarge(t, plans[t])
+		p.routeLarge(Class{Tier: t}, plans[t])
+	}
+	for _, t := range p.codedClasses() {
+		p.routeLarge(t, p.planCoded(t))
 	}
 	slowLink := func(node string) bool { return p.byNode[node].SlowLink }
 	for i, a := range p.actions {
 		if plan := plans[a.Tier]; a.Planned && plan != nil && plan.ready && plan.best.slow == 0 {
-			p.actions[i].Urgent = plan.best.copies >= len(a.Replicas) && slices.ContainsFunc(a.Replicas, slowLink)
+			losesNoCopy := a.Scheme.Coded() || plan.best.copies >= len(a.Replicas)
+			p.actions[i].Urgent = losesNoCopy && slices.ContainsFunc(a.Replicas, slowLink)
 		}
 	}
 }
 
-// tierPlan is the working state of follow for one tier.
+// tierPlan is the working state of follow for one class.
 type tierPlan struct {
 	best       place    // of a new volume
 	leaders    []string // workers that should be the primary of a volume
@@ -90,7 +95,7 @@ func (p *planner) sealSpare(plan *tierPlan) {
 }
 
 // move seals the volumes that have been replaced by better ones, except one for the reserve.
-func (p *planner) move(t model.Tier, plan *tierPlan) {
+func (p *planner) move(t Class, plan *tierPlan) {
 	common := shared(plan.stay)
 	for _, o := range plan.move {
 		cause := p.whyMove(t, o.replicas, plan.best)
@@ -129,7 +134,7 @@ func overlap(a, b []string) bool {
 }
 
 // fill creates the volumes that a tier lacks.
-func (p *planner) fill(t model.Tier, plan *tierPlan) {
+func (p *planner) fill(t Class, plan *tierPlan) {
 	n, leads := len(plan.stay), make(map[string]bool)
 	for _, o := range plan.stay {
 		leads[o.replicas[0]] = true
@@ -151,7 +156,7 @@ func (p *planner) fill(t model.Tier, plan *tierPlan) {
 
 // sort divides the open volumes of a tier into those that stay and those that should move to a place like best. ready
 // reports whether a volume in stay takes writes already.
-func (p *planner) sort(t model.Tier, best place) (stay, move []*open, ready bool) {
+func (p *planner) sort(t Class, best place) (stay, move []*open, ready bool) {
 	for _, o := range p.open[t] {
 		if p.whyMove(t, o.replicas, best) != "" {
 			move = append(move, o)
@@ -164,7 +169,7 @@ func (p *planner) sort(t model.Tier, best place) (stay, move []*open, ready bool
 }
 
 // whyMove returns why a volume on members should be replaced by one placed like best, or "" if it should stay.
-func (p *planner) whyMove(t model.Tier, members []string, best place) string {
+func (p *planner) whyMove(t Class, members []string, best place) string {
 	for _, node := range members {
 		switch w := p.byNode[node]; {
 		case w == nil:
@@ -175,7 +180,10 @@ func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 		}
 	}
 	old, wanted := p.placeOf(t, members), p.wanted(t)
-	if p.in.Single[t] {
+	if cause := p.whyNotCoded(t, old); cause != "" {
+		return cause
+	}
+	if p.in.Single[t.Tier] {
 		wanted = max(wanted, old.copies) // the end of a licence takes no copies away
 	}
 	return whyMove(old, best, wanted)
@@ -183,7 +191,7 @@ func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 
 // leaders returns the workers that should be the primary of a volume of a tier. They score about as well as first, the
 // best primary. Slow disks are left out unless first has one, too.
-func (p *planner) leaders(t model.Tier, first string, judged []placement.Evaluation) (nodes []string) {
+func (p *planner) leaders(t Class, first string, judged []placement.Evaluation) (nodes []string) {
 	least := p.stableScore(t, p.byNode[first]) - placement.SimilarScore
 	for _, j := range judged {
 		if w := p.byNode[j.Node]; w.Slow != "" && p.byNode[first].Slow == "" {
@@ -198,7 +206,7 @@ func (p *planner) leaders(t model.Tier, first string, judged []placement.Evaluat
 
 // create plans a volume with lead as primary ("" for any). It returns false if there is no place where the volume would
 // stay.
-func (p *planner) create(t model.Tier, lead string, best place) bool {
+func (p *planner) create(t Class, lead string, best place) bool {
 	members, judged := p.pick(t, lead, false)
 	if p.whyMove(t, members, best) != "" {
 		// Load or latency, which will have changed in a moment, made the difference.
@@ -213,17 +221,18 @@ func (p *planner) create(t model.Tier, lead string, best place) bool {
 
 // premature reports whether a volume on members would lack a copy only because a report is late: a volume with more
 // copies still takes writes, and its silent follower has not failed.
-func (p *planner) premature(t model.Tier, members []string) bool {
+func (p *planner) premature(t Class, members []string) bool {
 	late := func(node string) bool { return !p.byNode[node].Reached && !outOfOrder(*p.byNode[node]) }
 	return slices.ContainsFunc(p.usable, func(u Usable) bool {
-		return u.Tier == t && min(len(u.Replicas), p.wanted(t)) > len(members) && slices.ContainsFunc(u.Replicas, late)
+		return u.Tier == t.Tier && min(len(u.Replicas), p.wanted(t)) > len(members) &&
+			slices.ContainsFunc(u.Replicas, late)
 	})
 }
 
-func (p *planner) created(t model.Tier, members []string, judged []placement.Evaluation) {
+func (p *planner) created(t Class, members []string, judged []placement.Evaluation) {
 	p.hold(members)
 	p.actions = append(p.actions, Action{
-		Kind: Create, Tier: t, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
+		Kind: Create, Tier: t.Tier, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
 	})
 }
 

@@ -24,14 +24,14 @@ type cluster struct {
 	next    uint64
 	causes  map[model.Tier][]string // of the seals so far
 	opening map[uint64]bool         // volumes that take no writes yet
-	entries map[model.Tier][]string
+	entries map[volumes.Class][]string
 	full    uint64 // the volume that is full
 }
 
 // newCluster reads workers written as "name disk free% dc/rack"; what is left out at the
 // end is 100% and no label.
 func newCluster(workers ...string) *cluster {
-	c := &cluster{next: 1, causes: make(map[model.Tier][]string), entries: make(map[model.Tier][]string)}
+	c := &cluster{next: 1, causes: make(map[model.Tier][]string), entries: make(map[volumes.Class][]string)}
 	for _, text := range workers {
 		c.join(text)
 	}
@@ -81,6 +81,7 @@ func (c *cluster) apply(actions []volumes.Action) {
 		case volumes.Create:
 			row := &messages.VolumeRow{
 				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1, Large: a.Large,
+				Erasure: uint32(a.Scheme), CreatedAt: c.next,
 			}
 			for _, node := range a.Replicas {
 				row.Members = append(row.Members, &messages.VolumeMember{Node: node})

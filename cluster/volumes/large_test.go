@@ -17,8 +17,8 @@ import (
 func (c *cluster) routed(entry string) (sets []string) {
 	usable, _ := c.plan()
 	for _, u := range usable {
-		for _, node := range u.Entries {
-			if node == entry {
+		for _, r := range u.Routes {
+			if r.Entry == entry {
 				sets = append(sets, strings.Join(u.Replicas, " "))
 			}
 		}
@@ -44,7 +44,7 @@ func TestPlan_LargeWritesGoToTheNearestOfTheBestWorkers(t *testing.T) {
 			c.change("a", func(w *volumes.Worker) { w.Host = "shared" })
 			c.change(tc.shares, func(w *volumes.Worker) { w.Host = "shared" })
 		}
-		c.entries[model.TierRebuildable] = []string{"a"}
+		c.entries[volumes.Class{Tier: model.TierRebuildable}] = []string{"a"}
 		c.converge(t)
 		assert.Equal(t, tc.want, c.routed("a"), tc.name)
 	}
@@ -60,7 +60,8 @@ func TestPlan_EqualWorkersFollowEquallyManyVolumesForLargeWrites(t *testing.T) {
 		follows := make(map[string]int)
 		for _, i := range rng.Perm(n) {
 			entry := c.workers[i].Node
-			c.entries[model.TierCritical] = append(c.entries[model.TierCritical], entry)
+			class := volumes.Class{Tier: model.TierCritical}
+			c.entries[class] = append(c.entries[class], entry)
 			c.converge(t)
 			members := strings.Fields(c.routed(entry)[0])
 			require.Equal(t, entry, members[0])
@@ -76,7 +77,7 @@ func TestPlan_EqualWorkersFollowEquallyManyVolumesForLargeWrites(t *testing.T) {
 func TestPlan_AFullVolumeTakesLargeWritesUntilItsSuccessorDoes(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd", "d ssd", "e ssd")
 	c.converge(t)
-	c.entries[model.TierCritical], c.full = []string{"a"}, c.next
+	c.entries[volumes.Class{Tier: model.TierCritical}], c.full = []string{"a"}, c.next
 	c.opening = map[uint64]bool{c.full + 1: true}
 	c.converge(t)
 	assert.Equal(t, []string{"a b c"}, c.routed("a"))
@@ -90,7 +91,7 @@ func TestPlan_AFullVolumeTakesLargeWritesUntilItsSuccessorDoes(t *testing.T) {
 func TestPlan_ALateReportCostsNoCopy(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd")
 	c.converge(t)
-	c.entries[model.TierCritical], c.full = []string{"a"}, 1
+	c.entries[volumes.Class{Tier: model.TierCritical}], c.full = []string{"a"}, 1
 	c.change("c", func(w *volumes.Worker) { w.Reached = false })
 	c.converge(t)
 	assert.Equal(t, []string{"b a c"}, c.routed("a"))

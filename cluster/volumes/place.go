@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 )
 
@@ -86,7 +85,7 @@ func scoresHigher(old, best []float64) bool {
 }
 
 // placeOf rates a set of workers for a volume of a tier.
-func (p *planner) placeOf(t model.Tier, members []string) (at place) {
+func (p *planner) placeOf(t Class, members []string) (at place) {
 	var workers []*placement.Worker
 	for i, node := range members {
 		w := p.byNode[node]
@@ -115,6 +114,6 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 	return at
 }
 
-func (p *planner) stableScore(t model.Tier, w *Worker) float64 {
-	return p.in.Ranking[t][w.Node].GetStableScore()
+func (p *planner) stableScore(t Class, w *Worker) float64 {
+	return p.in.Ranking[t.Tier][w.Node].GetStableScore()
 }

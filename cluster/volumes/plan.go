@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"maps"
 	"slices"
 
 	"tiercel/cluster/model"
@@ -8,10 +9,23 @@ import (
 	"tiercel/messages"
 )
 
+// Class groups the volumes that can take the same writes.
+type Class struct {
+	Tier   model.Tier
+	Scheme model.Scheme
+}
+
+// Route identifies the large or coded writes that one node sends in one class.
+type Route struct {
+	Class
+	Entry string // empty for the coded writes of compaction
+}
+
 // Action is one step towards a usable set of volumes.
 type Action struct {
 	Kind       Kind
 	Tier       model.Tier // Create, Open
+	Scheme     model.Scheme
 	Volume     uint64
 	Generation uint64   // of the row
 	Start      uint64   // Open: where appends begin
@@ -42,6 +56,7 @@ const causeFull = "it is full"
 type Usable struct {
 	Volume, Generation uint64
 	Tier               model.Tier
+	Scheme             model.Scheme
 	End                uint64
 	Replicas           []string // the first is the primary
 	// ReplacementPending: a volume with more copies is being made to take its place.
@@ -51,10 +66,10 @@ type Usable struct {
 	// Headroom: clients may write beyond disk.full_used_share, because a worker is out of order and there is no other
 	// place.
 	Headroom bool
-	// Large: it takes only large writes.
+	// Large: it takes only large writes. All coded volumes are large.
 	Large bool
-	// Entries are the nodes whose large writes it takes.
-	Entries []string
+	// Routes are those whose writes it takes. An ordinary volume has the routes that cannot get their own.
+	Routes []Route
 }
 
 // Worker is a node that may hold volumes.
@@ -81,9 +96,9 @@ type Input struct {
 	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
 	// Pending and PendingLarge are the members of volumes that are being created at this moment.
-	Pending, PendingLarge map[model.Tier][][]string
-	// Entries are the nodes through which large writes have arrived.
-	Entries map[model.Tier][]string
+	Pending, PendingLarge map[Class][][]string
+	// Entries are the nodes through which large or coded writes have arrived, as in Route.
+	Entries map[Class][]string
 	// Closing has the causes of the planned seals that were postponed, by volume.
 	Closing map[uint64]string
 }
@@ -96,22 +111,14 @@ type Short map[model.Tier]string
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
 		in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int),
-		open: make(map[model.Tier][]*open), short: Short{}, reach: make(map[model.Tier]reach),
-		large: make(map[model.Tier][]*open),
+		open: pendingOf(in.Pending), short: Short{}, reach: make(map[Class]reach),
+		large: pendingOf(in.PendingLarge),
 	}
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.byNode[w.Node] = w
 		if w.State != messages.WorkerState_LEFT && w.State != messages.WorkerState_DECOMMISSIONED {
 			p.present++
-		}
-	}
-	for _, t := range model.Tiers {
-		for _, members := range in.Pending[t] {
-			p.open[t] = append(p.open[t], &open{replicas: members})
-		}
-		for _, members := range in.PendingLarge[t] {
-			p.large[t] = append(p.large[t], &open{replicas: members})
 		}
 	}
 	for _, row := range in.Rows {
@@ -122,7 +129,7 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p.follow()
 	failed := slices.ContainsFunc(in.Workers, outOfOrder)
 	for i := range p.usable {
-		p.usable[i].Headroom = failed && p.reach[p.usable[i].Tier] > withinClass
+		p.usable[i].Headroom = failed && p.reach[Class{Tier: p.usable[i].Tier}] > withinClass
 	}
 	return p.usable, p.actions, p.short
 }
@@ -134,22 +141,32 @@ type open struct {
 	full     bool
 }
 
+func pendingOf(pending map[Class][][]string) map[Class][]*open {
+	out := make(map[Class][]*open)
+	for _, t := range slices.SortedFunc(maps.Keys(pending), compareClasses) {
+		for _, members := range pending[t] {
+			out[t] = append(out[t], &open{replicas: members})
+		}
+	}
+	return out
+}
+
 type planner struct {
 	in      Input
 	byNode  map[string]*Worker
-	present int                    // workers that have not left
-	load    map[string]int         // open volumes that stay, by node
-	open    map[model.Tier][]*open // the ordinary volumes
-	large   map[model.Tier][]*open // those for large writes
+	present int               // workers that have not left
+	load    map[string]int    // open volumes that stay, by node
+	open    map[Class][]*open // the ordinary volumes
+	large   map[Class][]*open // those for large writes
 	usable  []Usable
 	actions []Action
 	short   Short
-	reach   map[model.Tier]reach
+	reach   map[Class]reach
 }
 
 // row judges one open volume.
 func (p *planner) row(row *messages.VolumeRow) {
-	t, into := model.Tier(row.Tier), p.open
+	t, into := Class{model.Tier(row.Tier), row.Scheme()}, p.open
 	if row.Large {
 		into = p.large
 	}
@@ -191,14 +208,16 @@ func replicasOf(row *messages.VolumeRow) (nodes []string) {
 func (p *planner) seal(u *Usable, cause string) {
 	p.actions = append(p.actions, sealed(Action{
 		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Replicas: u.Replicas, Reachable: u.Replicas,
-		Planned: true,
+		Scheme: u.Scheme, Planned: true,
 	}, cause))
 }
 
 // writable reports whether every member takes appends. A follower that has not reported in this round is ignored,
 // because the primary watches it.
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
-	u := Usable{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Large: row.Large}
+	u := Usable{
+		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
+	}
 	for i, m := range row.Members {
 		u.Replicas = append(u.Replicas, m.Node)
 		w := p.byNode[m.Node]
@@ -222,7 +241,10 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 // planUnwritable decides about an open volume that is not writable; wait: nothing can be
 // done now.
 func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) {
-	base := Action{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Start: row.GenerationStart}
+	base := Action{
+		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(),
+		Start: row.GenerationStart,
+	}
 	reached, away := 0, 0
 	var reports []*messages.VolumeReport
 	for _, m := range row.Members {
@@ -248,7 +270,7 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) 
 	case p.in.Fresh[row.Id] && len(reports) == 0 && reached == len(row.Members):
 		base.Kind = Open
 		return base, !p.accepts(base.Replicas)
-	case reached == 0 && away < len(row.Members):
+	case reached < row.Scheme().Data() && reached+away < len(row.Members):
 		return base, true // its holders are only away; they may be back
 	case reached == 0:
 		return sealed(base, "its holders are gone"), false

@@ -260,7 +260,8 @@ func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 
 func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
 	in := volumes.Input{PerTier: 1, ReplicationFactor: 2,
-		Pending: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}}, Rows: []*messages.VolumeRow{row()},
+		Pending: map[volumes.Class][][]string{{Tier: 2}: {{"n-1"}, {"n-2"}}, {Tier: 3}: {{"n-1"}}},
+		Rows:    []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1")}, Opening: map[uint64]bool{7: true},
 	}
 	usable, actions, _ := volumes.Plan(ranked(in))

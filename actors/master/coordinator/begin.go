@@ -235,7 +235,7 @@ func (c *Coordinator) room(
 	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
 ) *messages.BeginGrant {
 	if item.ReserveOnly {
-		c.requestRoute(ctx, item) // the volume is opened while the first part arrives
+		c.requestRoute(ctx, item, model.Scheme(item.Erasure)) // the volume is opened while the first part arrives
 		g := &messages.BeginGrant{Item: item.Item, SingleNode: len(c.Nodes) == 1}
 		if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
 			g.Error = messages.FromError(c.noRoom(c.withPins(fmt.Sprintf(

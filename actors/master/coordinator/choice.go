@@ -15,11 +15,11 @@ type batchVolumes map[batchKey]uint64
 
 type batchKey struct {
 	session, batch uint64
-	tier           uint32
+	tier, erasure  uint32
 }
 
 func batchOf(session uint64, item *messages.BeginItem) batchKey {
-	return batchKey{session, item.Batch, item.Tier}
+	return batchKey{session, item.Batch, item.Tier, item.Erasure}
 }
 
 // gathering is the volume that takes the small writes of a tier at the moment, so that they share group commits.
@@ -36,8 +36,8 @@ func (c *Coordinator) choose(
 	if i, ok := placement.Together(open, batch, item.Avoid); ok {
 		return i, true
 	}
-	t := model.Tier(item.Tier)
-	if g := c.gathers[t]; item.LargeFrom == "" && now.Sub(g.since) < placement.GatherFor {
+	t, small := model.Tier(item.Tier), item.LargeFrom == "" && item.Erasure == 0
+	if g := c.gathers[t]; small && now.Sub(g.since) < placement.GatherFor {
 		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), item.Avoid); ok {
 			return i, true
 		}
@@ -50,7 +50,7 @@ func (c *Coordinator) choose(
 		// There are only volumes to avoid. One of them may have been reopened since.
 		i, ok = placement.Choose(open, nil)
 	}
-	if ok && item.LargeFrom == "" {
+	if ok && small {
 		c.gathers[t] = gathering{open[i].Volume, now}
 	}
 	return i, ok

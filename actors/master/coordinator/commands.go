@@ -116,7 +116,8 @@ func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 			open := c.usable[tier]
 			for i := range open {
 				if open[i].Volume == e.GetVolume() {
-					open[i].Outstanding = max(0, open[i].Outstanding-int64(e.GetBodyBytes()))
+					bytes := c.grants[e.Volume].scheme.MemberBytes(e.BodyBytes)
+					open[i].Outstanding = max(0, open[i].Outstanding-int64(bytes))
 				}
 			}
 		}

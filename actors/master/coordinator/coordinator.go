@@ -15,6 +15,7 @@ import (
 	"tiercel/cluster/quota"
 	"tiercel/cluster/roster"
 	"tiercel/cluster/upgrade"
+	rules "tiercel/cluster/volumes"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
 )
@@ -55,8 +56,8 @@ type Coordinator struct {
 	startProposed time.Time
 	hashedAt      uint64 // index of the newest state hash that was logged
 	usable        map[model.Tier][]placement.Open
-	routes        map[route][]uint64  // the usable volumes of each route
-	unrouted      map[route]time.Time // since when writes have waited for a route
+	routes        map[rules.Route][]uint64  // the usable volumes of each route
+	unrouted      map[rules.Route]time.Time // since when writes have waited for a route
 	gathers       map[model.Tier]gathering
 	grants        map[uint64]grant      // by volume
 	awaited       time.Time             // when critical writes began to wait for a volume with more copies
@@ -102,7 +103,7 @@ func New(cfg Config) *Coordinator {
 		repeats: repeats{inFlight: make(map[write]uint64)},
 		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
-		routes: make(map[route][]uint64), unrouted: make(map[route]time.Time),
+		routes: make(map[rules.Route][]uint64), unrouted: make(map[rules.Route]time.Time),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
 		network: network.NewMap(), joined: make(map[string]time.Time),
 	}

@@ -15,6 +15,7 @@ import (
 // grant is what a write has to know of its volume.
 type grant struct {
 	generation         uint64
+	scheme             model.Scheme
 	replicas           []string
 	replacementPending bool // a volume with more copies will soon replace it
 	headroom           bool // as in rules.Usable
@@ -40,7 +41,9 @@ func (c *Coordinator) grant(
 	case ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))
-	case ok && c.requestRoute(ctx, item):
+	case item.Erasure != 0 && c.requestRoute(ctx, item, model.Scheme(item.Erasure)),
+		ok && item.LargeFrom != "" && !c.grants[open[i].Volume].scheme.Coded() &&
+			c.requestRoute(ctx, item, model.Replicated):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume for large writes is being opened"))
 	case ok:
@@ -52,6 +55,7 @@ func (c *Coordinator) grant(
 		}
 		gr := c.grants[open[i].Volume]
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
+		g.Erasure = uint32(gr.scheme)
 	case full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
 		c.volumes.Reconcile(ctx)
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
@@ -105,8 +109,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 	clear(c.grants)
 	clear(c.routes)
 	for _, u := range usable {
-		for _, entry := range u.Entries {
-			r := route{u.Tier, entry}
+		for _, r := range u.Routes {
 			c.routes[r] = append(c.routes[r], u.Volume)
 			delete(c.unrouted, r)
 		}
@@ -115,7 +118,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 		})
 		c.grants[u.Volume] = grant{
 			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
-			headroom: u.Headroom,
+			headroom: u.Headroom, scheme: u.Scheme,
 		}
 	}
 }

@@ -6,32 +6,43 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
 
-// route identifies the large writes that one node sends in one tier.
-type route struct {
-	tier  model.Tier
-	entry string
+// routeOf returns the route of an item if it is stored with a scheme.
+func routeOf(item *messages.BeginItem, scheme model.Scheme) rules.Route {
+	return rules.Route{Class: rules.Class{Tier: model.Tier(item.Tier), Scheme: scheme}, Entry: item.LargeFrom}
 }
 
-// candidates returns the volumes with room for an item: those of its route if it is large, else the ordinary ones. full
-// is as in withRoom.
+// candidates returns the volumes with room for an item. It prefers those of its coded route, then any of its scheme,
+// then those of its replicated route, and then the ordinary ones. full is as in withRoom.
 func (c *Coordinator) candidates(item *messages.BeginItem) (fit []placement.Open, full bool) {
-	tier := model.Tier(item.Tier)
-	if item.LargeFrom != "" {
-		routed := c.routes[route{tier, item.LargeFrom}]
-		for _, o := range c.usable[tier] {
-			if slices.Contains(routed, o.Volume) && !slices.Contains(item.Avoid, o.Volume) &&
-				c.hasRoom(o.Volume, item) {
-				fit = append(fit, o)
-			}
+	if scheme := model.Scheme(item.Erasure); scheme.Coded() {
+		fit = c.fitting(item, scheme, true)
+		if len(fit) == 0 {
+			fit = c.fitting(item, scheme, false)
 		}
+	}
+	if len(fit) == 0 && item.LargeFrom != "" {
+		fit = c.fitting(item, model.Replicated, true)
 	}
 	if len(fit) > 0 {
 		return fit, false
 	}
-	return c.withRoom(c.ordinary(tier), item)
+	return c.withRoom(c.ordinary(model.Tier(item.Tier)), item)
+}
+
+// fitting returns the volumes of a scheme that have room for an item, and that it does not avoid.
+func (c *Coordinator) fitting(item *messages.BeginItem, scheme model.Scheme, onRoute bool) (fit []placement.Open) {
+	routed := c.routes[routeOf(item, scheme)]
+	for _, o := range c.usable[model.Tier(item.Tier)] {
+		if (!onRoute || slices.Contains(routed, o.Volume)) && c.grants[o.Volume].scheme == scheme &&
+			!slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
+			fit = append(fit, o)
+		}
+	}
+	return fit
 }
 
 // ordinary returns the usable volumes of a tier that are not reserved for large writes, which the plan lists last.
@@ -43,17 +54,22 @@ func (c *Coordinator) ordinary(tier model.Tier) []placement.Open {
 	return open
 }
 
-// requestRoute has volumes opened for a large item if its route has none, and reports whether the item should wait for
-// them. A retry after a failure does not wait. A single node needs no routes.
-func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginItem) (wait bool) {
-	r := route{model.Tier(item.Tier), item.LargeFrom}
-	if r.entry == "" || len(c.Nodes) == 1 || len(c.routes[r]) > 0 || !r.tier.Valid() ||
-		!slices.Contains(c.Nodes, r.entry) {
+// requestRoute has volumes of a scheme opened for a large or coded item if its route has none, and reports whether the
+// item should wait for them. A retry after a failure does not wait. A single node needs no routes.
+func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginItem, scheme model.Scheme) (wait bool) {
+	r := routeOf(item, scheme)
+	if r.Entry == "" && !scheme.Coded() || len(c.Nodes) == 1 || !r.Tier.Valid() || scheme.Coded() && !scheme.Valid() {
 		return false
 	}
-	if c.unrouted[r].IsZero() {
+	if _, known := slices.BinarySearch(c.Nodes, r.Entry); !known && r.Entry != "" {
+		return false
+	}
+	added := c.volumes.KeepRoute(ctx, r)
+	if len(c.routes[r]) > 0 {
+		return false
+	}
+	if added || c.unrouted[r].IsZero() {
 		c.unrouted[r] = ctx.Now()
-		c.volumes.AddEntry(ctx, r.tier, r.entry)
 	}
 	return len(item.Avoid) == 0 && ctx.Now().Sub(c.unrouted[r]) < routeTimeout.Get(ctx)
 }

@@ -50,7 +50,7 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 				room = min(room, int64(s.Report.FreeBytes)-int64(placement.ArchiveRoom(s.Report.TotalBytes)))
 			}
 		}
-		if int64(s.Granted+item.Bytes) > room {
+		if int64(s.Granted+g.scheme.MemberBytes(item.Bytes)) > room {
 			return false
 		}
 	}
@@ -138,8 +138,9 @@ func (c *Coordinator) fullTier() model.Tier {
 	return model.TierUnset
 }
 
-// take counts bytes as granted on a volume and on the disks of its members.
-func (c *Coordinator) take(tier model.Tier, volume, bytes uint64) {
+// take counts a body as granted on a volume and on the disks of its members.
+func (c *Coordinator) take(tier model.Tier, volume, body uint64) {
+	bytes := c.grants[volume].scheme.MemberBytes(body)
 	open := c.usable[tier]
 	for i := range open {
 		if open[i].Volume == volume {

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -93,6 +94,11 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	if !core.ValidText(create.GetDecision(), core.MaxDecisionBytes) {
 		return refusal.BadField("decision")
 	}
+	scheme := model.Scheme(create.Erasure)
+	if scheme.Coded() && (len(create.Members) != scheme.Fragments() || !tier.AllowsScheme(c.Cluster().GetTiers(),
+		model.Tier(create.Tier), int(c.Cluster().GetReplicationFactor()), scheme)) {
+		return refusal.BadField("erasure")
+	}
 	single := !c.Grant().Replicates(model.Tier(create.Tier))
 	if single && len(create.Members) > 1 {
 		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
@@ -104,16 +110,17 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		State:      messages.VolumeState_OPEN,
 		Generation: 1,
 		Decision:   create.Decision,
-		Large:      create.Large,
+		Large:      create.Large || scheme.Coded(),
+		Erasure:    create.Erasure,
 		CreatedAt:  e.Index,
 	}
 	if single {
 		row.LicensedCopies = 1
 	}
 	cluster.NextVolume++
-	for _, node := range create.Members {
+	for i, node := range create.Members {
 		row.Members = append(row.Members, &messages.VolumeMember{
-			Node: node, ReplicaGen: cluster.NextReplicaGen, Verified: true,
+			Node: node, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
 		})
 		cluster.NextReplicaGen++
 	}
@@ -124,7 +131,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	return volumeResult(row)
 }
 
-// SealVolume ends appends. The volume then ends where all fenced copies end, but not before the last commit. Sealing it
+// SealVolume ends appends. The volume then ends where the command says, but not before the last commit. Sealing it
 // again changes nothing.
 func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(seal.GetVolume(), seal.GetGeneration())

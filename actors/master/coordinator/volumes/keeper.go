@@ -62,9 +62,10 @@ type Keeper struct {
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
 	replicaGens map[replicaKey]uint64
 
-	uses    map[uint64]use          // by volume
-	closing map[uint64]string       // as in rules.Input
-	entries map[model.Tier][]string // as in rules.Input; sorted
+	uses      map[uint64]use            // by volume
+	closing   map[uint64]string         // as in rules.Input
+	routes    map[rules.Route]time.Time // when each was last requested
+	idleSince map[uint64]time.Time      // since when a coded volume has had no route
 }
 
 // New makes the keeper of one master. It shares the view of the workers with its host.
@@ -73,7 +74,7 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), contacts: make(map[string]*contact),
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
 		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
-		entries: make(map[model.Tier][]string),
+		routes: make(map[rules.Route]time.Time),
 	}
 }
 

@@ -10,6 +10,8 @@ var (
 	// reclaimAfter is how long an open volume must have been worth compacting before it is sealed, unless a disk is
 	// short of space. It limits how many volumes a stream of overwrites goes through.
 	reclaimAfter = runtime.NewKnob("volumes.reclaimAfter", 20*time.Second, time.Second)
+	// codedIdle is how long a coded route lasts without a write, and then a coded volume without a route.
+	codedIdle = runtime.NewKnob("volumes.codedIdle", 5*time.Minute, 3*time.Second)
 	// useLease is how long a planned seal waits for a granted write that no gateway reports.
 	useLease = runtime.NewKnob("volumes.useLease", 3*time.Second, time.Second)
 	// actionTimeout bounds the wait for one step; repeating a step is harmless.
@@ -20,7 +22,7 @@ var (
 	reportLinger = runtime.NewKnob("volumes.reportLinger", 100*time.Millisecond, time.Millisecond)
 	// scoresTimeout is the time after which a round that waits for no worker requests the scores, or does so again.
 	scoresTimeout = runtime.NewKnob("volumes.scoresTimeout", 300*time.Millisecond, 30*time.Millisecond)
-	// Opening a volume is aborted after openTimeout. Sealing proceeds after fenceTimeout if at least one member has
+	// Opening a volume is aborted after openTimeout. Sealing proceeds after fenceTimeout if enough members have
 	// answered, and is aborted after fenceGiveUp. All three count the time without progress.
 	openTimeout  = runtime.NewKnob("volumes.openTimeout", 2*time.Second, 100*time.Millisecond)
 	fenceTimeout = runtime.NewKnob("volumes.fenceTimeout", 500*time.Millisecond, 5*time.Millisecond)

@@ -51,19 +51,21 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 	k.dueSince = dueSince
 }
 
-// sealOpen seals an open volume, unless a step for it is in progress or no member has reported.
+// sealOpen seals an open volume, unless a step for it is in progress or too few members have reported.
 func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRow, cause string) {
 	if k.steps[row.Id] != nil {
 		return
 	}
-	a := &rules.Action{Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Cause: cause, Planned: true}
+	a := &rules.Action{
+		Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Scheme: row.Scheme(), Cause: cause, Planned: true,
+	}
 	for _, m := range row.Members {
 		a.Replicas = append(a.Replicas, m.Node)
 		if r.reports[m.Node][row.Id] != nil {
 			a.Reachable = append(a.Reachable, m.Node)
 		}
 	}
-	if len(a.Reachable) > 0 {
+	if len(a.Reachable) >= a.Scheme.Data() {
 		k.act(ctx, a)
 	}
 }

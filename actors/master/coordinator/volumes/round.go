@@ -169,7 +169,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
-		Entries: k.entries, Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
+		Entries: k.entries(ctx), Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Ranking: placement.RankingOf(scores.Rankings),
 	})
 	before := k.last
@@ -180,6 +180,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		k.act(ctx, &actions[i])
 	}
 	k.reclaim(ctx, r, before)
+	k.sealIdle(ctx, r, usable)
 	k.reportLag(ctx, r)
 	k.host.RoundEnded(ctx)
 	if k.again {
@@ -209,14 +210,15 @@ type creation struct {
 	since    time.Time
 	replicas []string
 	large    bool
+	scheme   model.Scheme
 	volume   uint64 // its id; 0: it is not created yet
 	round    uint64 // number of the round in which it was created
 }
 
 // pendingVolumes returns the members of each volume that is being created, or was created after this round had read the
 // catalog.
-func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[model.Tier][][]string {
-	out := make(map[model.Tier][][]string)
+func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[rules.Class][][]string {
+	out := make(map[rules.Class][][]string)
 	for _, tier := range model.Tiers {
 		creating := k.creating[tier]
 		for _, number := range slices.Sorted(maps.Keys(creating)) {
@@ -227,7 +229,8 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 				continue
 			}
 			if v.large == large {
-				out[tier] = append(out[tier], v.replicas)
+				class := rules.Class{Tier: tier, Scheme: v.scheme}
+				out[class] = append(out[class], v.replicas)
 			}
 		}
 	}

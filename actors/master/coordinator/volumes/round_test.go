@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/master/mastertest"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	rules "tiercel/cluster/volumes"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
 )
@@ -46,7 +47,7 @@ func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T)
 				k := New(Config{}, workers.NewView(), nil)
 				k.creating[model.TierImportant] = map[uint64]*creation{1: &v}
 				coming := k.pendingVolumes(ctx, &round{number: number, rows: c.rows}, false)
-				assert.Equal(t, c.want, len(coming[model.TierImportant]) == 1)
+				assert.Equal(t, c.want, len(coming[rules.Class{Tier: model.TierImportant}]) == 1)
 				ran = true
 			})
 			r.World.Run(time.Millisecond)

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -66,9 +65,11 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 		k.creating[tier] = make(map[uint64]*creation)
 	}
 	number := ctx.Rand()
-	v := &creation{since: ctx.Now(), replicas: a.Replicas, large: a.Large}
+	v := &creation{since: ctx.Now(), replicas: a.Replicas, large: a.Large, scheme: a.Scheme}
 	k.creating[tier][number] = v
-	cmd := &messages.CreateVolume{Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause, Large: a.Large}
+	cmd := &messages.CreateVolume{
+		Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause, Large: a.Large, Erasure: uint32(a.Scheme),
+	}
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: cmd}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if !propose.TookEffect(ctx, "create volume", o) {
@@ -102,7 +103,7 @@ func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 	a := &s.action
 	m := &messages.OpenVolume{
 		Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation,
-		Start: a.Start, Members: a.Replicas,
+		Start: a.Start, Members: a.Replicas, Erasure: uint32(a.Scheme),
 	}
 	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, node}]
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), m)
@@ -187,7 +188,7 @@ func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
 	}
 	if m.Error != nil {
 		ctx.Log().Error("a copy could not be fenced", "volume", m.Volume, "worker", m.Node, "error", m.Error.Message)
-	} else {
+	} else if !slices.ContainsFunc(s.fenced, func(f *messages.FenceVolumeReply) bool { return f.Node == m.Node }) {
 		s.fenced = append(s.fenced, m)
 	}
 	k.fenceFollowers(ctx, s)
@@ -204,15 +205,15 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 		return
 	}
 	age := ctx.Now().Sub(s.since) - k.slack(ctx, s.waiting...)
+	enough := len(s.fenced) >= s.action.Scheme.Data()
 	switch {
 	case s.action.Kind == rules.Open && age >= openTimeout.Get(ctx):
 		for _, node := range s.waiting {
 			k.suspect(ctx, node, "", "it did not open a volume in time")
 		}
 		k.opened(ctx, m.volume)
-	case s.action.Kind == rules.Seal &&
-		(len(s.fenced) > 0 && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
-		if len(s.fenced) == 0 {
+	case s.action.Kind == rules.Seal && (enough && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
+		if !enough {
 			delete(k.steps, m.volume) // the next round tries again with the members that answer then
 			k.Reconcile(ctx)
 			return
@@ -226,23 +227,10 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	}
 }
 
-// logSeal proposes to end the volume where its longest fenced copy ends. The catalog never ends it below what was
-// committed.
+// logSeal proposes the seal with the members that were fenced.
 func (k *Keeper) logSeal(ctx *runtime.Context, s *step) {
 	s.logging = true
-	seal := &messages.SealVolume{Volume: s.action.Volume, Generation: s.action.Generation, Cause: s.action.Cause}
-	for _, f := range s.fenced {
-		if f.Watermark > seal.SurvivorEnd || len(seal.Digest) == 0 {
-			seal.SurvivorEnd, seal.Digest = f.Watermark, f.Digest
-		}
-	}
-	for _, f := range s.fenced {
-		seal.Fenced = append(seal.Fenced, &messages.FencedCopy{Node: f.Node, End: f.Watermark})
-		if f.Watermark == seal.SurvivorEnd && bytes.Equal(f.Digest, seal.Digest) {
-			seal.Intact = append(seal.Intact, f.Node)
-		}
-	}
-	slices.Sort(seal.Intact)
+	seal := rules.SealCommand(&s.action, s.fenced)
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_SealVolume{SealVolume: seal}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			k.finishLoggedStep(ctx, seal.Volume, o)

@@ -1,12 +1,12 @@
 package volumes
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -67,10 +67,42 @@ func (k *Keeper) expireUses(ctx *runtime.Context, r *round) {
 	})
 }
 
-// AddEntry keeps volumes open for the large writes of a node, for as long as this master serves.
-func (k *Keeper) AddEntry(ctx *runtime.Context, t model.Tier, node string) {
-	if i, found := slices.BinarySearch(k.entries[t], node); !found {
-		k.entries[t] = slices.Insert(k.entries[t], i, node)
+// KeepRoute keeps volumes open for a route, and reports whether the route is new. A replicated route lasts for as long
+// as this master serves. A coded one ends when it is idle, because its rule may have been removed.
+func (k *Keeper) KeepRoute(ctx *runtime.Context, r rules.Route) (added bool) {
+	_, known := k.routes[r]
+	k.routes[r] = ctx.Now()
+	if !known {
 		k.Reconcile(ctx)
+	}
+	return !known
+}
+
+// entries ends the idle routes, and returns the others as in rules.Input.
+func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
+	maps.DeleteFunc(k.routes, func(r rules.Route, at time.Time) bool {
+		return r.Scheme.Coded() && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
+	})
+	out := make(map[rules.Class][]string)
+	byEntry := func(a, b rules.Route) int { return cmp.Compare(a.Entry, b.Entry) }
+	for _, r := range slices.SortedFunc(maps.Keys(k.routes), byEntry) {
+		out[r.Class] = append(out[r.Class], r.Entry)
+	}
+	return out
+}
+
+// sealIdle seals the coded volumes that have had no route for a while. A new master begins without routes.
+func (k *Keeper) sealIdle(ctx *runtime.Context, r *round, usable []rules.Usable) {
+	idleSince := make(map[uint64]time.Time)
+	for _, u := range usable {
+		if u.Scheme.Coded() && len(u.Routes) == 0 {
+			idleSince[u.Volume] = cmp.Or(k.idleSince[u.Volume], ctx.Now())
+		}
+	}
+	k.idleSince = idleSince
+	for _, row := range r.rows {
+		if since, idle := idleSince[row.Id]; idle && ctx.Now().Sub(since) >= codedIdle.Get(ctx) {
+			k.sealOpen(ctx, r, row, "it is coded and gets no writes")
+		}
 	}
 }

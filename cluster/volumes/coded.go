@@ -1,0 +1,80 @@
+package volumes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"tiercel/cluster/tier"
+)
+
+// CauseSchemeNotAllowed is the reason to seal a coded volume after a change of its tier or of the licence.
+const CauseSchemeNotAllowed = "its tier or the licence no longer allows its erasure scheme"
+
+func compareClasses(a, b Class) int {
+	return cmp.Or(cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.Scheme, b.Scheme))
+}
+
+// codedClasses returns the coded classes that have volumes or writes, in order.
+func (p *planner) codedClasses() []Class {
+	classes := slices.Concat(slices.SortedFunc(maps.Keys(p.large), compareClasses),
+		slices.SortedFunc(maps.Keys(p.in.Entries), compareClasses))
+	slices.SortFunc(classes, compareClasses)
+	return slices.DeleteFunc(slices.Compact(classes), func(t Class) bool { return !t.Scheme.Coded() })
+}
+
+// countLarge returns the number of volumes that maxLarge limits. All schemes of a tier count together.
+func (p *planner) countLarge(t Class) (n int) {
+	if !t.Scheme.Coded() {
+		return len(p.large[t])
+	}
+	for _, other := range p.codedClasses() {
+		if other.Tier == t.Tier {
+			n += len(p.large[other])
+		}
+	}
+	return n
+}
+
+// planCoded returns where new volumes of a coded class go, or nil if there is no place. The best primary is the first
+// leader. A worker that scores like any member may be a primary, because that stores no more than a follower.
+func (p *planner) planCoded(t Class) *tierPlan {
+	members, judged, _ := p.best(t)
+	plan := &tierPlan{best: p.placeOf(t, members)}
+	if len(members) == 0 || p.whyNotCoded(t, plan.best) != "" {
+		return nil
+	}
+	lowest := slices.MinFunc(members, func(a, b string) int {
+		return cmp.Compare(p.stableScore(t, p.byNode[a]), p.stableScore(t, p.byNode[b]))
+	})
+	plan.leaders = p.leaders(t, lowest, judged)
+	return plan
+}
+
+// whyNotCoded returns why replicas are better than a coded volume at a place, or "" if they are not or the class is not
+// coded. A coded write waits for every member, whereas replicas can avoid a host.
+func (p *planner) whyNotCoded(t Class, at place) string {
+	switch {
+	case !t.Scheme.Coded():
+		return ""
+	case p.in.Single[t.Tier] || !tier.AllowsScheme(p.in.Tiers, t.Tier, p.in.ReplicationFactor, t.Scheme):
+		return CauseSchemeNotAllowed
+	case at.copies < t.Scheme.Fragments():
+		return "two of its members share a host"
+	case at.maintenance > 0:
+		return CauseMaintenance
+	case at.cut > 0:
+		return CauseCut
+	}
+	return when(at.slow > 0, CauseSlow)
+}
+
+// rotateFollowers varies between volumes which workers get the data fragments, and thus the reads.
+func (p *planner) rotateFollowers(members []string) []string {
+	var newest uint64
+	for _, row := range p.in.Rows {
+		newest = max(newest, row.CreatedAt)
+	}
+	first := 1 + newest%uint64(len(members)-1)
+	return slices.Concat(members[:1], members[first:], members[1:first])
+}

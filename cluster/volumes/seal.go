@@ -1,0 +1,34 @@
+package volumes
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"tiercel/messages"
+)
+
+// SealCommand returns the command that ends a volume at the greatest length that enough fenced members reach to read
+// it: one replica, or k fragments. With fewer members it names no length. The catalog never ends a volume before its
+// last commit, and rejects later commits beyond the end. fenced has at most one reply of each member.
+func SealCommand(a *Action, fenced []*messages.FenceVolumeReply) *messages.SealVolume {
+	seal := &messages.SealVolume{Volume: a.Volume, Generation: a.Generation, Cause: a.Cause}
+	for _, f := range fenced {
+		seal.Fenced = append(seal.Fenced, &messages.FencedCopy{Node: f.Node, End: f.Watermark})
+	}
+	if len(fenced) < a.Scheme.Data() {
+		return seal
+	}
+	longestFirst := slices.SortedStableFunc(slices.Values(fenced), func(a, b *messages.FenceVolumeReply) int {
+		return cmp.Compare(b.Watermark, a.Watermark)
+	})
+	last := longestFirst[a.Scheme.Data()-1]
+	seal.SurvivorEnd, seal.Digest = last.Watermark, last.Digest
+	for _, f := range fenced {
+		if f.Watermark == seal.SurvivorEnd && bytes.Equal(f.Digest, seal.Digest) {
+			seal.Intact = append(seal.Intact, f.Node)
+		}
+	}
+	slices.Sort(seal.Intact)
+	return seal
+}
