@@ -65,6 +65,8 @@ type Options struct {
 	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
 	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
+	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
+	HeldKeys func() []uint64
 	// Notices, if not nil, returns messages about this node for operators, in addition to those from startup.
 	Notices func() []*messages.Warning
 	// Traffic returns the requests that the node has answered since the last call. Nil: the node keeps no history.
@@ -180,7 +182,7 @@ func (t *tree) children() []node.Child {
 		{Name: "gateway", Producer: func() runtime.Actor {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
-				ShownDirectly: data.Lookups.Shown, Pins: &t.pins,
+				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys,
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})

@@ -50,9 +50,15 @@ func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
 // forgetVolume resets o to needVolume and discards its extent and command.
 func (g *Gateway) forgetVolume(ctx *runtime.Context, o *op) {
 	g.to(ctx, o, needVolume)
-	o.extent, o.command, o.volume = nil, nil, 0
+	o.extent, o.volume = nil, 0
+	g.forgetCommand(o)
+}
+
+// forgetCommand lets o propose a new command.
+func (g *Gateway) forgetCommand(o *op) {
+	o.command = nil
 	if o.sequence != 0 {
-		// The command was refused under this sequence. A duplicate may still be in flight, so o gets a new id: the
+		// The command has ended under this sequence. A duplicate may still be in flight, so o gets a new id: the
 		// duplicate's reply must not be mistaken for that of the retry.
 		g.window.done(o.sequence)
 		o.sequence = 0
@@ -96,6 +102,9 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		}
 		if o.large {
 			item.LargeFrom = string(ctx.Runtime().Node())
+		}
+		if o.replaces != nil {
+			item.Tenant = "" // no quota applies
 		}
 		m.Items = append(m.Items, item)
 	}
@@ -197,10 +206,14 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		o.volume, o.replicas, o.scheme = grant.Volume, grant.Members, model.Scheme(grant.Erasure)
 		o.appends++
 		g.to(ctx, o, appending)
-		b.Items = append(b.Items, &messages.AppendItem{
+		item := &messages.AppendItem{
 			Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
 			Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
-		})
+		}
+		if o.replaces != nil { // as in compaction: the header names the old record, which was durable on all members
+			item.Session, item.Sequence, item.SyncAll = 0, o.replaces.RecordID(), true
+		}
+		b.Items = append(b.Items, item)
 	}
 	for _, t := range order {
 		g.appendTo(ctx, t, batches[t])
@@ -363,6 +376,9 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
 func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.CommandResult) {
 	err := result.Err("commit")
 	switch {
+	case err == nil && o.replaces != nil && result.Id != 0: // further references are left
+		g.forgetCommand(o)
+		g.commit(ctx, []*op{o})
 	case err == nil:
 		g.finish(ctx, o, result, nil)
 	case model.CodeOf(err) == model.CodeVolumeSealed && o.content:

@@ -20,6 +20,8 @@ type Config struct {
 	// ShownDirectly, if not nil, returns the applied index of the newest lookup that bypassed this actor.
 	ShownDirectly func() uint64
 	Pins          *Pins // nil: the pins end with this actor
+	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
+	HeldKeys func() []uint64
 
 	DefaultBudget time.Duration // timeout of requests that set none
 	QueueBytes    int64         // limit on body bytes, queued and in flight
@@ -110,6 +112,12 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onEditVersions(ctx, m)
 	case *messages.EditLink:
 		g.onEditLink(ctx, m)
+	case *messages.ListKeys:
+		g.onListKeys(ctx, m)
+	case *messages.EditKeys:
+		g.onEditKeys(ctx, m)
+	case *messages.RewriteRecord:
+		g.onRewriteRecord(ctx, m)
 	case *messages.OpenUpload:
 		g.onOpenUpload(ctx, m)
 	case *messages.UploadPart:

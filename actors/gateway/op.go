@@ -41,6 +41,7 @@ type op struct {
 	avoid    []uint64
 	appends  int // times the body was handed to a volume
 	extent   *messages.Extent
+	replaces *messages.Extent // the record of which body is another encoding, or nil
 	replicas []string
 	// wanted is the scheme that it asked for, and scheme that of the granted volume.
 	wanted, scheme model.Scheme

@@ -226,6 +226,7 @@ var frames = map[string]func(*frame){
 	// The cluster.
 	"bootstrap":        clusterFrame("+"),
 	"check_state_hash": clusterFrame(""),
+	"change_key":       clusterFrame("keys"),
 	"keep_master":      clusterFrame("kept_master"),
 	"raise_version":    clusterFrame("cluster_version"),
 	"set_maintenance":  clusterFrame("maintenance"),

@@ -33,6 +33,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetChangeRelease, s.ChangeRelease),
 		on((*command).GetMoveDirectory, s.MoveDirectory),
 		on((*command).GetStageExtents, s.StageExtents),
+		on((*command).GetChangeKey, s.ChangeKey),
 		on((*command).GetAbortUpload, s.AbortUpload),
 		on((*command).GetSetVersioning, s.SetVersioning),
 		on((*command).GetSetLifecycle, s.SetLifecycle),

@@ -34,6 +34,8 @@ var (
 	CertificateExpiring = declare("certificate_expiring", Warning, "tiercel certs node --help")
 	CertificateExpired  = declare("certificate_expired", Critical, "tiercel certs node --help")
 	KeyReadable         = declare("key_readable", Warning, "chmod o-r FILE")
+	KeyMissing          = declare("key_missing", Critical, "tiercel keyring ls")
+	KeyPending          = declare("key_pending", Warning, "tiercel keyring ls FILE")
 	ReloadFailed        = declare("reload_failed", Warning, "")
 	Unprotected         = declare("unprotected", Warning, "tiercel certs --help")
 	AuditFailing        = declare("audit_failing", Warning, "")

@@ -31,6 +31,7 @@ type Config struct {
 	Catalog     *actor.PID
 	History     *actor.PID
 	Root        func(model.NodeID) *actor.PID // the root actor of a node
+	PeerGateway func(model.NodeID) *actor.PID // the gateway of a node
 	Volumes     *volume.Store
 	Node        string                        // id of this node
 	Worker      func(model.NodeID) *actor.PID // the worker of a node
@@ -48,6 +49,8 @@ type Config struct {
 	// Location is where this node is, and Reads limits its reads from other nodes.
 	Location *messages.NodeLocation
 	Reads    fetch.Config
+	// Keys is the keyring of the node; nil: it has none.
+	Keys model.Keys
 }
 
 // Client is safe for concurrent use.

@@ -101,6 +101,7 @@ var layers = []layer{
 		dir: "cmd", may: []string{
 			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
 			"internal/metrics", "internal/traces", "internal/edge", "internal/links", "internal/recovery", "cmd",
+			"internal/keyring",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
@@ -112,6 +113,7 @@ var layers = []layer{
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
 	{dir: "internal/version"},
+	{dir: "internal/keyring", may: []string{"cluster", "messages"}, outside: anyModule},
 	{dir: "internal/releases", may: []string{"cluster/model", "cluster/release", "messages"}},
 	{dir: "internal/multipart", may: []string{"cluster/model", "messages", "internal/multipart"}},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},

@@ -3,8 +3,11 @@ package atomicfile
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 
 	"tiercel/cluster/model"
 )
@@ -31,4 +34,33 @@ func Write(target string, fill func(*os.File) error) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Replace is Write with a text and a mode. An existing file keeps its owner and group.
+func Replace(path string, text []byte, mode os.FileMode) error {
+	return Write(path, func(f *os.File) error {
+		if err := errors.Join(keepOwner(f, path), f.Chmod(mode)); err != nil {
+			return err
+		}
+		_, err := f.Write(text)
+		return err
+	})
+}
+
+// keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user could
+// not read the file after root has edited it, and would continue to accept a revoked token.
+func keepOwner(f *os.File, replaced string) error {
+	var old unix.Stat_t
+	switch err := unix.Stat(replaced, &old); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	err := f.Chown(int(old.Uid), int(old.Gid))
+	groupCanRead := old.Mode&0o040 != 0
+	if err != nil && (int(old.Uid) != os.Geteuid() || groupCanRead) {
+		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
+	}
+	return nil
 }

@@ -29,6 +29,9 @@ func checkAccess(s *Server) []error {
 		problems = append(problems,
 			errors.New("tls-client-auth: require needs --tls-ca, the authority of the clients' certificates"))
 	}
+	if s.Keyring != "" && s.KeyringCommand != "" {
+		problems = append(problems, errors.New("keyring and keyring-command: give only one of them"))
+	}
 	return append(problems, checkExposure(s)...)
 }
 

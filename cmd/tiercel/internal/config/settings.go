@@ -47,7 +47,7 @@ type Server struct {
 	Access
 }
 
-// Access holds the settings for authentication and TLS. An empty path means no file.
+// Access holds the settings for authentication, TLS and encryption. An empty path means no file.
 type Access struct {
 	LinkSecrets string // tokens for other clusters
 	AuthTokens  string // bearer tokens
@@ -55,6 +55,9 @@ type Access struct {
 	TLSKey      string
 	TLSCA       string // authorities of the other nodes' certificates
 	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
+
+	Keyring        string // encryption keys
+	KeyringCommand string // instead: a shell command that prints them
 }
 
 // Limits of the intervals (docs/design.md "Worker health", "Master election").
@@ -173,6 +176,11 @@ var settings = []setting{
 	{name: "auth-tokens",
 		usage: "`FILE` of bearer tokens, from 'tiercel token create'; if set, every request needs a token",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
+	{name: "keyring", usage: "`FILE` of encryption keys, from 'tiercel keyring create'; the same on every node",
+		parse: func(s *Server, v string) error { return parsePath(&s.Keyring, v) }},
+	{name: "keyring-command",
+		usage: "shell `COMMAND` that prints the keyring within 20 s; it runs at the start, each minute and on SIGHUP",
+		parse: func(s *Server, v string) error { return parsePath(&s.KeyringCommand, v) }},
 	{name: "link-secrets",
 		usage: "`FILE` with the tokens that links present to other clusters; see 'tiercel link add --help'",
 		parse: func(s *Server, v string) error { return parsePath(&s.LinkSecrets, v) }},

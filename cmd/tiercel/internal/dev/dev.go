@@ -32,6 +32,7 @@ type Options struct {
 	Nodes          int
 	Heartbeat      time.Duration
 	MasterInterval time.Duration
+	Keyring        string // file for all nodes; empty: none
 	License        string // text that the cluster runs under
 	TLS            bool   // certificates and a token, too
 	Out            io.Writer
@@ -177,6 +178,9 @@ func (c *cluster) start(i int) (*node, error) {
 		diskTypes[i%len(diskTypes)],
 		"--heartbeat-interval", c.opt.Heartbeat.String(), "--master-heartbeat-interval", c.opt.MasterInterval.String(),
 		"--name", name, "--license", licenseFile(c.opt.Dir),
+	}
+	if c.opt.Keyring != "" {
+		args = append(args, "--keyring", c.opt.Keyring)
 	}
 	if c.secured != nil {
 		args = append(args, c.secured.args(i)...)

@@ -17,17 +17,19 @@ import (
 	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/cmd/tiercel/internal/watch"
 	"tiercel/httpapi"
+	"tiercel/internal/keyring"
 )
 
 // reloadInterval is how often the files of tokens and certificates are checked for changes.
 const reloadInterval = 2 * time.Second
 
-// secrets holds the node's tokens, certificates, link secrets and audit log.
+// secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
 type secrets struct {
 	tokens *tokens.Live // nil: anybody may do anything
 	certs  *certs.Live  // nil: plain TCP
 	audit  *audit.Log
 	peers  *peer.Dialer
+	keys   *keyring.Live
 
 	base    context.Context // of the watches; ended by stop
 	stop    context.CancelFunc
@@ -60,7 +62,7 @@ func (s *serving) openSecrets() error {
 		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })
 	}
 	sec.peers, err = peer.Open(s.cfg.LinkSecrets)
-	problems = append(problems, err)
+	problems = append(problems, err, s.openKeyring())
 	if err := errors.Join(problems...); err != nil {
 		return model.Errorf(model.CodeInvalidArgument, "read tokens and certificates", "%w", err)
 	}
@@ -84,6 +86,8 @@ func CheckFiles(cfg config.Server) error {
 		_, err = certs.Open(certFiles(cfg), time.Now)
 		problems = append(problems, err)
 	}
+	_, err = readKeyring(context.Background(), cfg)
+	problems = append(problems, err)
 	_, err = peer.Open(cfg.LinkSecrets)
 	return errors.Join(append(problems, err)...)
 }

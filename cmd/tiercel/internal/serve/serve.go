@@ -73,6 +73,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
+		s.followKeys()
 		go s.moveDueFiles(ctx)
 	case err := <-s.halted:
 		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}
@@ -195,7 +196,10 @@ func (s *serving) open(ctx context.Context) error {
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},
+		PeerGateway: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.GatewayPath) },
+		Keys:        s.secrets.keys,
 	})
+	s.secrets.keys.Cluster = s.client
 	s.registerMetrics()
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
@@ -238,7 +242,7 @@ func (s *serving) options() actors.Options {
 	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
 	opt.DefaultBudget = stepTimeout
-	opt.Announced = s.announced
+	opt.Announced, opt.HeldKeys = s.announced, s.secrets.keys.Held
 	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),

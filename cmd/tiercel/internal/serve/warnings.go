@@ -14,10 +14,11 @@ func (s *serving) ownWarnings() []*messages.Warning {
 	return append(warning.Unprotected.Each(s.cfg.Warnings()...), warning.OnNode(node, s.fileWarnings())...)
 }
 
-// fileWarnings returns the warnings about certificates, tokens, link secrets, the index and the audit log. It may wait
-// for a disk.
+// fileWarnings returns the warnings about certificates, tokens, link secrets, keys, the index and the audit log. It
+// may wait for a disk.
 func (s *serving) fileWarnings() []*messages.Warning {
 	out := warning.ReloadFailed.Each(s.secrets.peers.Warnings()...)
+	out = append(out, s.secrets.keys.Warnings()...)
 	if t := s.secrets.tokens; t != nil {
 		out = append(out, warning.ReloadFailed.Each(t.Warnings()...)...)
 	}

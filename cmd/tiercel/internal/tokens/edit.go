@@ -3,12 +3,10 @@ package tokens
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/sys/unix"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
@@ -76,16 +74,12 @@ func named(list *yaml.Node, name string) int {
 // edit changes one list of a file, which must be valid before and after. It holds a lock, because a lost concurrent
 // edit could bring a revoked token back. It follows symbolic links.
 func edit(op, path, section string, create bool, change func(list *yaml.Node) error) error {
-	path, err := behind(path)
-	if err != nil {
-		return model.Errorf(model.CodeUnavailable, op, "the token file cannot be found: %w", err)
-	}
-	unlock, err := lock(path)
+	target, unlock, err := atomicfile.Lock(path)
 	if err != nil {
 		return model.Errorf(model.CodeUnavailable, op, "%s cannot be locked against other edits: %w", path, err)
 	}
 	defer unlock()
-	return editLocked(op, path, section, create, change)
+	return editLocked(op, target, section, create, change)
 }
 
 func editLocked(op, path, section string, create bool, change func(list *yaml.Node) error) error {
@@ -130,7 +124,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	if len(table.Keys()) > 0 {
 		mode &= 0o700
 	}
-	if err := replace(path, out.Bytes(), mode); err != nil {
+	if err := atomicfile.Replace(path, out.Bytes(), mode); err != nil {
 		return model.Errorf(model.CodeUnavailable, op, "%s cannot be written: %w", path, err)
 	}
 	return nil
@@ -153,33 +147,4 @@ func listOf(doc *yaml.Node, section string) *yaml.Node {
 	list := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq"}
 	root.Content = append(root.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: section}, list)
 	return list
-}
-
-// replace swaps a file for another in one step: a server reads the old or the new one.
-func replace(path string, text []byte, mode os.FileMode) error {
-	return atomicfile.Write(path, func(f *os.File) error {
-		if err := errors.Join(keepOwner(f, path), f.Chmod(mode)); err != nil {
-			return err
-		}
-		_, err := f.Write(text)
-		return err
-	})
-}
-
-// keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user could
-// not read the file after root has edited it, and would continue to accept a revoked token.
-func keepOwner(f *os.File, replaced string) error {
-	var old unix.Stat_t
-	switch err := unix.Stat(replaced, &old); {
-	case errors.Is(err, os.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	}
-	err := f.Chown(int(old.Uid), int(old.Gid))
-	groupCanRead := old.Mode&0o040 != 0
-	if err != nil && (int(old.Uid) != os.Geteuid() || groupCanRead) {
-		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
-	}
-	return nil
 }

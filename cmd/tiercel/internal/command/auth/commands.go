@@ -5,6 +5,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 // Commands returns the commands of this package.
 func Commands() []*cli.Command {
 	return []*cli.Command{
-		tokenCommand(), keyCommand(), certsCommand(), auditCommand(), whoamiCommand(),
+		tokenCommand(), keyCommand(), keyringCommand(), certsCommand(), auditCommand(), whoamiCommand(),
 	}
 }

@@ -71,6 +71,7 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	flags.StringVar(&level, "license-level", "enterprise",
 		"`LEVEL` of the development licence: free, standard, professional or enterprise")
 	flags.StringVar(&file, "license", "", "`FILE` with a licence to run under instead")
+	flags.StringVar(&opt.Keyring, "keyring", "", "`FILE` of encryption keys, from 'tiercel keyring create'")
 	cmd.AddCommand(devNodeCommand("stop", "Shut down one node of a running 'tiercel dev'"),
 		devNodeCommand("kill", "Crash one node of a running 'tiercel dev'"),
 		devNodeCommand("start", "Start a node of a running 'tiercel dev' again"))

@@ -1,4 +1,4 @@
-package tokens
+package atomicfile
 
 import (
 	"errors"
@@ -10,16 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockSuffix names the file that is locked: the token file itself is replaced by an edit,
+// lockSuffix names the file that is locked: the file itself is replaced by an edit,
 // and a lock on the old one would keep nobody out.
 const lockSuffix = ".lock"
 
-// lock waits until nobody else edits the token file. The lock ends with the process, so a
-// lock file that is left behind means nothing.
-func lock(path string) (unlock func(), err error) {
+// Lock waits until nobody else edits a file, and returns its path without symbolic links. The lock ends with the
+// process, so a lock file that is left behind means nothing.
+func Lock(path string) (target string, unlock func(), err error) {
+	if path, err = behind(path); err != nil {
+		return "", nil, err
+	}
 	f, err := os.OpenFile(path+lockSuffix, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
 	for {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
@@ -28,9 +31,9 @@ func lock(path string) (unlock func(), err error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return "", nil, errors.Join(err, f.Close())
 	}
-	return func() { _ = f.Close() }, nil // it holds nothing but the lock
+	return path, func() { _ = f.Close() }, nil // it holds nothing but the lock
 }
 
 // behind resolves symbolic links. A missing file is fine, but a dangling link is an error.
