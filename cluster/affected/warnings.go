@@ -26,7 +26,8 @@ var problems = [...]struct {
 	},
 	{
 		messages.ContentState_CONTENT_DAMAGED, warning.ContentDamaged,
-		"are in a volume with no intact copy", "let the compaction job save the readable ones",
+		"are in a volume with no intact copy or too few intact fragments",
+		"let the compaction job save the readable ones",
 	},
 }
 

@@ -48,3 +48,15 @@ func Identical(a, b *messages.FileRow) bool {
 func Extends(row *messages.VolumeRow, generation, end uint64) bool {
 	return generation > row.Generation || generation == row.Generation && end > row.SealedEnd
 }
+
+// LostEncryption returns how a file that consists of a found record is encrypted. The name of its key and the verifier
+// of a customer's key were only in the lost row.
+func LostEncryption(e *messages.Extent) *messages.Encryption {
+	switch e.GetEncoding().Model().Key {
+	case 0:
+		return nil
+	case model.CustomerKeyID:
+		return &messages.Encryption{Mode: uint32(model.WithCustomerKey)}
+	}
+	return &messages.Encryption{Mode: uint32(model.WithDefaultKey)}
+}

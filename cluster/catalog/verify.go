@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/kv"
 )
@@ -140,6 +141,11 @@ func (a *audit) volumes() {
 		}
 		if len(v.Row.Members) == 0 && v.Row.State == messages.VolumeState_OPEN {
 			a.problem("volume %d has no member", id)
+		}
+		for _, m := range v.Row.Members {
+			if f := (model.Fragment{Scheme: v.Row.Scheme(), Index: int(m.Fragment)}); !f.Valid() {
+				a.problem("volume %d has fragment %d on %s, which its scheme lacks", id, m.Fragment, m.Node)
+			}
 		}
 		if (v.Row.RetiredAt != 0) != (v.Row.State == messages.VolumeState_RETIRING) ||
 			v.Row.RetiredAt > a.c.state.AppliedIndex {

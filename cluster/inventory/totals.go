@@ -25,24 +25,25 @@ func (s Share) Unreadable() bool { return s.unreadable }
 
 // class groups the volumes whose sums are reported together.
 type class struct {
-	tier, verified uint32
-	content        messages.ContentState // of the live data; zero if all of it can be read
+	tier, verified, erasure uint32
+	content                 messages.ContentState // of the live data; zero if all of it can be read
 }
 
 // ShareOf returns the share of a volume. state returns the state of a worker.
 func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Share {
 	s := Share{
-		class: class{tier: row.Tier}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
+		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
 		awaitsScan: row.AwaitsScan(),
 	}
 	for _, m := range row.Members {
-		if m.GetVerified() {
-			s.class.verified++
+		if !m.GetVerified() && row.State != messages.VolumeState_RETIRING {
+			s.unverified++
 		}
 	}
 	if row.State != messages.VolumeState_RETIRING {
-		s.liveBytes, s.unverified = max(0, row.LiveBytes), int32(len(row.Members))-int32(s.class.verified)
+		s.liveBytes = max(0, row.LiveBytes)
 	}
+	s.class.verified = uint32(row.Distinct((*messages.VolumeMember).GetVerified))
 	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
 	switch {
@@ -91,10 +92,12 @@ func (t *Totals) Message(nodes []string, byNode ByNode) *messages.VolumeTotals {
 		m.ByWorker[i] = uint64(len(byNode[node]))
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(t.classes), func(a, b class) int {
-		return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.verified, b.verified), int(a.content-b.content))
+		return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.verified, b.verified), int(a.content-b.content),
+			cmp.Compare(a.erasure, b.erasure))
 	}) {
 		m.Classes = append(m.Classes, &messages.VolumeTotals_Class{
 			Tier: c.tier, VerifiedCopies: c.verified, Content: c.content, LiveBytes: t.classes[c].liveBytes,
+			Erasure: c.erasure,
 		})
 	}
 	return m

@@ -190,7 +190,7 @@ func (a *assessment) checkWrites() {
 // checkVolumes checks that the host's content stays readable, and that it has no open volume.
 func (a *assessment) checkVolumes() {
 	var open int
-	var behind int64
+	var behind, bare, short int64
 	only, last := make(map[model.Tier]int64), make(map[model.Tier]int64) // live bytes
 	for _, node := range a.host.Nodes {
 		if a.Workers[node].State == messages.WorkerState_DECOMMISSIONED {
@@ -200,18 +200,30 @@ func (a *assessment) checkVolumes() {
 			if row.State == messages.VolumeState_OPEN {
 				open++
 			}
-			switch complete, incomplete := a.copiesElsewhere(row); {
-			case complete == 1:
-				last[model.Tier(row.Tier)] += row.LiveBytes
-			case complete == 0 && incomplete > 0:
-				behind += row.LiveBytes
-			case complete == 0:
-				only[model.Tier(row.Tier)] += row.LiveBytes
+			live := row.LiveBytes * int64(row.Scheme().Data())
+			switch now, later := a.toleratesWithout(row); {
+			case now == 0 && row.Scheme().Coded():
+				bare += live
+			case now == 0:
+				last[model.Tier(row.Tier)] += live
+			case now < 0 && later >= 0:
+				behind += live
+			case now < 0 && row.Scheme().Coded():
+				short += live
+			case now < 0:
+				only[model.Tier(row.Tier)] += live
 			}
 		}
 	}
 	if open > 0 {
 		addf(&a.out.Pending, "open volumes must move to other hosts: %d left", open)
+	}
+	if short > 0 {
+		addf(&a.out.Blockers, "%d MiB would have too few fragments, and are unreadable while the host is down",
+			mebibytes(short))
+	}
+	if bare > 0 {
+		addf(&a.out.Warnings, "%d MiB would have no spare fragment, so their repair is not postponed", mebibytes(bare))
 	}
 	if behind > 0 {
 		addf(&a.out.Pending, "the other copies of %d MiB must catch up", mebibytes(behind))
@@ -232,18 +244,13 @@ func (a *assessment) checkVolumes() {
 	}
 }
 
-// copiesElsewhere counts the undamaged copies of a volume on the nodes that stay.
-func (a *assessment) copiesElsewhere(row *messages.VolumeRow) (complete, incomplete int) {
-	for _, m := range row.Members {
-		switch {
-		case !a.stays[m.Node] || m.Damaged:
-		case m.Verified || row.State == messages.VolumeState_OPEN:
-			complete++
-		default:
-			incomplete++
-		}
-	}
-	return complete, incomplete
+// toleratesWithout returns how many of its members on the nodes that stay a volume could lose: now, and once they have
+// caught up.
+func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
+	stays := func(m *messages.VolumeMember) bool { return a.stays[m.Node] && !m.Damaged }
+	return row.Tolerates(func(m *messages.VolumeMember) bool {
+		return stays(m) && (m.Verified || row.State == messages.VolumeState_OPEN)
+	}), row.Tolerates(stays)
 }
 
 // mebibytes rounds up, so that no content is shown as 0.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/model"
 	"tiercel/cluster/names"
 	"tiercel/messages"
 )
@@ -42,6 +43,18 @@ func holds(tier uint32, members ...string) func(*Input) {
 	}
 }
 
+// holdsFragments is like holds for a 2+2 volume.
+func holdsFragments(members ...string) func(*Input) {
+	return func(in *Input) {
+		holds(1, members...)(in)
+		row := in.VolumesOn("a")[0]
+		row.Erasure = uint32(model.SchemeOf(2, 2))
+		for i, m := range row.Members {
+			m.Fragment = uint32(i)
+		}
+	}
+}
+
 func TestAssess_SaysWhatAStopWouldCost(t *testing.T) {
 	standby := func(hosts int) func(*Input) {
 		return func(in *Input) { in.Hosts, in.Log, in.Log[0].Learner = in.Hosts[:hosts], in.Log[:2], true }
@@ -54,6 +67,10 @@ func TestAssess_SaysWhatAStopWouldCost(t *testing.T) {
 		"one other copy":        {holds(2, "a", "b"), "", "", "only one other copy"},
 		"the other copy lags":   {holds(2, "a", "b?"), "", "must catch up", ""},
 		"the only copy":         {holds(1, "a"), "1 MiB of tier 1", "", ""},
+		"a spare fragment":      {holdsFragments("a", "b", "c", "d"), "", "", ""},
+		"no spare fragment":     {holdsFragments("a", "b", "c"), "", "", "no spare fragment"},
+		"a fragment lags":       {holdsFragments("a", "b", "c?"), "", "must catch up", ""},
+		"too few fragments":     {holdsFragments("a", "b"), "too few fragments", "", ""},
 		"tier 3":                {holds(3, "a"), "", "", "unreadable"},
 		"the master":            {func(in *Input) { in.Cluster.Master = "a" }, "", "master must move", ""},
 		"the only voter":        {func(in *Input) { in.Log = in.Log[:1] }, "only voter", "", ""},

@@ -40,10 +40,12 @@ func (p *planner) reasons(v *volume, missing int) (out []reason) {
 
 // adaptReason is the reason for a volume whose tier wants another number of copies.
 func adaptReason(v *volume, have string) reason {
-	return reason{
-		JobKey{Kind: messages.JobKind_ADAPT, Tier: uint32(v.tier)},
-		fmt.Sprintf("the %s tier wants %d copies, volumes have %s", v.tier.Name(), v.target, have),
+	key := JobKey{Kind: messages.JobKind_ADAPT, Tier: uint32(v.tier)}
+	if v.coded() {
+		return reason{key,
+			fmt.Sprintf("%s wants fragments on %d hosts, volumes have %s", v.row.Scheme(), len(v.all), have)}
 	}
+	return reason{key, fmt.Sprintf("the %s tier wants %d copies, volumes have %s", v.tier.Name(), v.target, have)}
 }
 
 func (p *planner) awayCause(node string) string {
@@ -67,7 +69,7 @@ func drainReason(node string) reason {
 
 // missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
 func (p *planner) missing(v *volume) int {
-	return p.wantedNow(v) - p.spread(nodesOf(v.good, v.pending)).hosts
+	return p.wantedNow(v) - p.spread(nodesOf(v.good, v.pending)).hosts + one(p.sharesHost(v))
 }
 
 // add plans at most one further copy of a volume.
@@ -86,7 +88,7 @@ func (p *planner) add(v *volume) {
 	for _, r := range reasons[:min(len(reasons), missing)] {
 		p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
 	}
-	if v.removed != "" {
+	if v.changing() {
 		return // one change of a volume at a time
 	}
 	sources := v.sources("")
@@ -107,7 +109,9 @@ func (p *planner) add(v *volume) {
 		p.reserve(node)
 		p.free[node] -= float64(v.row.SealedEnd)
 		s := v.step(AddReplica, node, r.key, r.cause+": "+decision)
-		s.From = sources[0]
+		if len(sources) > 0 {
+			s.From = sources[0]
+		}
 		p.emit(&p.adds, s)
 		return
 	}
@@ -117,10 +121,14 @@ func (p *planner) add(v *volume) {
 // has the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for
 // it is better than a worse place.
 func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool) (node, decision, blocked string) {
-	all := p.candidates(allowed)
+	if blocked = p.noHostFor(v); blocked != "" {
+		return "", "", blocked
+	}
+	all, lacks := p.candidates(allowed), len(holders) < v.wanted
+	holders = v.withOthers(holders)
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
-	if len(best) == 0 && allowed == nil && len(holders) < v.wanted {
+	if len(best) == 0 && allowed == nil && lacks {
 		// A missing copy comes before the writes of clients, so it may use the space that they must leave free,
 		// and a host in maintenance.
 		req.Least = 1

@@ -1,15 +1,13 @@
 package replication
 
 import (
-	"slices"
-
 	"tiercel/messages"
 )
 
 // Availability says whether the content of a volume can be read, as far as the catalog knows. A worker that has just
 // gone silent, or a disk that has just failed, is not in the catalog yet.
 type Availability struct {
-	Stranded bool // no intact copy can be reached, but one may come back
+	Stranded bool // too few intact members can be reached, but enough may come back
 	Lost     bool // a part of the content has no copy any more
 }
 
@@ -19,13 +17,15 @@ func AvailabilityOf(row *messages.VolumeRow, state func(node string) messages.Wo
 	s := Availability{Lost: len(row.Lost) > 0}
 	open := row.State == messages.VolumeState_OPEN // its copies cannot be checked yet
 	readable := func(m *messages.VolumeMember) bool {
-		return (open || m.Verified && !m.Damaged) && present(state(m.Node))
+		// Few members of a coded volume may have exactly its sealed length, but a fence shows what the others have.
+		fenced := row.Scheme().Coded() && m.Fenced && m.FencedEnd >= row.CommittedEnd && !m.Damaged
+		return (open || fenced || m.Whole()) && present(state(m.Node))
 	}
 	content := isPlannedVolume(row, nil) || open && row.CommittedEnd > 0
-	if !content || slices.ContainsFunc(row.Members, readable) {
+	if !content || row.Tolerates(readable) >= 0 {
 		return s
 	}
-	s.Stranded = slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return !m.Damaged })
+	s.Stranded = row.Tolerates(func(m *messages.VolumeMember) bool { return !m.Damaged }) >= 0
 	s.Lost = s.Lost || !s.Stranded
 	return s
 }

@@ -18,7 +18,7 @@ type uncheckedRemoval struct {
 // date, because a disk does not report when it goes bad: the copy to give up could be the last good one. An unfinished
 // copy of a job can always go, because all its content came from other copies.
 func (p *planner) hasVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
-	if m.Job != 0 && !m.Verified && !m.Damaged {
+	if !Filled(m) {
 		return true
 	}
 	return slices.ContainsFunc(v.sources(m.Node), func(node string) bool {

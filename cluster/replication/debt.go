@@ -16,8 +16,7 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 		case messages.VolumeState_OPEN:
 			d.Open++
 			if row.CommittedEnd > 0 {
-				v := p.classify(row) // copies of an open volume cannot be checked, so all of them count
-				d.addDebt(v, len(v.good)+len(v.pending), row.CommittedEnd)
+				d.addDebt(p.fragmentsOf(row), row.CommittedEnd)
 			}
 		case messages.VolumeState_RETIRING:
 			d.Retiring++
@@ -33,7 +32,9 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 		}
 	}
 	for _, v := range p.volumes {
-		tiers[tierIndex(v.row)].addDebt(v, len(v.good), v.row.SealedEnd)
+		if v.fragment == 0 {
+			tiers[tierIndex(v.row)].addDebt(v.all, v.row.SealedEnd)
+		}
 	}
 	return tiers
 }
@@ -54,9 +55,15 @@ func tierIndex(row *messages.VolumeRow) int {
 	return int(model.TierCritical) - 1
 }
 
-func (d *TierDebt) addDebt(v *volume, have int, length uint64) {
-	if have < v.target {
-		d.Degraded++
-		d.DebtBytes += uint64(v.target-have) * length
+func (d *TierDebt) addDebt(fragments []*volume, length uint64) {
+	missing := 0
+	for _, v := range fragments {
+		have := len(v.good)
+		if v.row.State == messages.VolumeState_OPEN {
+			have += len(v.pending) // its copies cannot be checked, so all of them count
+		}
+		missing += max(0, v.target-have)
 	}
+	d.Degraded += one(missing > 0)
+	d.DebtBytes += uint64(missing) * length
 }

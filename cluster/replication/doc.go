@@ -11,6 +11,8 @@
 // come back. A damaged copy is never a source. Only healthy workers get copies, and nothing moves because a worker is
 // degraded. Mass repair waits for the storm brake. Copies on hosts in maintenance are not replaced (maintenance.go).
 //
+// Each fragment of a coded volume is planned like a volume with one copy (fragments.go).
+//
 // Open volumes belong to cluster/volumes and count here only as debt. Scrubs and compactions are planned elsewhere. It
 // imports cluster/compaction (which volumes are emptied or pinned), cluster/model, cluster/placement, cluster/tier and
 // messages. Read types.go, then plan.go, add.go and remove.go.

@@ -23,7 +23,9 @@ func (p *planner) wantedNow(v *volume) int {
 	}
 	wanted := v.target - p.spread(nodesOf(v.excused)).hosts
 	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
-		wanted = max(wanted, leastReachable)
+		// Each reachable fragment beyond k-1 is worth one copy.
+		others := v.count(func(f *volume) bool { return f != v && (f.hasCopy() || len(f.pending) > 0) })
+		wanted = max(wanted, leastReachable+v.row.Scheme().Data()-1-others)
 	}
 	return min(v.wanted, wanted)
 }

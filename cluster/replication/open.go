@@ -64,7 +64,7 @@ func (p *planner) strandedOnDraining() {
 			continue
 		}
 		for _, row := range p.in.Rows {
-			if row.LiveBytes != 0 && row.MemberOn(node) != nil && !p.classify(row).hasSource() {
+			if row.LiveBytes != 0 && row.MemberOn(node) != nil && !p.fragmentsOf(row)[0].readable() {
 				r := drainReason(node)
 				p.noteWork(r.key, r.cause, row.Id, 0)
 				p.block(r.key, fmt.Sprintf("worker %s is down and has files that no running worker has; start it, "+
@@ -80,10 +80,10 @@ func (p *planner) strandedOnDraining() {
 func (p *planner) openToAdapt() {
 	hosts := p.hostsInService()
 	for _, row := range p.in.Rows {
-		if row.State != messages.VolumeState_OPEN || row.CommittedEnd == 0 {
+		if row.State != messages.VolumeState_OPEN || row.CommittedEnd == 0 || row.Scheme().Coded() {
 			continue
 		}
-		v := p.classify(row)
+		v := p.fragmentsOf(row)[0]
 		r := adaptReason(v, "fewer")
 		switch have := p.spread(nodesOf(row.Members)).hosts; {
 		case have > v.target:

@@ -80,7 +80,7 @@ func newPlanner(in Input) *planner {
 	}
 	for _, row := range in.Rows {
 		if isPlannedVolume(row, in.Pins) {
-			p.volumes = append(p.volumes, p.classify(row))
+			p.volumes = append(p.volumes, p.fragmentsOf(row)...)
 		}
 	}
 	slices.SortFunc(p.volumes, urgency)
@@ -130,6 +130,6 @@ func (p *planner) underWay(v *volume) {
 func (v *volume) step(kind Kind, node string, key JobKey, why string) Step {
 	return Step{
 		Kind: kind, Volume: v.row.Id, Generation: v.row.Generation, Node: node, Tier: v.tier, Job: key,
-		Bytes: v.row.SealedEnd, Why: why,
+		Bytes: v.row.SealedEnd, Why: why, Fragment: v.fragment,
 	}
 }

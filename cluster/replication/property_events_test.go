@@ -63,14 +63,9 @@ func (w *world) say() {
 	}
 }
 
-// holders are the intact copies, wherever they are.
-func (w *world) holders(row *messages.VolumeRow) (n int) {
-	for _, m := range row.Members {
-		if w.intact(row, m) {
-			n++
-		}
-	}
-	return n
+// holders returns how many intact members, wherever they are, must be lost to lose a volume.
+func (w *world) holders(row *messages.VolumeRow) int {
+	return 1 + row.Tolerates(func(m *member) bool { return w.intact(row, m) })
 }
 
 func host(w *replication.Worker) string {

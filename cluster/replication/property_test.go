@@ -159,7 +159,8 @@ func (w *world) apply(s replication.Step) {
 				require.NotEqual(w.t, host(w.worker(m.Node)), host(disk), "%v shares a host with %s", s, m.Node)
 			}
 		}
-		row.Members = append(row.Members, &member{Node: s.Node, Job: s.JobID, ReplicaGen: w.next()})
+		row.Members = append(row.Members,
+			&member{Node: s.Node, Job: s.JobID, ReplicaGen: w.next(), Fragment: s.Fragment})
 	case replication.Settle:
 		m := row.Members[at]
 		require.False(w.t, m.Verified, "%v", s)
@@ -188,9 +189,9 @@ func (w *world) apply(s replication.Step) {
 
 // source reports whether a member can be made from another one.
 func (w *world) source(row *messages.VolumeRow, m *member) bool {
-	return slices.ContainsFunc(row.Members, func(o *member) bool {
-		return o != m && w.intact(row, o) && w.here(o.Node)
-	})
+	usable := func(o *member) bool { return o != m && w.intact(row, o) && w.here(o.Node) }
+	return row.Tolerates(usable) >= 0 ||
+		slices.ContainsFunc(row.Members, func(o *member) bool { return usable(o) && o.Fragment == m.Fragment })
 }
 
 func (w *world) intact(row *messages.VolumeRow, m *member) bool {
@@ -227,7 +228,7 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 	require.GreaterOrEqual(w.t, at, 0, "%v", s)
 	gone, left, able := row.Members[at], 0, map[string]bool{}
 	for _, m := range row.Members {
-		if m != gone && m.Verified && w.here(m.Node) {
+		if m != gone && m.Verified && w.here(m.Node) && (m.Fragment == gone.Fragment || !replication.Filled(gone)) {
 			left++
 		}
 	}
@@ -237,7 +238,7 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 		}
 	}
 	require.GreaterOrEqual(w.t, left, 1, "%v gives up the last copy of %v", s, row)
-	if gone.Verified {
+	if gone.Verified && !row.Scheme().Coded() {
 		wanted := tier.Wanted(w.tiers, model.Tier(row.Tier), 2)
 		require.GreaterOrEqual(w.t, left, min(wanted, len(able)), "%v leaves too few copies of %v", s, row)
 	}

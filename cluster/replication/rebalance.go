@@ -153,7 +153,7 @@ func (p *planner) movableOn(h *holders, node string) []*volume {
 	if !h.complete[node] {
 		h.complete[node] = true
 		for _, row := range p.in.restingOn(node) {
-			h.byNode[node] = append(h.byNode[node], p.classify(row))
+			h.byNode[node] = append(h.byNode[node], p.fragmentsOf(row)[row.MemberOn(node).Fragment])
 		}
 		slices.SortFunc(h.byNode[node], func(a, b *volume) int {
 			return cmp.Or(cmp.Compare(b.row.SealedEnd, a.row.SealedEnd), cmp.Compare(a.row.Id, b.row.Id))
@@ -164,8 +164,9 @@ func (p *planner) movableOn(h *holders, node string) []*volume {
 
 // isStable reports whether a volume needs no other change.
 func (v *volume) isStable() bool {
-	return v.row.State == messages.VolumeState_SEALED && v.added == "" && v.removed == "" && len(v.good) == v.wanted &&
-		len(v.good) == len(v.row.Members)
+	return v.row.State == messages.VolumeState_SEALED && !v.changing() &&
+		len(v.row.Members) == v.wanted*len(v.all) &&
+		v.count(func(f *volume) bool { return len(f.good) == f.wanted }) == len(v.all)
 }
 
 // nextMove returns the first move that improves the balance, trying the fullest worker and its largest volume first.
@@ -207,7 +208,8 @@ func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 	members := nodesOf(v.good)
 	rest := without(members, from)
 	to, _, _ := p.choose(v, rest, func(w *Worker) bool { return helpful[w.Node] })
-	if to == "" || slices.Contains(members, to) || p.spread(append(rest, to)).compare(p.spread(members)) < 0 {
+	if to == "" || slices.Contains(members, to) ||
+		p.spread(v.withOthers(append(rest, to))).compare(p.spread(v.withOthers(members))) < 0 {
 		return ""
 	}
 	if p.surplus(v, append(members, to), to) != from {

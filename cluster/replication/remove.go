@@ -29,6 +29,9 @@ func (p *planner) remove(v *volume) {
 			p.block(r.key, fmt.Sprintf("worker %s cannot be reached", m.Node))
 		}
 	}
+	if v.changing() {
+		return
+	}
 	if p.removeCancelled(v) || p.spread(nodesOf(v.good)).hosts < v.wanted {
 		return
 	}
@@ -60,6 +63,10 @@ func (p *planner) removeLeaving(v *volume) bool {
 		if p.canGiveUp(v, m) {
 			return p.giveUp(v, m, r.key, r.cause)
 		}
+		if v.holdsTail(m) {
+			p.block(r.key, "it ends when all workers have joined the recovered cluster, or were removed")
+			continue
+		}
 		p.block(r.key,
 			fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
 				v.row.Id, len(v.sources(m.Node)), p.needed(v, m)))
@@ -70,7 +77,7 @@ func (p *planner) removeLeaving(v *volume) bool {
 // removeUnfinished gives up an unfinished copy that is not needed any more.
 func (p *planner) removeUnfinished(v *volume) bool {
 	for _, m := range v.pending {
-		if p.isRebalance(m.Job) && !m.Damaged {
+		if (p.isRebalance(m.Job) || p.sharesHost(v)) && !m.Damaged {
 			continue // it will replace another copy
 		}
 		key := p.jobOf(m)
@@ -118,6 +125,9 @@ func (p *planner) surplus(v *volume, nodes []string, keep string) (best string) 
 		if node == keep || rest.hosts < v.wanted {
 			continue
 		}
+		if v.coded() {
+			rest = p.spread(v.withOthers(without(nodes, node)))
+		}
 		order := rest.compare(widest)
 		if best == "" || order > 0 || order == 0 && p.used(node) > p.used(best) {
 			best, widest = node, rest
@@ -145,7 +155,18 @@ func (p *planner) leastUsed(node string) float64 {
 
 // canGiveUp applies the rule of cluster/catalog, which would refuse other removals.
 func (p *planner) canGiveUp(v *volume, m *messages.VolumeMember) bool {
+	if !Filled(m) && v.readable() {
+		return true
+	}
+	if v.holdsTail(m) {
+		return false
+	}
 	return len(v.sources(m.Node)) >= p.needed(v, m)
+}
+
+// holdsTail reports whether a reachable member has fragments of records that a recovery may still complete.
+func (v *volume) holdsTail(m *messages.VolumeMember) bool {
+	return v.coded() && m.Unreported && m.Fenced && !slices.Contains(v.gone, m)
 }
 
 // needed returns how many intact copies must remain when a member goes.

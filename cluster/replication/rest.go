@@ -58,7 +58,7 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 		}
 		hosts = append(hosts, host)
 	}
-	return len(hosts) > 0
+	return len(hosts) > 0 && row.Distinct((*messages.VolumeMember).Whole) == len(hosts)
 }
 
 // Count adds a volume at rest to the count of its tier, or subtracts it.

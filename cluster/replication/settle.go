@@ -2,7 +2,6 @@ package replication
 
 import (
 	"fmt"
-	"slices"
 
 	"tiercel/messages"
 )
@@ -22,11 +21,12 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
-	if m.Node == v.removed || m.Unreported {
+	if m.Node == v.removed || m.Unreported && !v.holdsTail(m) {
 		return
 	}
 	damaged, sources := m.Damaged, v.sources(m.Node)
-	if len(sources) == 0 && (damaged && anyVerified(v.row) || !damaged && m.Job != 0 && len(v.row.Digest) > 0) {
+	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
+	if !v.hasSource() && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
 		// Without a source, only a copy that may be whole already can be settled: that of a worker that was offline, or
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
@@ -73,9 +73,4 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 		s.From = sources[0]
 	}
 	p.emit(&p.settles, s)
-}
-
-// anyVerified reports whether the volume has a whole copy on any worker.
-func anyVerified(row *messages.VolumeRow) bool {
-	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Verified })
 }

@@ -81,13 +81,14 @@ type Step struct {
 	Kind               Kind
 	Volume, Generation uint64
 	Node               string // the member that is added, settled, checked or removed
+	Fragment           uint32 // of that member, in a coded volume
 	Tier               model.Tier
 	Job                JobKey
 	JobID              uint64 // id of Job, 0 for the zero key
 	Bytes              uint64 // length of the copy
 	Replace            bool   // Settle: the copy on disk is damaged and must be replaced
 	Why                string
-	From               string // a member to copy from, for people; the order names all sources
+	From               string // a member to copy from, for people; empty if a fragment is rebuilt
 }
 
 // JobView is a job that has work left.

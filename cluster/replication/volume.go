@@ -11,10 +11,12 @@ import (
 	"tiercel/messages"
 )
 
-// volume is a sealed volume whose members are sorted by their state.
+// volume is a sealed volume, or one fragment of a coded one, with its members sorted by their state.
 type volume struct {
-	row  *messages.VolumeRow
-	tier model.Tier
+	row      *messages.VolumeRow
+	tier     model.Tier
+	fragment uint32
+	all      []*volume // the fragments of row, including this one
 	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of
 	// target as there are hosts.
 	byTier, target, wanted int
@@ -34,17 +36,20 @@ func present(s messages.WorkerState) bool {
 	return s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED
 }
 
-func (p *planner) classify(row *messages.VolumeRow) *volume {
-	v := &volume{row: row, tier: model.Tier(row.Tier)}
-	v.byTier = tier.WantedOf(row, p.in.Tiers, p.in.ReplicationFactor)
+func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
+	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment}
+	v.byTier = tier.WantedOf(row, p.in.Tiers, p.in.ReplicationFactor) / row.Scheme().Fragments()
 	v.target = v.byTier
 	if row.State == messages.VolumeState_RETIRING {
 		// Its content is being moved: it keeps its copies and gets no more.
 		v.target = min(v.target, max(1, len(row.Members)))
 	}
-	v.good = make([]*messages.VolumeMember, 0, len(row.Members))
+	v.good = make([]*messages.VolumeMember, 0, v.target)
 	v.wanted = max(1, min(v.target, p.hosts))
 	for _, m := range byNode(row.Members) {
+		if m.Fragment != fragment {
+			continue
+		}
 		w := p.workers[m.Node]
 		switch {
 		case w == nil:
@@ -85,9 +90,12 @@ func (v *volume) sources(except string) (nodes []string) {
 	return nodes
 }
 
-// hasSource reports whether a volume can be copied now. If not, it is no work for a repair or an evacuation, which
-// could wait for ever. The status warns of it instead, and a new job starts if a worker returns with an intact copy.
-func (v *volume) hasSource() bool { return len(v.good) > 0 || len(v.sources("")) > 0 }
+// hasSource reports whether a volume can be copied or rebuilt now. If not, it is no work for a repair or an evacuation,
+// which could wait for ever. The status warns of it instead, and a new job starts if a worker returns with an intact
+// copy.
+func (v *volume) hasSource() bool { return v.hasCopy() || v.readable() }
+
+func (v *volume) hasCopy() bool { return len(v.good) > 0 || len(v.sources("")) > 0 }
 
 // isPlannedVolume reports whether this package plans the copies of a volume. An emptied volume needs them only while a
 // backup refers to it.
@@ -96,9 +104,18 @@ func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {
 		(!compaction.Emptied(row) || compaction.Pinned(pins, row))
 }
 
-// urgency orders volumes: the more valuable tier first, then those with the fewest good copies.
+// urgency orders volumes: the more valuable tier first, then those with the fewest spare copies or fragments.
 func urgency(a, b *volume) int {
-	return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(len(a.good), len(b.good)), cmp.Compare(a.row.Id, b.row.Id))
+	return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.spare(), b.spare()), cmp.Compare(a.row.Id, b.row.Id),
+		len(a.leaving)+len(a.excused)-len(b.leaving)-len(b.excused), cmp.Compare(a.fragment, b.fragment))
+}
+
+// spare returns how many good members the volume can lose.
+func (v *volume) spare() int {
+	if !v.coded() {
+		return len(v.good) - 1
+	}
+	return v.count(func(f *volume) bool { return len(f.good) > 0 }) - v.row.Scheme().Data()
 }
 
 func nodesOf(lists ...[]*messages.VolumeMember) []string {

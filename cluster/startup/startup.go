@@ -65,18 +65,13 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
 		return false
 	}
-	var behind, source bool
-	for _, m := range volume.Members {
-		complete := m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd
-		switch {
-		case m.Damaged:
-		case m.Node == node:
-			behind = !complete && m.Job == 0 // a job adds new copies, which can take hours
-		case complete && rows[m.Node].GetState() == messages.WorkerState_HEALTHY:
-			source = true
-		}
+	complete := func(m *messages.VolumeMember) bool { return m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd }
+	source := func(m *messages.VolumeMember) bool {
+		return complete(m) && !m.Damaged && rows[m.Node].GetState() == messages.WorkerState_HEALTHY
 	}
-	return behind && source
+	own := volume.MemberOn(node)
+	// A job adds new copies, which can take hours.
+	return own != nil && !own.Damaged && !complete(own) && own.Job == 0 && volume.Tolerates(source) >= 0
 }
 
 // StallTimeout is how long a node waits without progress. After a restart of all nodes, a paused repair or a full disk

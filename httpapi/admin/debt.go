@@ -41,7 +41,11 @@ func noDebt() map[string]int64 { return map[string]int64{"1": 0, "2": 0, "3": 0}
 func debtOfTotals(r *messages.ClusterStatusReply) *api.StatusReplication {
 	d := &api.StatusReplication{DebtBytes: noDebt(), PendingOperations: r.VolumeTotals.GetUnverifiedCopies()}
 	for _, c := range r.VolumeTotals.GetClasses() {
-		if wanted := copiesOf(r.Cluster, model.Tier(c.Tier)); c.VerifiedCopies < wanted && c.LiveBytes > 0 {
+		wanted := copiesOf(r.Cluster, model.Tier(c.Tier))
+		if scheme := model.Scheme(c.Erasure); scheme.Coded() {
+			wanted = uint32(scheme.Fragments())
+		}
+		if c.VerifiedCopies < wanted && c.LiveBytes > 0 {
 			d.DebtBytes[strconv.Itoa(int(c.Tier))] += c.LiveBytes * int64(wanted-c.VerifiedCopies)
 		}
 	}

@@ -19,7 +19,7 @@ func (r *Repair) adopt(
 	r.edit(ctx, row.Id, "adopt a copy", &messages.Command{Kind: &messages.Command_AdoptCopy{
 		AdoptCopy: &messages.AdoptCopy{
 			Volume: row.Id, Generation: row.Generation, Node: node, ReplicaGen: report.ReplicaGen,
-			CopyGeneration: report.Generation,
+			CopyGeneration: report.Generation, Fragment: report.Fragment,
 		},
 	}}, func(ctx *runtime.Context) {
 		ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", row.Id, "worker", node)

@@ -41,19 +41,58 @@ func (r *Repair) adoptRecovered(
 		r.drop(ctx, node, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")
 		return true
 	case row == nil:
+	case row.Scheme().Coded() && m != nil:
+		if m.Fenced && m.ReplicaGen == report.ReplicaGen {
+			return m.Unreported && r.giveUpTail(ctx, row, m, report)
+		}
+		if m.ReplicaGen >= cluster.AdoptBelow || row.State == messages.VolumeState_RETIRING {
+			return false
+		}
 	case row.State == messages.VolumeState_RETIRING:
 		return archive.Extends(row, report.Generation, report.End) // it is adopted once the row is dropped
 	case m != nil && !m.Unreported && !archive.Extends(row, report.Generation, report.End):
 		return false
 	}
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
-		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: report.End,
-		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+	r.Propose(ctx, adoption(node, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if took(ctx, "adopt a volume", o) && !o.Result.Created {
 			r.drop(ctx, node, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
 	})
+	return true
+}
+
+func adoption(node string, report *messages.VolumeReport, end uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
+		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: end,
+		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
+		Erasure: report.Erasure, Fragment: report.Fragment,
+	}}}
+}
+
+// awaitFragments is how long a volume with fewer than k members waits for workers that the catalog does not know.
+const awaitFragments = 24 * time.Hour
+
+// giveUpTail stops waiting for the other fragments of a member's last records, once every worker has reported. It
+// reports whether it did.
+func (r *Repair) giveUpTail(
+	ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
+) bool {
+	for i, node := range r.status.WorkerNodes {
+		if r.status.Workers[i].State != messages.WorkerState_LEFT && !r.swept(node, r.sweeps[m.Node].requestedAt) {
+			return false
+		}
+	}
+	switch {
+	case storage.FencedEnd(row) > 0 || row.LiveBytes > 0:
+		r.Propose(ctx, adoption(m.Node, report, row.SealedEnd),
+			func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "give up incomplete records", o) })
+	case ctx.WallClock().Sub(time.UnixMilli(row.SealedUnixMs)) > awaitFragments:
+		r.drop(ctx, m.Node, row.Id, m.ReplicaGen, true, "too few fragments of its volume were found after a recovery")
+	default:
+		return false
+	}
+	ctx.Log().Warn("records with too few fragments cannot be stored under /lost+found", "volume", row.Id,
+		"worker", m.Node, "from", row.SealedEnd, "to", m.FencedEnd)
 	return true
 }
 
@@ -68,8 +107,13 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
 	}
 }
 
-// scanVolumes requests the next page of volumes with unscanned ranges. It waits for a verified copy, unless all copies
-// are damaged.
+// undecided reports whether a member may still turn out to be whole.
+func undecided(m *messages.VolumeMember) bool {
+	return !m.Verified && (m.Unreported || !m.Damaged && m.Job == 0 && !m.Absent)
+}
+
+// scanVolumes requests the next page of volumes with unscanned ranges. It waits until verified members can read a
+// volume, unless the others are damaged.
 func (r *Repair) scanVolumes(ctx *runtime.Context) {
 	now := ctx.Now()
 	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain.Get(ctx) })
@@ -78,9 +122,11 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans.Get(ctx) {
 			continue
 		}
-		damaged := !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-			return m.Unreported || m.Verified || !m.Damaged && m.Job == 0 && !m.Absent
-		})
+		damaged := !slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetVerified)
+		// Stored records count as committed, so the end of a coded volume must be final.
+		if row.Tolerates((*messages.VolumeMember).GetVerified) < 0 && slices.ContainsFunc(row.Members, undecided) {
+			continue
+		}
 		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
 			return !r.reached(m.Node) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
 		})
@@ -119,9 +165,9 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 	for _, rec := range m.Records {
 		// TierAsked stays unset, because the tier may not be licensed.
 		file := &messages.FileAttributes{
-			Tenant: rec.Tenant, Tier: row.Tier, SizeBytes: rec.Extent.GetBodyBytes(), Crc32C: rec.Crc32C,
+			Tenant: rec.Tenant, Tier: row.Tier, SizeBytes: rec.Extent.ContentBytes(), Crc32C: rec.Crc32C,
 			Path: archive.LostPath(r.cfg.Generation, rec.Path, row.Id, rec.Extent.GetOffset(), rec.Part),
-			Meta: archive.LostMeta(rec.Path, rec.Part),
+			Meta: archive.LostMeta(rec.Path, rec.Part), Encryption: archive.LostEncryption(rec.Extent),
 		}
 		r.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path, FoundCopyOf: rec.CopyOf,

@@ -2,9 +2,11 @@ package repair
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
@@ -12,14 +14,17 @@ import (
 
 // copying is a copy that a worker has the order to settle or to verify.
 type copying struct {
-	step  uint64
-	check bool      // the order is VerifyCopy, for an already verified copy
-	sent  time.Time // when the order was last sent
-	ended bool      // the planner may list the step until the report arrives
-	row   *messages.VolumeRow
-	node  string
-	job   uint64 // whose bandwidth it uses; 0 if the copy was written in place
+	step    uint64
+	check   bool      // the order is VerifyCopy, for an already verified copy
+	sent    time.Time // when the order was last sent
+	ended   bool      // the planner may list the step until the report arrives
+	row     *messages.VolumeRow
+	node    string
+	offline []string // members that do not report
+	job     uint64   // whose bandwidth it uses; 0 if the copy was written in place
 }
+
+func (c *copying) isOffline(node string) bool { return slices.Contains(c.offline, node) }
 
 // takeSteps starts the new steps, repeats unanswered orders, and forgets the steps that the planner has withdrawn.
 func (j *job) takeSteps(ctx *runtime.Context) {
@@ -37,7 +42,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 			// The step's job, if any, replaces the one that created the copy.
 			c = &copying{step: s.Id, check: kind == replication.Check, node: s.Node, job: cmp.Or(j.id(), m.Job)}
 		}
-		j.copies[key], c.row = c, s.Volume
+		j.copies[key], c.row, c.offline = c, s.Volume, s.Offline
 		switch {
 		case c.ended:
 		case m.Verified && !c.check: // the outcome is on the way, or a restart has lost it
@@ -58,6 +63,9 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	}
 	if replication.Kind(s.Kind) == replication.AddReplica {
 		change.Add = []string{s.Node}
+		if row.Scheme().Coded() {
+			change.AddFragments = []uint32{s.Fragment}
+		}
 	} else {
 		change.Remove = []*messages.MemberRef{{Node: remove.Node, ReplicaGen: remove.ReplicaGen}}
 	}
@@ -86,7 +94,8 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	order := &messages.SettleVolume{
 		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
-		Replace: m.Damaged, Sources: sources(row, m.Node),
+		Replace: m.Damaged, Sources: c.sources(m),
+		Erasure: row.Erasure, Fragment: m.Fragment, Holders: row.Holders(c.isOffline),
 	}
 	if row.Recovered {
 		order.KeepTailBelow = j.work.AdoptBelow
@@ -95,12 +104,14 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 }
 
 // sources returns the workers from which a copy may be fetched: complete copies first, never a damaged one. If the
-// volume was sealed without a digest, any member may hold a part.
-func sources(row *messages.VolumeRow, node string) []string {
+// volume was sealed without a digest, any member may hold a part. A fragment is rebuilt instead of waiting for an
+// offline worker.
+func (c *copying) sources(of *messages.VolumeMember) []string {
 	var whole, others []string
-	for _, m := range row.Members {
+	for _, m := range c.row.Members {
 		switch {
-		case m.Node == node || m.Damaged:
+		case m.Node == of.Node || m.Damaged || m.Fragment != of.Fragment:
+		case c.row.Scheme().Coded() && c.isOffline(m.Node):
 		case m.Verified:
 			whole = append(whole, m.Node)
 		default:
@@ -123,7 +134,11 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 	}
 	if m.Error != nil {
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
-		j.truncate(ctx, c.row, m)
+		if c.row.Scheme().Coded() {
+			j.cutTail(ctx, c, m)
+		} else {
+			j.truncate(ctx, c.row, m)
+		}
 		j.missing(ctx, c.row, m)
 		return
 	}
@@ -182,6 +197,23 @@ func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *message
 	}}, func(ctx *runtime.Context) {
 		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
 			"worker", m.Node, "from", m.End, "to", row.CommittedEnd)
+		j.report(ctx, &messages.StepReport{Volume: row.Id, Node: m.Node, Succeeded: true})
+	})
+}
+
+// cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.
+func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolumeReply) {
+	row := c.row
+	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Node), func(node string) bool { return !c.isOffline(node) })
+	if !ok || !m.Intact || m.End < end || m.End >= row.SealedEnd {
+		return
+	}
+	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
+		TruncateVolume: &messages.TruncateVolume{
+			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: end,
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Info("uncommitted records with too few fragments are dropped", "volume", row.Id, "from", end)
 		j.report(ctx, &messages.StepReport{Volume: row.Id, Node: m.Node, Succeeded: true})
 	})
 }

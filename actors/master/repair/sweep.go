@@ -158,14 +158,17 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 const lostPart = "it was made in a part of the log that the cluster has lost: " +
 	"the disks of voters had been restored from an older state"
 
-// seenElsewhere reports whether a sweep before the given time confirmed a complete copy of the volume on another
-// worker. Until then, a copy that the catalog does not know may be the only one.
+// seenElsewhere reports whether sweeps before the given time confirmed that the volume can be read from other workers.
+// Until then, a copy that the catalog does not know may be needed.
 func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time.Time) bool {
-	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		s := r.sweeps[m.Node]
-		return m.Node != node && m.Verified && !m.Damaged && s != nil && !s.finishedAt.IsZero() &&
-			s.finishedAt.Before(before)
-	})
+	return row.Tolerates(func(m *messages.VolumeMember) bool {
+		return m.Node != node && m.Whole() && r.swept(m.Node, before)
+	}) >= 0
+}
+
+func (r *Repair) swept(node string, before time.Time) bool {
+	s := r.sweeps[node]
+	return s != nil && !s.finishedAt.IsZero() && s.finishedAt.Before(before)
 }
 
 // wrongCopy returns how a reported copy differs from the verified one in the row, or "" if they match.
@@ -175,6 +178,8 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 		return report.Damage
 	case report.ReplicaGen != m.ReplicaGen:
 		return fmt.Sprintf("its file is of replica generation %d, not %d", report.ReplicaGen, m.ReplicaGen)
+	case report.Erasure != row.Erasure || report.Fragment != m.Fragment:
+		return "its file has another fragment"
 	case report.End < row.SealedEnd:
 		return fmt.Sprintf("it has %d of %d bytes", report.End, row.SealedEnd)
 	}

@@ -1,8 +1,6 @@
 package namespace
 
 import (
-	"slices"
-
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
@@ -49,5 +47,5 @@ func (c *State) consistsOf(row *messages.FileRow, found *messages.PutFile) bool 
 	v := c.VolumeByID[x.Volume].Row
 	return (x.RecordID() == found.FoundCopyOf || x.RecordID() == found.Extents[0].RecordID()) &&
 		storage.ExtentState(v, x) == storage.ExtentOK &&
-		slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetVerified)
+		v.Tolerates((*messages.VolumeMember).GetVerified) >= 0
 }

@@ -17,6 +17,9 @@ const RecoveryGap = 1 << 40
 func (c *State) Unverify(v *Volume) {
 	for _, m := range v.Row.Members {
 		m.Verified, m.Job = false, 0
+		if v.Row.Scheme().Coded() {
+			m.Fenced, m.FencedEnd = false, 0
+		}
 	}
 	c.VolumeChanged(v)
 }
@@ -40,6 +43,8 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
+	case !hasFragment(row, adopt.Fragment):
+		return refusal.BadField("fragment")
 	case adopt.ReplicaGen == 0 ||
 		adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen),
 		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap:
@@ -49,6 +54,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	if refused := c.CheckWorker(adopt.Node); refused != nil {
 		return refused
 	}
+	adopted := &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}
 	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == adopt.Node })
 	switch {
 	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen &&
@@ -58,11 +64,11 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		(!row.Members[i].Damaged || adopt.ReplicaGen < c.ClusterRow.AdoptBelow):
 		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id)) // the row is newer than this copy
 	case i >= 0:
-		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}
+		row.Members[i] = adopted
 	case len(row.Members) >= 2*core.MaxReplicas:
 		return refusal.BadField("node")
 	default:
-		row.Members = append(row.Members, &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen})
+		row.Members = append(row.Members, adopted)
 	}
 	if adopt.CopyGeneration > row.Generation && len(row.Members) == 1 {
 		row.Generation = adopt.CopyGeneration

@@ -29,17 +29,20 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 	}
 	if len(removed) > 0 && change.Job != 0 {
 		for _, m := range stay {
-			if m.Verified && m.Job == change.Job {
+			if m.Verified && m.Job == change.Job && m.Fragment == removed[0].Fragment {
 				m.Job = 0 // this copy has replaced the removed one, so its move is done
 			}
 		}
 	}
 	cluster := c.NextCluster()
 	first := cluster.NextReplicaGen
-	for _, node := range change.Add {
+	for i, node := range change.Add {
 		stay = append(stay, &messages.VolumeMember{
 			Node: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
 		})
+		if row.Scheme().Coded() {
+			stay[len(stay)-1].Fragment = change.AddFragments[i]
+		}
 		cluster.NextReplicaGen++
 	}
 	if len(change.Add) > 0 {
@@ -64,6 +67,8 @@ func (c *State) checkChange(row *messages.VolumeRow, change *messages.ChangeMemb
 	case len(change.Add) > 0 &&
 		!core.ValidNames(change.Add, core.MaxReplicas), len(row.Members)+len(change.Add) > 2*core.MaxReplicas:
 		return refusal.BadField("add")
+	case !validFragments(row, change):
+		return refusal.BadField("add_fragments")
 	case !core.ValidText(change.Cause, core.MaxDecisionBytes):
 		return refusal.BadField("cause")
 	case !sameMembers(row.Members, change.Expect):
@@ -118,8 +123,7 @@ func splitMembers(
 // presentVerified returns the verified copies on workers that are not away.
 func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messages.VolumeMember) {
 	for _, m := range members {
-		if s := c.WorkerByNode[m.Node].GetState(); m.Verified &&
-			(s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) {
+		if m.Verified && c.present(m.Node) {
 			out = append(out, m)
 		}
 	}
@@ -130,6 +134,9 @@ func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messag
 // known to be whole, one verified copy must remain. To remove a verified one, as many must remain as the tier wants, or
 // as there are workers to hold them.
 func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.VolumeMember) bool {
+	if row.Scheme().Coded() {
+		return keepsFragments(row, c.presentVerified(stay), removed)
+	}
 	if row.LiveBytes == 0 && row.State == messages.VolumeState_RETIRING {
 		return true // its content is not used any more
 	}

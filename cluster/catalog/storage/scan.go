@@ -80,7 +80,8 @@ func (c *State) rememberScanned(row *messages.VolumeRow) {
 }
 
 // AdoptVolume records what a worker has reported of a volume from before a recovery. The volume ends where its longest
-// copy ends. That is safe because all copies have the same bytes at the same offsets.
+// copy ends. That is safe because all copies have the same bytes at the same offsets. For a coded volume, see
+// noteLength.
 func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages.CommandResult {
 	if field := c.badAdoption(adopt); field != "" {
 		return refusal.BadField(field)
@@ -96,19 +97,26 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	}
 	row := v.Row
 	m := row.MemberOn(ref.Node)
+	adopted := &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen, Fragment: adopt.Fragment}
 	switch {
 	case !row.Recovered || row.State != messages.VolumeState_SEALED:
 		return refuseState(row)
+	case ref.ReplicaGen != 0 && adopt.Erasure != row.Erasure:
+		return refusal.BadField("erasure")
+	case row.Scheme().Coded() && m.GetReplicaGen() >= c.ClusterRow.AdoptBelow: // the row is newer than the report
+		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id))
 	case m == nil && (ref.ReplicaGen == 0 || len(row.Members) >= 2*core.MaxReplicas):
 		return refusal.BadField("copies")
 	case m == nil:
-		row.Members = append(row.Members, &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen})
+		row.Members = append(row.Members, adopted)
 	case ref.ReplicaGen == 0 || ref.ReplicaGen == m.ReplicaGen:
 		m.Unreported, m.Absent = false, ref.ReplicaGen == 0
 	default:
-		row.Members[slices.Index(row.Members, m)] = &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen}
+		row.Members[slices.Index(row.Members, m)] = adopted
 	}
-	if archive.Extends(row, adopt.Generation, adopt.End) {
+	if row.Scheme().Coded() {
+		noteLength(row, row.MemberOn(ref.Node), adopt.End)
+	} else if archive.Extends(row, adopt.Generation, adopt.End) {
 		AddUnscanned(row, row.SealedEnd, adopt.End)
 		row.Generation, row.SealedEnd, row.Digest = adopt.Generation, max(row.SealedEnd, adopt.End), nil
 		for _, m := range row.Members {
@@ -130,6 +138,8 @@ func (c *State) badAdoption(adopt *messages.AdoptVolume) string {
 		return "generation"
 	case adopt.Generation != 0 && !core.ValidTier(adopt.Tier):
 		return "tier"
+	case !model.Fragment{Scheme: model.Scheme(adopt.Erasure), Index: int(adopt.Fragment)}.Valid():
+		return "fragment"
 	case adopt.End > core.MaxVolumeBytes:
 		return "end"
 	case !core.ValidText(adopt.Cause, core.MaxDecisionBytes):
@@ -149,7 +159,7 @@ func (c *State) volumeOfCopy(e core.Entry, adopt *messages.AdoptVolume) *Volume 
 		return nil
 	}
 	row.Id, row.Tier, row.Generation = adopt.Volume, adopt.Tier, adopt.Generation
-	row.State = messages.VolumeState_SEALED
+	row.State, row.Erasure = messages.VolumeState_SEALED, adopt.Erasure
 	row.Recovered, row.Decision, row.CreatedAt, row.SealedUnixMs = true, adopt.Cause, e.Index, e.Cmd.ProposedUnixMs
 	if !c.Grant().Replicates(model.Tier(adopt.Tier)) {
 		row.LicensedCopies = 1

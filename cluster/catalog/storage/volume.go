@@ -206,7 +206,7 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 	return volumeResult(row)
 }
 
-// TruncateVolume records what the only member of a sealed volume has lost.
+// TruncateVolume records what the only member of a sealed volume has lost, or cuts the tail of a coded volume.
 func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(cut.GetVolume(), cut.GetGeneration())
 	if refused != nil {
@@ -216,6 +216,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
+	case row.Scheme().Coded():
+		return c.cutTail(v, cut)
 	case len(row.Members) != 1:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
 	case row.Members[0].Node != cut.Node || row.Members[0].ReplicaGen != cut.ReplicaGen || row.Members[0].Verified:

@@ -209,7 +209,7 @@ func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messa
 			live += row.LiveBytes
 		}
 		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
-			len(row.Members) > 1 && row.Members[0].Node == node {
+			len(row.Members) > 1 && row.Members[0].Node == node && !row.Scheme().Coded() {
 			ahead++
 		}
 	}
@@ -250,6 +250,9 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 		verified, known, end = verified || m.Verified, known && m.Fenced, max(end, m.FencedEnd)
 	}
 	switch {
+	case len(stay) < len(row.Members) && row.Scheme().Coded():
+		c.keepFragments(e, v, stay)
+		return
 	case len(stay) == len(row.Members) || row.State == messages.VolumeState_OPEN && len(stay) > 0:
 		return
 	case len(stay) == 0:
@@ -292,7 +295,8 @@ func (c *State) VerifyMember(verify *messages.VerifyMember) *messages.CommandRes
 	case len(verify.Digest) == 0 || len(verify.Digest) > core.MaxNameBytes:
 		return refusal.BadField("digest")
 	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest),
-		row.Recovered && verify.End < row.SealedEnd: // a longer copy has extended the volume meanwhile
+		row.Scheme().Coded() && verify.End != row.SealedEnd, // its end has moved meanwhile
+		row.Recovered && verify.End < row.SealedEnd:         // a longer copy has extended the volume meanwhile
 		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Node)
 	}
 	row.Digest = slices.Clone(verify.Digest)

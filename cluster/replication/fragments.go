@@ -1,0 +1,92 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/messages"
+)
+
+// Each fragment of a coded volume is planned like a volume that wants one copy. This file has the rules that span the
+// fragments: they are on separate hosts, and any k of them can rebuild another.
+
+// fragmentsOf classifies the members of each fragment. A replicated volume has one fragment.
+func (p *planner) fragmentsOf(row *messages.VolumeRow) []*volume {
+	all := make([]*volume, row.Scheme().Fragments())
+	for i := range all {
+		all[i] = p.classify(row, uint32(i))
+		all[i].all = all
+	}
+	return all
+}
+
+func (v *volume) coded() bool { return len(v.all) > 1 }
+
+// count returns for how many fragments of the volume f is true.
+func (v *volume) count(f func(*volume) bool) (n int) {
+	for _, fragment := range v.all {
+		n += one(f(fragment))
+	}
+	return n
+}
+
+// changing reports whether this plan already changes the volume's members. The catalog would reject a second change.
+func (v *volume) changing() bool {
+	return slices.ContainsFunc(v.all, func(f *volume) bool { return f.added != "" || f.removed != "" })
+}
+
+// readable reports whether enough whole members can be reached to read the volume.
+func (v *volume) readable() bool { return v.count((*volume).hasCopy) >= v.row.Scheme().Data() }
+
+// mayHeal reports whether a damaged member may be rebuilt with the good blocks of damaged ones, including its own.
+func (v *volume) mayHeal() bool {
+	reachable := func(f *volume) bool {
+		return slices.ContainsFunc(slices.Concat(f.good, f.pending, f.leaving),
+			Filled)
+	}
+	return v.count(reachable) > v.row.Scheme().Data()
+}
+
+// Filled is false for a member that a job has added and not finished.
+func Filled(m *messages.VolumeMember) bool { return m.Job == 0 || m.Verified || m.Damaged }
+
+// withOthers adds to nodes the places of the other fragments. A member that is down keeps its place until it has a
+// replacement, because it may return.
+func (v *volume) withOthers(nodes []string) []string {
+	nodes = slices.Clip(nodes)
+	for _, f := range v.all {
+		switch {
+		case f == v:
+		case len(f.good)+len(f.pending) > 0:
+			nodes = append(nodes, nodesOf(f.good, f.pending)...)
+		default:
+			nodes = append(nodes, nodesOf(f.leaving, f.away, f.excused, f.gone)...)
+		}
+	}
+	return nodes
+}
+
+// sharesHost reports whether a fragment should move because an earlier one has no other host. That happens after hosts
+// were relabeled, and when a recovery adopts members.
+func (p *planner) sharesHost(v *volume) bool {
+	return len(v.good) == 1 && p.hosts >= len(v.all) &&
+		slices.ContainsFunc(v.all[:v.fragment], func(f *volume) bool {
+			return len(f.good) == 1 && len(f.pending) == 0 &&
+				sameHost(p.workers[f.good[0].Node], p.workers[v.good[0].Node])
+		})
+}
+
+// noHostFor returns the blocker of a fragment for which all hosts are taken, or "".
+func (p *planner) noHostFor(v *volume) string {
+	if !v.coded() {
+		return ""
+	}
+	taken := slices.DeleteFunc(v.withOthers(nil), func(node string) bool {
+		return p.workers[node] == nil || p.onHost[p.workers[node].Machine()] == 0
+	})
+	if p.spread(taken).hosts < p.hosts {
+		return ""
+	}
+	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; add a host, or compaction moves the "+
+		"content to replicas once the worker is decommissioned or draining", v.row.Scheme(), len(v.all), p.hosts)
+}
