@@ -26,12 +26,13 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	id := model.VolumeID(m.Volume)
 	state, here := volumes.State(id)
 	adopted := false
+	keepsTail := state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd
 	switch {
 	case !here:
 		return &settled{req: m, absent: true}
 	case state.Broken:
 		return &settled{req: m, absent: true, why: state.Damage}
-	case state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd:
+	case keepsTail && m.Erasure == 0:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d has records that are newer than the recovered catalog; it is not trimmed", m.Volume)}
 	case state.ReplicaGen > m.ReplicaGen || state.Generation > m.Generation:
@@ -60,12 +61,16 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 			return &settled{req: m, err: err}
 		}
 	}
-	end, err := volumes.Trim(id, m.SealedEnd)
+	keep := m.SealedEnd
+	if keepsTail {
+		keep = state.End // fragments that are reported later may complete its records
+	}
+	end, err := volumes.Trim(id, keep)
 	if err != nil {
 		return &settled{req: m, err: err}
 	}
 	// An adopted or suspect copy is read again, even if it is already sealed.
-	return sealIfWhole(volumes, m, end, adopted || m.Replace)
+	return sealIfWhole(volumes, m, min(end, max(m.SealedEnd, volume.DataStart)), adopted || m.Replace)
 }
 
 // followReopening moves a volume's only copy to a generation that is in the log but that the copy never opened, because
