@@ -25,6 +25,7 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 		}
 		r.Writes = append(r.Writes, &messages.QuotaAnswer{
 			Limited: row.GetLimited(), LimitBytes: row.GetLimitBytes(), UsedBytes: row.GetUsedBytes(), MoreBytes: more,
+			RulesVersion: c.cat.RulesVersion(w.Tenant),
 		})
 	}
 	if m.All {

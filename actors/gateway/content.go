@@ -100,6 +100,9 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
 			ReserveOnly: o.opening, Erasure: uint32(o.wanted),
 		}
+		if o.appends == 0 { // later, a volume may still be reading the body, so it cannot be encoded again
+			item.RulesVersion = o.file.RulesVersion
+		}
 		if o.large {
 			item.LargeFrom = string(ctx.Runtime().Node())
 		}

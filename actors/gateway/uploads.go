@@ -85,7 +85,7 @@ type queuedOpen struct {
 }
 
 // open creates an upload. If the size is known, it reserves quota for the whole file before it replies, and thus before
-// the body is read.
+// the body is read. The version of the encoding rules is checked then too, and not for each part.
 func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
 	g.nextID++
 	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now()}
@@ -103,7 +103,8 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 			})
 		},
 	}
-	if file.SizeBytes == 0 {
+	o.file.RulesVersion = file.RulesVersion
+	if file.SizeBytes == 0 && file.RulesVersion == nil {
 		o.reply(g, ctx, o, nil, nil)
 		return
 	}

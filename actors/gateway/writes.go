@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/license"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
@@ -169,7 +170,7 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	g.admitChecked(ctx, m.Header, mutation(cmd, file.GetTenant(), file.GetPath()), err)
 }
 
-// onEditVersions changes a versioning rule, lifecycle rules, releases, a directory's name, or one version of a file.
+// onEditVersions changes rules, releases, a directory's name, or one version of a file.
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
 	if change := m.GetRelease(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: change}}
@@ -196,6 +197,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
 			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set))
+		return
+	}
+	if set := m.GetEncoding(); set != nil {
+		cmd := &messages.Command{Kind: &messages.Command_SetEncoding{SetEncoding: set}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Rule.GetPrefix()), encoding.Check(set))
 		return
 	}
 	if rule := m.GetRule(); rule != nil {

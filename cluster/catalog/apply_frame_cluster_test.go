@@ -33,7 +33,7 @@ func (f *frame) anyEntry() {
 		}
 	}
 	for volume := range referenced {
-		f.may(volumeKey(volume), "live_bytes live_records emptied_at committed_end gaps")
+		f.may(volumeKey(volume), "live_bytes live_records content_bytes encrypted emptied_at committed_end gaps")
 	}
 	if f.cmd.GetExpire() != nil || f.cmd.GetMasterStarted() != nil { // they carry a reading of the master's clock
 		f.mayBelow("t/", clockReading)

@@ -21,7 +21,7 @@ var rowTypes = map[byte]proto.Message{
 	'h': &messages.ExpiredRow{}, 'i': &messages.IdempotencyRow{}, 'l': &messages.LinkRow{},
 	'm': &messages.ManifestRow{}, 'o': &messages.LifecycleRule{}, 'p': &messages.VersioningRow{},
 	's': &messages.SessionRow{}, 't': &messages.TenantRow{}, 'u': &messages.UploadRow{}, 'v': &messages.VolumeRow{},
-	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{},
+	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{}, 'C': &messages.EncodingRules{},
 	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseIDRow{}, 'N': &messages.ReleaseDirectoryRow{},
 }
 

@@ -187,6 +187,9 @@ func (s *randomSite) rules() {
 		s.send(&messages.SetLifecycle{
 			Tenant: s.tenant, Prefix: prefix, Below: s.oneIn(3), Rules: s.lifecycleRules(prefix)[s.some(4)/3:],
 		})
+		s.send(&messages.SetEncoding{
+			Tenant: s.tenant, Rule: &messages.EncodingRule{Prefix: prefix, Compress: s.oneIn(2)}, Remove: s.oneIn(3),
+		})
 	case 6:
 		s.send(&messages.Evict{Needs: []*messages.Evict_Need{{Node: s.node(), Bytes: 1 + s.some(400)}}})
 	default:

@@ -92,8 +92,9 @@ var frames = map[string]func(*frame){
 			t.mayBelow(t.key("o/", m.Prefix), "*")
 		}
 	}),
-	"expire": (*frame).expire,
-	"evict":  frameFor((*frame).evict),
+	"set_encoding": treeFrame(func(t tree, m *messages.SetEncoding) { t.may("C/"+m.Tenant, "*") }),
+	"expire":       (*frame).expire,
+	"evict":        frameFor((*frame).evict),
 
 	// Releases.
 	"change_release/PUBLISH": treeFrame(tree.publish),

@@ -37,6 +37,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetAbortUpload, s.AbortUpload),
 		on((*command).GetSetVersioning, s.SetVersioning),
 		on((*command).GetSetLifecycle, s.SetLifecycle),
+		on((*command).GetSetEncoding, s.SetEncoding),
 		on((*command).GetChangeLink, s.ChangeLink),
 	)
 	all.add(masterOnly,

@@ -40,13 +40,15 @@ var LargeTables = table.Large()
 // the newest removal and damage. It is valid between batches, and while End ends the batch of the index.
 func (c *Catalog) Summary() []byte {
 	out := append(make([]byte, 0, summaryBytes), c.state.Hash.Bytes()...)
-	for _, use := range c.state.ByTier {
-		out = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, uint64(use.Files)), uint64(use.Bytes))
+	for i, use := range c.state.ByTier {
+		for _, sum := range [...]int64{use.Files, use.Bytes, c.state.SystemUse[i].Files, c.state.SystemUse[i].Bytes} {
+			out = binary.BigEndian.AppendUint64(out, uint64(sum))
+		}
 	}
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, c.state.LastRemoval), c.state.DamagedAt)
 }
 
-const summaryBytes = 16 + 16*len(namespace.TierUse{}) + 16
+const summaryBytes = 16 + 32*len(namespace.TierUse{}) + 16
 
 // Reopen is NewAs for an index whose Summary is known. It reads no row of LargeTables but the first.
 func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
@@ -58,7 +60,8 @@ func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(summary[8*i:]) }
 	c.state.Hash = table.Multiset{Hi: word(0), Lo: word(1)}
 	for i := range c.state.ByTier {
-		c.state.ByTier[i].Files, c.state.ByTier[i].Bytes = int64(word(2+2*i)), int64(word(3+2*i))
+		c.state.ByTier[i].Files, c.state.ByTier[i].Bytes = int64(word(2+4*i)), int64(word(3+4*i))
+		c.state.SystemUse[i].Files, c.state.SystemUse[i].Bytes = int64(word(4+4*i)), int64(word(5+4*i))
 	}
 	kv.AscendOutside(ix, LargeTables, c.load)
 	c.loaded()
@@ -125,6 +128,10 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.LifecycleRule{}
 		c.state.Decode(prefix+rest, value, row)
 		c.state.Lifecycle[tenant] = append(c.state.Lifecycle[tenant], row)
+	case table.Encodings.Prefix:
+		row := &messages.EncodingRules{}
+		c.state.Decode(prefix+rest, value, row)
+		c.state.Encodings[rest] = row
 	case table.PrefixLink:
 		l := &links.End{Row: &messages.LinkRow{}}
 		c.state.Decode(prefix+rest, value, l.Row)

@@ -14,6 +14,8 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	case m.Of == messages.List_STAGINGS:
 		areas, next := c.state.Stagings(m.Tenant, m.Prefix, m.After)
 		return &messages.ListReply{Prefixes: areas, Next: next}
+	case m.Of == messages.List_ENCODING:
+		return c.state.EncodingPage(m)
 	case m.Of == messages.List_BUCKETS:
 		return c.state.BucketPage(m)
 	case m.Of == messages.List_UPLOADS:
@@ -63,6 +65,7 @@ type Queries interface {
 	Miscounted() []*messages.UsageDifference
 	Raises(tenant string, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64)
 	RemovedAt() uint64
+	RulesVersion(tenant string) uint64
 	Stat(tenant string, path string) (*messages.FileRow, bool)
 	Survey(rows int) (done bool, ok bool)
 	SurveyResult() (tenants uint64, files uint64, differences []*messages.UsageDifference)

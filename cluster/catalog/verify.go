@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -52,6 +53,7 @@ type audit struct {
 	tally    tally
 	live     map[uint64]int64               // bytes of the records in use, by volume
 	records  map[uint64]int64               // their number
+	contents map[uint64]*messages.VolumeRow // their content, by volume
 	usage    map[string]*messages.TenantRow // recomputed
 
 	events   uint64         // rows seen
@@ -62,6 +64,7 @@ type audit struct {
 func (c *Catalog) auditRows(t tally) *audit {
 	a := &audit{
 		c: c, tally: t, live: map[uint64]int64{}, records: map[uint64]int64{}, usage: map[string]*messages.TenantRow{},
+		contents: map[uint64]*messages.VolumeRow{},
 	}
 	if c.state.Halted != nil {
 		a.problem("the catalog has stopped: %v", c.state.Halted)
@@ -102,15 +105,33 @@ func (a *audit) reference(key string, r storage.Record, earlier []*messages.Exte
 // referenceRow counts a record with the first of its reference rows, which are adjacent.
 func (a *audit) referenceRow(key string) {
 	a.tally.add(pairReference, key, -1)
-	if r, _, ok := storage.ParseReference(key); ok && r != a.record {
+	if r, owner, ok := storage.ParseReference(key); ok && r != a.record {
 		a.record = r
 		a.countLive(r)
+		a.countContent(r, owner)
 	}
 }
 
 func (a *audit) countLive(r storage.Record) {
 	a.live[r.Volume] += int64(r.Bytes)
 	a.records[r.Volume]++
+}
+
+// countContent counts the content of a record as its owner describes it. Other checks report a missing or bad owner.
+func (a *audit) countContent(r storage.Record, owner string) {
+	row := table.NewRow(owner)
+	holder, ok := row.(interface{ GetExtents() []*messages.Extent })
+	if value, _ := a.c.state.Value(owner); !ok || proto.Unmarshal([]byte(value), row) != nil {
+		return
+	}
+	for _, e := range holder.GetExtents() {
+		if storage.RecordAt(e) == r {
+			a.contents[r.Volume] = cmp.Or(a.contents[r.Volume], &messages.VolumeRow{})
+			live := storage.LiveRecord{ContentBytes: e.ContentBytes(), KeyID: e.Encoding.GetKey()}
+			live.AddTo(a.contents[r.Volume], 1)
+			return
+		}
+	}
 }
 
 // wrongExtent returns what is wrong with an extent, or "".
@@ -138,6 +159,11 @@ func (a *audit) volumes() {
 		}
 		if n := v.Row.LiveRecords; n != a.records[id] {
 			a.problem("volume %d counts %d live records, and the rows name %d", id, n, a.records[id])
+		}
+		if found := a.contents[id]; v.Row.ContentBytes != found.GetContentBytes() ||
+			!slices.EqualFunc(v.Row.Encrypted, found.GetEncrypted(), table.SameRow) {
+			a.problem("volume %d counts %d bytes of content, %v encrypted, and the rows name %d, %v", id,
+				v.Row.ContentBytes, v.Row.Encrypted, found.GetContentBytes(), found.GetEncrypted())
 		}
 		if len(v.Row.Members) == 0 && v.Row.State == messages.VolumeState_OPEN {
 			a.problem("volume %d has no member", id)
@@ -218,7 +244,7 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 func (a *audit) caches() {
 	c, fresh := a.c, NewAs(a.c.state.Index, a.c.state.Knows)
 	if again := Reopen(c.state.Index, c.state.Knows, c.Summary()); again.state.Hash != fresh.state.Hash ||
-		again.state.ByTier != fresh.state.ByTier ||
+		again.state.ByTier != fresh.state.ByTier || again.state.SystemUse != fresh.state.SystemUse ||
 		again.state.AppliedIndex != fresh.state.AppliedIndex || again.state.Garbage != fresh.state.Garbage ||
 		len(again.state.Uploads) != len(fresh.state.Uploads) {
 		a.problem("the catalog that is reopened from its summary differs from the one that is loaded from all rows")
@@ -260,6 +286,9 @@ func (a *audit) caches() {
 	sameLifecycle := func(x, y lifecycle.Rules) bool { return slices.EqualFunc(x, y, table.SameRow) }
 	if !maps.EqualFunc(c.state.Lifecycle, fresh.state.Lifecycle, sameLifecycle) || c.state.Scans != fresh.state.Scans {
 		a.problem("the lifecycle rules or the count of scans differ from their rows")
+	}
+	if !maps.EqualFunc(c.state.Encodings, fresh.state.Encodings, table.SameRow) {
+		a.problem("the encoding rules differ from their rows")
 	}
 	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) || c.state.KeysHeld != fresh.state.KeysHeld {
 		a.problem("the tenants with a limit or the count of idempotency keys differ from the rows")

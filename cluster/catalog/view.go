@@ -77,10 +77,10 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 	return row, ok
 }
 
-// ViewCanList reports whether a view can answer a List. The others are made by the cluster itself, and depend on the
-// state of volumes or of all tenants.
+// ViewCanList reports whether a view can answer a List. The others depend on the state of volumes, of workers or of all
+// tenants.
 func ViewCanList(m *messages.List) bool {
-	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES
+	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES && m.Encoding == nil
 }
 
 // Page is Catalog.Page for a List that ViewCanList accepts.

@@ -48,6 +48,7 @@ var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }
 	messages.EventRow_LINK_RESUMED:       {"link", warning.Info, "the link {subject} was resumed"},
 	messages.EventRow_LINK_TURNED:        {"link", warning.Info, "the link {subject} changed its direction"},
 	messages.EventRow_LIFECYCLE_CHANGED:  {"lifecycle", warning.Info, "the lifecycle rules of {subject} changed"},
+	messages.EventRow_ENCODING_CHANGED:   {"config", warning.Info, "the encoding rules of {subject} changed"},
 	messages.EventRow_FILES_EXPIRED: {"lifecycle", warning.Info,
 		"{files} files ({bytes} bytes) and {number} old versions expired"},
 	messages.EventRow_FILES_EVICTED: {"lifecycle", warning.Info,

@@ -29,9 +29,10 @@ func Routine(e *messages.EventRow) bool {
 // same tenant's rules. One bad disk or one script would otherwise push all other events out. A loss in a more
 // valuable tier is not a repeat.
 func Repeats(last, next *messages.EventRow) bool {
+	rules := next.Kind == messages.EventRow_LIFECYCLE_CHANGED || next.Kind == messages.EventRow_ENCODING_CHANGED
 	if next.Kind != messages.EventRow_COPY_DAMAGED &&
 		(next.Kind != messages.EventRow_CONTENT_LOST || next.Subject < last.GetSubject()) &&
-		(next.Kind != messages.EventRow_LIFECYCLE_CHANGED || next.Subject != last.GetSubject()) {
+		(!rules || next.Subject != last.GetSubject()) {
 		return false
 	}
 	apart := next.AtUnixMs - last.GetAtUnixMs()

@@ -18,6 +18,7 @@ type Share struct {
 	unverified int32 // 0 if it is retiring
 	awaitsScan bool
 	unreadable bool
+	content    contentShare
 }
 
 // Unreadable reports whether the volume is damaged, stranded, or lost in whole or in part.
@@ -33,7 +34,7 @@ type class struct {
 func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Share {
 	s := Share{
 		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
-		awaitsScan: row.AwaitsScan(),
+		awaitsScan: row.AwaitsScan(), content: contentOf(row, state),
 	}
 	for _, m := range row.Members {
 		if !m.GetVerified() && row.State != messages.VolumeState_RETIRING {
@@ -62,12 +63,14 @@ func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerSta
 type Totals struct {
 	classes                          map[class]classSum
 	rawBytes, unverified, awaitsScan int64
+	content                          contentTotals
 }
 
 type classSum struct{ volumes, liveBytes int64 }
 
 // Add adds a share (sign 1), or subtracts it (sign -1).
 func (t *Totals) Add(s Share, sign int64) {
+	t.content.add(s.content, sign)
 	t.rawBytes += sign * s.rawBytes
 	t.unverified += sign * int64(s.unverified)
 	if s.awaitsScan {
@@ -88,6 +91,7 @@ func (t *Totals) Message(nodes []string, byNode ByNode) *messages.VolumeTotals {
 		RawBytes: t.rawBytes, UnverifiedCopies: t.unverified, AwaitScan: t.awaitsScan,
 		ByWorker: make([]uint64, len(nodes)),
 	}
+	t.content.fill(m)
 	for i, node := range nodes {
 		m.ByWorker[i] = uint64(len(byNode[node]))
 	}

@@ -62,6 +62,7 @@ type Client struct {
 	fetcher  *fetch.Fetcher
 	licensed licensed
 	local    localReads
+	rules    ruleCache
 	pins     atomic.Uint64 // id of the newest
 
 	singleNode atomic.Bool // parts do not cross the network, as of the last upload
@@ -74,6 +75,7 @@ func New(cfg Config) *Client {
 	}
 	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
+	c.rules.refreshing = make(chan struct{}, 1)
 	return c
 }
 

@@ -114,8 +114,8 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 			r.named = append(r.named, fmt.Sprintf("tenant %s had no file limit", t.Name))
 		}
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
-			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules, lifecycle rules or object "+
-				"locks, or deleted versions; look at `tiercel versioning`", t.Name))
+			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules, lifecycle or encoding rules "+
+				"or object locks, or deleted versions; look at `tiercel versioning`", t.Name))
 		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {

@@ -88,6 +88,7 @@ var layers = []layer{
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
 	{dir: "httpapi/s3", may: []string{
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
+		"cluster/encoding",
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
@@ -95,7 +96,7 @@ var layers = []layer{
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
-		"httpapi/hub", "cluster/pace",
+		"httpapi/hub", "cluster/pace", "cluster/encoding",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{

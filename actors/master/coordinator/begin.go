@@ -93,7 +93,7 @@ func (c *Coordinator) applyQuotaOutcome(p *proposal, o *messages.CommitOutcome) 
 }
 
 // onBegin grants each item a volume. Items of tenants with a limit wait until the catalog has answered how much the
-// tenant uses.
+// tenant uses. So do items whose encoding rules are not known to be current.
 func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	reply := &messages.BeginReply{
 		Header: messages.ReplyHeader(m.Header), Grants: make([]*messages.BeginGrant, 0, len(m.Items)),
@@ -107,7 +107,7 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: item.Item, Error: messages.FromError(
 				model.Errorf(model.CodeUnavailable, "begin",
 					"the master has just started and does not know the tenants' limits yet"))})
-		case !c.quotas.limited[item.Tenant]:
+		case !c.quotas.limited[item.Tenant] && c.encodings.current(item):
 			reply.Grants = append(reply.Grants, c.room(ctx, m.Session, item, given))
 		case len(c.quotas.waiting) >= maxWaitingWrites:
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: item.Item, Error: messages.FromError(
@@ -206,6 +206,10 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 			continue
 		}
 		w := r.Writes[i]
+		if err := c.encodings.check(a.item, w.RulesVersion); err != nil {
+			last.Grants = append(last.Grants, &messages.BeginGrant{Item: a.item.Item, Error: messages.FromError(err)})
+			continue
+		}
 		held, err := c.quotas.ledger.Reserve(
 			quota.Account{Limited: w.Limited, LimitBytes: w.LimitBytes, UsedBytes: w.UsedBytes},
 			quota.Request{

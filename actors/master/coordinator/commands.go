@@ -26,6 +26,7 @@ type proposal struct {
 	tenant string
 	bulk   bool
 	joins  bool                                            // it composes a file
+	rules  string                                          // the tenant whose encoding rules it changes
 	worker string                                          // that it registers
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
@@ -69,7 +70,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.proposals[c.next] = &proposal{
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
-			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil,
+			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil, rules: cmd.GetSetEncoding().GetTenant(),
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)
@@ -160,7 +161,11 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		c.newest = max(c.newest, o.Index)
 		p, ok := c.proposals[o.Proposal]
 		if !ok {
+			clear(c.encodings) // the forgotten command may have changed rules
 			continue
+		}
+		if p.rules != "" {
+			delete(c.encodings, p.rules)
 		}
 		if !o.Dropped && o.Proposal > c.repeats.applied {
 			c.repeats.applied, c.repeats.activeAt = o.Proposal, now

@@ -72,6 +72,7 @@ type Coordinator struct {
 	held      []*messages.CommitOutcome // outcomes that wait for the standby
 	newest    uint64                    // highest log index known to be applied on this node
 	quotas    quotas
+	encodings ruleVersions
 	metadata  metadata
 	shipped   journaled
 	expiry    expiry
@@ -105,7 +106,7 @@ func New(cfg Config) *Coordinator {
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
 		routes: make(map[rules.Route][]uint64), unrouted: make(map[rules.Route]time.Time),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
-		network: network.NewMap(), joined: make(map[string]time.Time),
+		network: network.NewMap(), encodings: ruleVersions{}, joined: make(map[string]time.Time),
 	}
 	keeper := volumes.Config{Term: cfg.Term, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick}
 	c.volumes = volumes.New(keeper, c.View, c)

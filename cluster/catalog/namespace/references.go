@@ -21,6 +21,10 @@ const (
 	fieldExtentVolume    = 1
 	fieldExtentOffset    = 3
 	fieldExtentBytes     = 4
+	fieldExtentBody      = 5
+	fieldExtentEncoding  = 7
+	fieldEncodingContent = 1
+	fieldEncodingKey     = 3
 )
 
 // HoldsExtents reports whether a key is that of a file, a part or a manifest row.
@@ -31,7 +35,7 @@ func HoldsExtents(key string) bool {
 
 // recordsIn appends the records to which an encoded file or manifest row refers. It runs for every write, so it decodes
 // only the fields that it needs.
-func (c *State) recordsIn(key, value string, to []storage.Record) []storage.Record {
+func (c *State) recordsIn(key, value string, to []storage.LiveRecord) []storage.LiveRecord {
 	extents := protowire.Number(fieldFileExtents)
 	if strings.HasPrefix(key, table.PrefixManifest) {
 		extents = fieldManifestExtents
@@ -42,20 +46,37 @@ func (c *State) recordsIn(key, value string, to []storage.Record) []storage.Reco
 		if number != extents {
 			return
 		}
-		var v [fieldExtentBytes + 1]uint64
-		intact = table.EachField(extent, func(number protowire.Number, varint uint64, _ []byte) {
-			if int(number) < len(v) {
-				v[number] = varint
-			}
-		}) && intact
-		to = append(to, storage.Record{
-			Volume: v[fieldExtentVolume], Offset: v[fieldExtentOffset], Bytes: v[fieldExtentBytes],
-		})
+		r, ok := decodeRecord(extent)
+		to, intact = append(to, r), intact && ok
 	}) && intact
 	if !intact {
 		c.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", key)
 	}
 	return to
+}
+
+// decodeRecord returns the record of an encoded Extent, and whether that is intact.
+func decodeRecord(extent []byte) (r storage.LiveRecord, intact bool) {
+	var v [fieldExtentBody + 1]uint64
+	var encoding []byte
+	intact = table.EachField(extent, func(number protowire.Number, value uint64, bytes []byte) {
+		if int(number) < len(v) {
+			v[number] = value
+		} else if number == fieldExtentEncoding {
+			encoding = bytes
+		}
+	})
+	r.Record = storage.Record{Volume: v[fieldExtentVolume], Offset: v[fieldExtentOffset], Bytes: v[fieldExtentBytes]}
+	r.ContentBytes = v[fieldExtentBody]
+	intact = intact && table.EachField(encoding, func(number protowire.Number, value uint64, _ []byte) {
+		switch number {
+		case fieldEncodingContent:
+			r.ContentBytes = value
+		case fieldEncodingKey:
+			r.KeyID = value
+		}
+	})
+	return r, intact
 }
 
 // Account updates reference rows and live bytes after a row has changed. A value is "" if there is no row.
@@ -65,15 +86,19 @@ func (c *State) Account(key, before, after string) {
 	c.records = c.recordsIn(key, after, c.records)
 	was, is := c.records[:n], c.records[n:]
 	for _, r := range is {
-		if !slices.Contains(was, r) {
+		if !hasRecord(was, r) {
 			c.addReference(r, key)
 		}
 	}
 	for _, r := range was {
-		if !slices.Contains(is, r) && c.Remove(r.Key(key)) && !c.staysLive(r) && !c.Has(r.Key("")) {
+		if !hasRecord(is, r) && c.Remove(r.Key(key)) && !c.staysLive(r.Record) && !c.Has(r.Key("")) {
 			c.AddLive(r, -1)
 		}
 	}
+}
+
+func hasRecord(records []storage.LiveRecord, r storage.LiveRecord) bool {
+	return slices.ContainsFunc(records, func(other storage.LiveRecord) bool { return other.Record == r.Record })
 }
 
 // staysLive reports whether a record only changes its owner, so that its other references need not be searched.
@@ -82,9 +107,9 @@ func (c *State) staysLive(r storage.Record) bool {
 }
 
 // addReference stores a reference row, and counts the record if that is its first.
-func (c *State) addReference(r storage.Record, owner string) {
+func (c *State) addReference(r storage.LiveRecord, owner string) {
 	v := c.VolumeByID[r.Volume]
-	if !c.staysLive(r) && (v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key(""))) {
+	if !c.staysLive(r.Record) && (v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key(""))) {
 		c.AddLive(r, 1)
 	}
 	c.Set(r.Key(owner), "")

@@ -21,6 +21,7 @@ type State struct {
 	TenantByName   map[string]*Tenant
 	LimitedTenants map[string]bool
 	ByTier         TierUse
+	SystemUse      TierUse                  // of the files of the system itself
 	Charges        map[uint64]*SharedCharge // those that this batch has changed
 	NewestCharge   uint64                   // id of the last one that this entry has made, or 0
 	OpenSurvey     *Survey                  // or nil; not part of the state
@@ -34,13 +35,14 @@ type State struct {
 
 	Versioning map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
 	Lifecycle  map[string]lifecycle.Rules                    // by tenant
+	Encodings  map[string]*messages.EncodingRules            // by tenant; never changed in place
 	Scans      int                                           // rows under table.PrefixScan
 	Planner    Planner
 
 	lastKey *keyRow
-	records []storage.Record   // for Account
-	moving  []*messages.Extent // of the file that Relocate moves; their records stay live
-	file    *messages.FileRow  // for NewRow
+	records []storage.LiveRecord // for Account
+	moving  []*messages.Extent   // of the file that Relocate moves; their records stay live
+	file    *messages.FileRow    // for NewRow
 }
 
 // New returns the state of an index, before any row is loaded.
@@ -51,6 +53,7 @@ func New(ix kv.Index) State {
 		LimitedTenants: map[string]bool{},
 		Versioning:     map[string]map[string]*messages.VersioningRow{},
 		Lifecycle:      map[string]lifecycle.Rules{},
+		Encodings:      map[string]*messages.EncodingRules{},
 		file:           &messages.FileRow{},
 	}
 }

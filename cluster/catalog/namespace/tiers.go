@@ -25,10 +25,10 @@ func (u *TierUse) add(tier uint32, files, bytes int64) {
 	}
 }
 
-// UseOf returns the sums that a tenant's files belong to. Files of the system itself are not counted.
+// UseOf returns the sums that a tenant's files belong to.
 func (c *State) UseOf(tenant string) *TierUse {
 	if tenant == model.SystemTenant {
-		return &TierUse{}
+		return &c.SystemUse
 	}
 	return &c.ByTier
 }
@@ -57,4 +57,14 @@ func (c *State) TierUse() []*messages.TierUse {
 		out = append(out, &messages.TierUse{Tier: uint32(t), Files: u.Files, LogicalBytes: u.Bytes})
 	}
 	return out
+}
+
+// VolumeTotals returns the sums over all volumes. The archive is never encrypted, so it is left out of the content by
+// key.
+func (c *State) VolumeTotals(nodes []string) *messages.VolumeTotals {
+	totals := c.State.VolumeTotals(nodes)
+	for _, use := range c.SystemUse {
+		totals.ByKey[0].ContentBytes = max(0, totals.ByKey[0].ContentBytes-use.Bytes)
+	}
+	return totals
 }

@@ -59,6 +59,17 @@ var refusals = map[Reason]refusal{
 		"versioning is set for a directory, such as /models/, outside of /.s3/"},
 	"rules_full": {model.CodeConflict,
 		"the tenant has {rules} versioning rules, which is the limit; remove one first"},
+	"encodings_full": {model.CodeConflict,
+		"a tenant can have at most {rules} encoding rules, with {bytes} bytes of prefixes; remove one first"},
+	"encoded_tenants_full": {model.CodeConflict, "at most {tenants} tenants can have encoding rules"},
+	"tier_not_coded": {model.CodeInvalidArgument,
+		"this prefix is in tier 3, which is never erasure-coded; leave out the scheme, or change the prefix's tier"},
+	model.ReasonWeakScheme: {model.CodeInvalidArgument,
+		"this prefix is in tier {tier}, which survives {parity_needed} lost hosts, but {erasure} survives only " +
+			"{parity}; use {parity_needed} parity fragments, which needs at least {hosts_needed} hosts"},
+	model.ReasonTooFewHosts: {model.CodeInvalidArgument,
+		"{erasure} needs {hosts_needed} hosts, one for each fragment, but the cluster has {hosts}; add hosts, or use " +
+			"fewer fragments"},
 	"lifecycle_full": {model.CodeConflict, "a tenant can have at most {rules} lifecycle rules; remove one first"},
 	"not_due":        {model.CodeConflict, "no lifecycle rule asks for this change of tier any more"},
 	"no_pin":         {model.CodeNotFound, "no space is kept for a backup {id}; 'tiercel backup ls' lists the backups"},

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"cmp"
 	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +20,32 @@ type Record struct{ Volume, Offset, Bytes uint64 }
 
 func RecordAt(e *messages.Extent) Record {
 	return Record{e.GetVolume(), e.GetOffset(), e.GetRecordBytes()}
+}
+
+// LiveRecord is a record with what it adds to the content of its volume.
+type LiveRecord struct {
+	Record
+	ContentBytes, KeyID uint64
+}
+
+// AddTo adds the record to the live totals of a volume (sign 1), or subtracts it (sign -1).
+func (r LiveRecord) AddTo(row *messages.VolumeRow, sign int64) {
+	row.LiveBytes += sign * int64(r.Bytes)
+	row.LiveRecords += sign
+	row.ContentBytes += sign * int64(r.ContentBytes)
+	if r.KeyID == 0 {
+		return
+	}
+	at, found := slices.BinarySearchFunc(row.Encrypted, r.KeyID, func(k *messages.ContentByKey, id uint64) int {
+		return cmp.Compare(k.Key, id)
+	})
+	if !found {
+		row.Encrypted = slices.Insert(row.Encrypted, at, &messages.ContentByKey{Key: r.KeyID})
+	}
+	row.Encrypted[at].ContentBytes += sign * int64(r.ContentBytes)
+	if row.Encrypted[at].ContentBytes == 0 {
+		row.Encrypted = slices.Delete(row.Encrypted, at, at+1)
+	}
 }
 
 // Key returns the key of the record's reference row for an owner, which is the key of a file or manifest row. With an
@@ -49,15 +77,14 @@ func ParseReference(key string) (r Record, owner string, ok bool) {
 }
 
 // AddLive adds a record to the live bytes of its volume (sign 1), or subtracts it (sign -1).
-func (c *State) AddLive(r Record, sign int64) {
+func (c *State) AddLive(r LiveRecord, sign int64) {
 	v := c.VolumeByID[r.Volume]
 	if v == nil || v.Row.LiveBytes+sign*int64(r.Bytes) < 0 {
 		c.Halt(model.CodeCorrupt, "volume %d does not count the record at %d", r.Volume, r.Offset)
 		return
 	}
-	v.Row.LiveBytes += sign * int64(r.Bytes)
-	v.Row.LiveRecords += sign
-	c.noteCommitted(v.Row, r)
+	r.AddTo(v.Row, sign)
+	c.noteCommitted(v.Row, r.Record)
 	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {
 		v.Row.EmptiedAt = c.Applying
 	}

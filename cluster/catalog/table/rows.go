@@ -191,8 +191,8 @@ func (c *State) KeysBelow(prefix string) (keys []string) {
 	return keys
 }
 
-// EachField calls fn for each field of an encoded message, with its value if that is a varint or bytes. It reports
-// whether the encoding is valid.
+// EachField calls fn for each field of an encoded message, with its value if that is a varint, a fixed64 or bytes.
+// It reports whether the encoding is valid.
 func EachField(value []byte, fn func(number protowire.Number, varint uint64, bytes []byte)) bool {
 	for len(value) > 0 {
 		number, kind, n := protowire.ConsumeTag(value)
@@ -205,6 +205,8 @@ func EachField(value []byte, fn func(number protowire.Number, varint uint64, byt
 		switch kind {
 		case protowire.VarintType:
 			varint, n = protowire.ConsumeVarint(value)
+		case protowire.Fixed64Type:
+			varint, n = protowire.ConsumeFixed64(value)
 		case protowire.BytesType:
 			bytes, n = protowire.ConsumeBytes(value)
 		default:

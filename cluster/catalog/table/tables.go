@@ -31,6 +31,7 @@ var (
 	VersioningRules  = declare[messages.VersioningRow](PrefixRule, small)
 	ExpiredVersions  = declare[messages.ExpiredRow](PrefixExpired, small)
 	LifecycleRules   = declare[messages.LifecycleRule](PrefixLifecycle, small)
+	Encodings        = declare[messages.EncodingRules]("C/", small)
 	Links            = declare[messages.LinkRow](PrefixLink, small)
 
 	Releases        = declare[messages.ReleaseRow]("R/", large)

@@ -1,0 +1,111 @@
+package namespace
+
+import (
+	"slices"
+	"strconv"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// EncodingFor returns the encoding rule of a path, or nil. The rule is shared and never changes.
+func (c *State) EncodingFor(tenant, path string) *messages.EncodingRule {
+	return encoding.For(c.Encodings[tenant].GetRules(), path)
+}
+
+// RulesVersion returns the version of a tenant's encoding rules.
+func (c *State) RulesVersion(tenant string) uint64 { return c.Encodings[tenant].GetVersion() }
+
+// SetEncoding sets or removes an encoding rule.
+func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.CommandResult {
+	next, refused := c.encodingsAfter(set)
+	if refused != nil {
+		return refused
+	}
+	old, result := c.Encodings[set.Tenant].GetRules(), &messages.CommandResult{Version: e.Index}
+	if encoding.At(old, set.Rule.Prefix) != nil {
+		result.Id = 1
+	}
+	switch {
+	case slices.EqualFunc(old, next.Rules, table.SameRow):
+		return result
+	case len(next.Rules) == 0:
+		delete(c.Encodings, set.Tenant)
+		table.Encodings.Delete(c, set.Tenant)
+	default:
+		c.Encodings[set.Tenant] = next
+		table.Encodings.Put(c, set.Tenant, next)
+	}
+	c.NoteEdit(e, set.Tenant)
+	c.RecordEvent(e, messages.EventRow_ENCODING_CHANGED, &core.Event{Subject: set.Tenant})
+	return result
+}
+
+// EncodingPage answers a List of encoding rules.
+func (c *State) EncodingPage(m *messages.List) *messages.ListReply {
+	if m.Encoding == nil {
+		return &messages.ListReply{Encoding: table.Encodings.Get(c, m.Tenant)}
+	}
+	next, refused := c.encodingsAfter(m.Encoding)
+	if refused != nil {
+		return &messages.ListReply{Error: messages.FromError(refused.Err("set encoding rule"))}
+	}
+	return &messages.ListReply{Encoding: next}
+}
+
+// encodingsAfter returns a tenant's rules as they would be after a command, or the refusal of that command.
+func (c *State) encodingsAfter(set *messages.SetEncoding) (*messages.EncodingRules, *messages.CommandResult) {
+	if encoding.Check(set) != nil || set.Tenant == model.SystemTenant {
+		return nil, refusal.BadField("rule")
+	}
+	if scheme := model.Scheme(set.Rule.Erasure); scheme.Coded() && !set.Remove && !set.OnlyEncryption {
+		if refused := c.checkRuleScheme(set.Rule.Prefix, scheme); refused != nil {
+			return nil, refused
+		}
+	}
+	old := c.Encodings[set.Tenant]
+	next := encoding.After(old.GetRules(), set)
+	switch {
+	case len(next.Rules) > encoding.MaxRules || encoding.Bytes(next.Rules) > encoding.MaxRuleBytes:
+		return nil, refusal.New("encodings_full", "rules", strconv.Itoa(encoding.MaxRules),
+			"bytes", strconv.Itoa(encoding.MaxRuleBytes))
+	case old == nil && len(next.Rules) > 0 && len(c.Encodings) >= encoding.MaxTenants:
+		return nil, refusal.New("encoded_tenants_full", "tenants", strconv.Itoa(encoding.MaxTenants))
+	}
+	return next, nil
+}
+
+// checkRuleScheme refuses a scheme that the files with a prefix could not get. Hosts that are down count, because
+// writes use replicas until they return.
+func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.CommandResult {
+	rows, factor := c.ClusterRow.GetTiers(), int(c.ClusterRow.GetReplicationFactor())
+	t := tier.NewTable(rows).For(prefix)
+	if t == model.TierRebuildable {
+		return refusal.New("tier_not_coded")
+	}
+	if !tier.AllowsScheme(rows, t, factor, scheme) {
+		losses := tier.Wanted(rows, t, factor) - 1
+		return refusal.New(model.ReasonWeakScheme, "erasure", scheme.String(), "tier", strconv.Itoa(int(t)),
+			"parity", strconv.Itoa(scheme.Parity()), "parity_needed", strconv.Itoa(losses),
+			"hosts_needed", strconv.Itoa(model.MinDataFragments+losses))
+	}
+	hosts := map[string]bool{}
+	for node, w := range c.WorkerByNode { // a set: the order does not matter
+		if w.State != messages.WorkerState_LEFT && !w.Draining {
+			hosts[w.HostID(node)] = true
+		}
+	}
+	if len(hosts) < scheme.Fragments() {
+		return refusal.New(model.ReasonTooFewHosts, "erasure", scheme.String(), "hosts", strconv.Itoa(len(hosts)),
+			"hosts_needed", strconv.Itoa(scheme.Fragments()))
+	}
+	if d := c.Grant().DenyCopies(t); d != nil {
+		return c.Unlicensed(d)
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package encoding
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// The rules of a tenant are one row and one message, and the catalog keeps those of all tenants in memory.
+const (
+	MaxRules     = 1_000     // of a tenant
+	MaxRuleBytes = 128 << 10 // of all their prefixes and key names
+	MaxTenants   = 10_000    // that have rules
+
+	maxKeyNameBytes = 256
+)
+
+// For returns the rule with the longest prefix of a path, or nil. The rules must be sorted by prefix. A staged file and
+// a file of a release get the rule of the path at which users see them.
+func For(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
+	if len(rules) == 0 {
+		return nil
+	}
+	return longest(rules, model.Destination(release.UserPath(path)))
+}
+
+func longest(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
+	for {
+		at, found := search(rules, path)
+		if found {
+			return rules[at]
+		}
+		if at == 0 {
+			return nil
+		}
+		// A prefix of the path sorts before it, so it is also a prefix of the preceding rule.
+		before, common := rules[at-1].Prefix, 0
+		for common < len(before) && before[common] == path[common] {
+			common++
+		}
+		rules, path = rules[:at], path[:common]
+	}
+}
+
+func search(rules []*messages.EncodingRule, prefix string) (at int, found bool) {
+	return slices.BinarySearchFunc(rules, prefix, func(r *messages.EncodingRule, prefix string) int {
+		return strings.Compare(r.Prefix, prefix)
+	})
+}
+
+// At returns the rule with exactly this prefix, or nil.
+func At(rules []*messages.EncodingRule, prefix string) *messages.EncodingRule {
+	if at, found := search(rules, prefix); found {
+		return rules[at]
+	}
+	return nil
+}
+
+// Check returns invalid_argument if a command is malformed.
+func Check(set *messages.SetEncoding) error {
+	r, problem := set.GetRule(), ""
+	switch prefix := r.GetPrefix(); {
+	case prefix == "" || model.CheckPrefix(prefix) != nil || model.InRecordsDir(prefix):
+		problem = `the prefix must be the beginning of a path, such as "/models/", outside of ` + model.RecordsDir
+	case model.StagingOf(prefix) != "":
+		problem = "staged files follow the rule of their final path; set the rule there"
+	case r.Erasure != 0 && !model.Scheme(r.Erasure).Valid():
+		problem = "the erasure scheme is not valid"
+	case r.KeyName != "" && !r.Encrypt || len(r.KeyName) > maxKeyNameBytes:
+		problem = fmt.Sprintf("a key name needs encrypt, and has at most %d bytes", maxKeyNameBytes)
+	default:
+		return model.CheckTenant(set.Tenant)
+	}
+	return model.Errorf(model.CodeInvalidArgument, "set encoding rule", "%s", problem)
+}
+
+// After returns the rules after a command that Check accepts. It does not change its arguments.
+func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.EncodingRules {
+	rules := slices.Clone(old)
+	at, found := search(rules, set.Rule.Prefix)
+	if found {
+		rules = slices.Delete(rules, at, at+1)
+	}
+	if r := replacement(set, At(old, set.Rule.Prefix), longest(rules, set.Rule.Prefix)); r != nil {
+		rules = slices.Insert(rules, at, r)
+	}
+	for i := at; i < len(rules) && strings.HasPrefix(rules[i].Prefix, set.Rule.Prefix); i++ {
+		if rules[i].Inherits {
+			above := longest(rules[:i], rules[i].Prefix)
+			rules[i] = proto.CloneOf(rules[i])
+			rules[i].Erasure, rules[i].Compress = above.GetErasure(), above.GetCompress()
+		}
+	}
+	return &messages.EncodingRules{Rules: rules, Version: version(rules)}
+}
+
+// replacement returns the rule that takes the place of old, or nil. above is the next shorter rule. Both may be nil.
+func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *messages.EncodingRule {
+	layout, encryption := set.Rule, set.Rule
+	inherits := set.OnlyEncryption && (old == nil || old.Inherits)
+	if set.Remove || inherits && !set.Rule.Encrypt {
+		return nil
+	}
+	if set.OnlyEncryption {
+		layout = old
+		if !set.Rule.Encrypt && old.Encrypt {
+			encryption = above
+		}
+	}
+	return &messages.EncodingRule{
+		Prefix: set.Rule.Prefix, Erasure: layout.GetErasure(), Compress: layout.GetCompress(),
+		Encrypt: encryption.GetEncrypt(), KeyName: encryption.GetKeyName(), Inherits: inherits,
+	}
+}
+
+func version(rules []*messages.EncodingRule) uint64 {
+	if len(rules) == 0 {
+		return 0
+	}
+	var text []byte
+	for _, r := range rules {
+		text = fmt.Appendln(text, len(r.Prefix), r.Prefix, r.Erasure, r.Compress, r.Encrypt, len(r.KeyName), r.KeyName)
+	}
+	return max(1, xxhash.Sum64(text))
+}
+
+// Bytes returns what the rules count towards MaxRuleBytes.
+func Bytes(rules []*messages.EncodingRule) (n int) {
+	for _, r := range rules {
+		n += len(r.Prefix) + len(r.KeyName)
+	}
+	return n
+}
+
+// Outdated returns the error for a write that has applied other rules than those with the current version.
+func Outdated(current uint64) error {
+	return model.Errorf(model.CodeConflict, "begin", "the encoding rules have just changed; try again").
+		With(model.DetailReason, model.ReasonRulesChanged).With(detailVersion, fmt.Sprint(current))
+}
+
+const detailVersion = "rules_version"
+
+// IsCurrent reports whether err is Outdated(version).
+func IsCurrent(version uint64, err error) bool {
+	e, ok := errors.AsType[*model.Error](err)
+	return ok && e.Details[detailVersion] == fmt.Sprint(version)
+}

@@ -1,0 +1,73 @@
+package encoding_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// command parses a prefix and words, such as "/a/ 4+2 encrypt". "s3" changes only the encryption.
+func command(text string) *messages.SetEncoding {
+	words, has := strings.Split(text, " "), func(word string) bool { return strings.Contains(text, " "+word) }
+	rule := &messages.EncodingRule{Prefix: words[0], Compress: has("compress"), Encrypt: has("encrypt")}
+	_, rule.KeyName, _ = strings.Cut(text, "key=")
+	if has("4+2") {
+		rule.Erasure = uint32(model.SchemeOf(4, 2))
+	}
+	return &messages.SetEncoding{Tenant: "t", Rule: rule, Remove: has("rm"), OnlyEncryption: has("s3")}
+}
+
+func after(commands string) (rules *messages.EncodingRules) {
+	for text := range strings.SplitSeq(commands, "; ") {
+		rules = encoding.After(rules.GetRules(), command(text))
+	}
+	return rules
+}
+
+func TestFor_TheLongestPrefixOfTheFinalPathWins(t *testing.T) {
+	rules := after("/m/b/x; /m; /m/a/; /m/b/; /m/b/w/z").Rules
+	for path, want := range map[string]string{
+		"": "", "/a": "", "/z": "", "/m": "/m", "/m/a": "/m", "/m/c": "/m", "/m/b/y": "/m/b/", "/m/b/xy": "/m/b/x",
+		model.StagingAddress("/m/", 7) + "a/f":                   "/m/a/",
+		release.FilesDir("/m/b/", strings.Repeat("a", 40)) + "x": "/m/b/x",
+	} {
+		assert.Equal(t, want, encoding.For(rules, path).GetPrefix(), path)
+	}
+}
+
+func TestAfter_ABucketChangesOnlyItsEncryption(t *testing.T) {
+	for _, c := range [][2]string{
+		{"/ 4+2 compress; /b/ s3 encrypt", "/ 4+2 compress; /b/ 4+2 compress encrypt"},
+		{"/b/ s3 encrypt; / 4+2", "/ 4+2; /b/ 4+2 encrypt"},
+		{"/ 4+2; /b/ s3 encrypt; / rm", "/b/ encrypt"},
+		{"/ encrypt; /b/ s3 encrypt key=k; /b/ s3", "/ encrypt"},
+		{"/ encrypt key=k; /b/ 4+2 encrypt; /b/ s3", "/ encrypt key=k; /b/ 4+2 encrypt key=k"},
+		{"/ compress; /b/ 4+2; /b/ s3 encrypt; /b/ s3", "/ compress; /b/ 4+2"},
+		{"/ encrypt; /b/; /b/ s3", "/ encrypt; /b/"},
+	} {
+		assert.Equal(t, after(c[1]).Version, after(c[0]).Version, "%s gives %v", c[0], after(c[0]))
+	}
+}
+
+func TestAfter_EachChangeHasItsOwnVersion(t *testing.T) {
+	assert.Zero(t, after("/a; /a rm").Version)
+	seen := map[uint64]bool{0: true}
+	for _, text := range []string{"/a", "/b", "/a; /b", "/a 4+2", "/a compress", "/a encrypt", "/a encrypt key=k"} {
+		assert.False(t, seen[after(text).Version], text)
+		seen[after(text).Version] = true
+	}
+}
+
+func TestCheck_RejectsMalformedRules(t *testing.T) {
+	for _, text := range []string{"", "a", "/a key=k", model.RecordsDir, model.StagingAddress("/m/", 7)} {
+		assert.Equal(t, model.CodeInvalidArgument, model.CodeOf(encoding.Check(command(text))), text)
+	}
+	assert.Error(t, encoding.Check(nil))
+	assert.NoError(t, encoding.Check(command("/ 4+2 compress encrypt key=k")))
+}
