@@ -89,6 +89,17 @@ func TestLink_AsksAgainForContentThatItHasLost(t *testing.T) {
 	assert.EqualValues(t, messages.LinkVerdict_LINK_SEND, b.mustDo(offer(page.Entries...)).Verdicts[0])
 }
 
+func TestLink_DoesNotTakeUnencryptedRecordsForAnEncryptedFile(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	page := a.fresh(0)
+	deliver(page, a, b)
+	newer := page.Entries[0]
+	newer.Stamp.TimeUs++
+	newer.Row.Encryption = &messages.Encryption{Mode: uint32(model.WithDefaultKey)}
+	assert.EqualValues(t, messages.LinkVerdict_LINK_REUSE, b.mustDo(offer(newer)).Verdicts[0])
+}
+
 func TestLink_TakesNoContentFromOutsideOfItsDirectories(t *testing.T) {
 	a, b := linkedRigs(t, true)
 	a.mustDo(a.put("/m/f", 10))

@@ -159,7 +159,8 @@ func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes 
 	return &messages.FileAttributes{
 		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType,
 		Meta: row.Meta, Lock: lock.Portable(row.Lock), Digests: row.Digests, Public: row.Public,
-		SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
+		Encryption: row.Encryption,
+		SizeBytes:  row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
 	}
 }
 
@@ -174,6 +175,7 @@ func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 			Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
 			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs,
 			Lock: lock.Portable(row.Lock), Digests: row.Digests, Public: row.Public,
+			Encryption: messages.StoredEncryption(row.Encryption.Request()),
 		}
 	}
 	return out

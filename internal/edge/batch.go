@@ -14,6 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
 	"tiercel/messages"
+	"tiercel/store/codec"
 )
 
 // BatchAnswer is called once for each item of a batch, in their order, with the reply or with the reason why the item
@@ -64,6 +65,7 @@ type item struct {
 	path     string
 	tier     model.Tier
 	from, to int
+	limit    int // its body may grow up to here
 	err      error
 
 	contentType, key string
@@ -72,8 +74,9 @@ type item struct {
 }
 
 type groupOutcome struct {
-	reply *messages.PutBatchReply
-	err   error
+	replies []*messages.PutReply
+	held    bool // an actor may still read the buffer
+	err     error
 }
 
 const (
@@ -187,7 +190,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 	to := from + int(it.Size)
 	for int(b.group.size()) < to {
 		buf := b.group.buf
-		if at := len(buf.data); at == cap(buf.data) {
+		if len(buf.data) >= classes[buf.class] {
 			var grown bool
 			if b.group.buf, grown = b.client.credit.grow(buf); !grown {
 				begun := bytes.Clone(buf.data[from:])
@@ -197,7 +200,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			continue
 		}
 		at := len(buf.data)
-		n, err := it.Body.Read(buf.data[at:min(cap(buf.data), to)])
+		n, err := it.Body.Read(buf.data[at:min(classes[buf.class], to)])
 		buf.data = buf.data[:at+n]
 		if err != nil && at+n < to {
 			buf.data = buf.data[:from]
@@ -207,8 +210,11 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			return bodyError(err)
 		}
 	}
+	if to > from && b.client.rules.get(b.req.Tenant) != nil { // room to encrypt in place
+		b.group.buf.data = b.group.buf.data[:from+codec.Bound(to-from)]
+	}
 	b.group.items = append(b.group.items, item{
-		path: it.Path, tier: it.Tier, from: from, to: to,
+		path: it.Path, tier: it.Tier, from: from, to: to, limit: int(b.group.size()),
 		contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta, sha256: it.SHA256,
 	})
 	return nil
@@ -248,8 +254,8 @@ func (b *batching) flush() (err error) {
 		b.class = min(g.buf.class, pieceClass)
 	}
 	b.underWay, b.items, b.bytes = append(b.underWay, &g), b.items+len(g.items), b.bytes+g.size()
-	msg := &messages.PutBatch{Header: &messages.Header{}, Items: g.puts(b.req.Tenant)}
-	if err != nil || len(msg.Items) == 0 {
+	writes := g.writes(b.req.Tenant)
+	if err != nil || len(writes) == 0 {
 		g.outcome <- groupOutcome{err: err} // there is nothing to store, or a group before failed
 		return err
 	}
@@ -257,8 +263,8 @@ func (b *batching) flush() (err error) {
 		b.paths[it.path] = struct{}{}
 	}
 	go func() {
-		r, err := consult[*messages.PutBatchReply](b.ctx, b.client, "put", msg)
-		g.outcome <- groupOutcome{r, err}
+		replies, err := b.client.putAll(b.ctx, writes)
+		g.outcome <- groupOutcome{replies, slices.ContainsFunc(writes, func(w write) bool { return w.borrowed }), err}
 	}()
 	return nil
 }
@@ -271,9 +277,9 @@ func (b *batching) again() bool {
 	})
 }
 
-// puts returns the messages that store the items.
-func (g *group) puts(tenant string) []*messages.Put {
-	out := make([]*messages.Put, 0, len(g.items))
+// writes returns the writes that store the items.
+func (g *group) writes(tenant string) []write {
+	out, byRule := make([]write, 0, len(g.items)), &model.PutRequest{}
 	puts, files := make([]messages.Put, len(g.items)), make([]messages.FileAttributes, len(g.items))
 	for i, it := range g.items {
 		if it.err != nil {
@@ -281,7 +287,7 @@ func (g *group) puts(tenant string) []*messages.Put {
 		}
 		var body []byte
 		if it.to > it.from {
-			body = g.buf.data[it.from:it.to:it.to]
+			body = g.buf.data[it.from:it.to:it.limit]
 		}
 		put, file := &puts[i], &files[i]
 		file.Tenant, file.Path, file.TierAsked = tenant, it.path, uint32(it.tier)
@@ -292,7 +298,7 @@ func (g *group) puts(tenant string) []*messages.Put {
 			file.Fingerprint = xxhash.Sum64(body)
 		}
 		put.Body, put.File = body, file
-		out = append(out, put)
+		out = append(out, write{put: put, req: byRule})
 	}
 	return out
 }
@@ -324,7 +330,7 @@ func (b *batching) await() error {
 	if len(b.underWay) == 0 {
 		clear(b.paths)
 	}
-	replies, stored, fatal, finished := out.reply.GetItems(), false, out.err, out.err == nil
+	replies, stored, fatal, finished := out.replies, false, out.err, out.err == nil && !out.held
 	for _, it := range g.items {
 		if len(b.underWay) > 0 {
 			delete(b.paths, it.path)
@@ -334,13 +340,9 @@ func (b *batching) await() error {
 			b.answerNext(it.path, nil, it.err)
 		case out.err != nil:
 			b.answerNext(it.path, nil, out.err)
-		case len(replies) == 0:
-			finished = false
-			b.answerNext(it.path, nil,
-				model.Errorf(model.CodeInternal, "put", "the gateway gave no outcome for an item of a batch"))
 		default:
 			err := replies[0].Error.Err("put")
-			finished = finished && err == nil && !replies[0].BodyHeld
+			finished = finished && err == nil
 			if stored = stored || err == nil; model.CodeOf(err) == model.CodeNoMaster {
 				fatal = err
 			}

@@ -3,6 +3,7 @@ package edge
 import (
 	"cmp"
 	"context"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,8 @@ type Config struct {
 	Reads    fetch.Config
 	// Keys is the keyring of the node; nil: it has none.
 	Keys model.Keys
+	// Salts replaces crypto/rand in a simulation. The parts of an upload read it concurrently.
+	Salts io.Reader
 }
 
 // Client is safe for concurrent use.

@@ -35,6 +35,9 @@ func (c *Client) ReadAt(
 func (c *Client) reader(
 	ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64,
 ) (*extentReader, error) {
+	if row.NeedsCustomerKey() && model.CustomerKeyOf(ctx) == nil {
+		return nil, errCustomerKey
+	}
 	extents, err := c.Extents(ctx, tenant, path, row)
 	if err != nil {
 		return nil, err
@@ -85,7 +88,7 @@ func (r *extentReader) Read(p []byte) (int, error) {
 // read reads from the present extent, after it has pinned the content if more reads will follow.
 func (r *extentReader) read(p []byte) (n int, err error) {
 	if r.pins {
-		at := cursor{rest: r.extents}
+		at := position{rest: r.extents}
 		at.skip(r.at)
 		if min(uint64(len(p)), at.span(r.at+r.left)) < r.left {
 			r.pin, err = r.client.Pin(r.ctx, messages.PinKind_PIN_DOWNLOAD, r.tenant, r.path, at.rest)

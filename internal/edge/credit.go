@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
+	"tiercel/store/codec"
 )
 
 // classes are the sizes of body buffers. A buffer begins small and grows as the body arrives, so a slow client holds
@@ -41,9 +42,9 @@ func newCredit(bytes int64) *bodyCredit {
 	return &bodyCredit{Credit: credit.New(bytes, least), bytes: bytes, crowdedAfter: 5 * time.Second}
 }
 
-// buffer holds a piece of a body. It counts against the credit with its whole capacity.
+// buffer holds a piece of a body. It counts against the credit with the size of its class.
 type buffer struct {
-	data   []byte // len is what has arrived, cap is the class
+	data   []byte // len is what has arrived, cap has room to encode a full buffer in place
 	class  int
 	tenant string      // whose share it counts against
 	from   credit.Part // the part that its credit was taken from
@@ -101,7 +102,7 @@ func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, cl
 func (c *bodyCredit) take(tenant string, from credit.Part, class int) *buffer {
 	b, ok := c.pools[class].Get().(*buffer)
 	if !ok {
-		b = &buffer{data: make([]byte, 0, classes[class]), class: class}
+		b = &buffer{data: make([]byte, 0, codec.Bound(classes[class])), class: class}
 	}
 	b.tenant, b.from = tenant, from
 	return b

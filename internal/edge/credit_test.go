@@ -133,5 +133,5 @@ func TestCredit_OneTenantLeavesMemoryToAnother(t *testing.T) {
 	for range len(classes) - 1 {
 		b, _ = c.grow(b)
 	}
-	assert.Equal(t, model.MaxExtentBytes, cap(b.data))
+	assert.Equal(t, model.MaxExtentBytes, classes[b.class])
 }

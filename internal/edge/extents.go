@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"io"
+	"slices"
 
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
@@ -12,13 +13,17 @@ import (
 // content is on other nodes; on this node's disk, the kernel does. A read fills its buffer unless an extent ends, and
 // fails like ReadExtent. Close cancels the read-ahead.
 func (c *Client) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
-	r := &rangeReader{ctx: ctx, client: c, extents: extents, end: to, at: cursor{rest: extents}}
-	r.at.skip(from)
-	r.ahead = r.at
+	if slices.ContainsFunc(extents, func(e *messages.Extent) bool { return e.Encoding != nil }) {
+		d := &decoder{stored: rangeReader{ctx: ctx, client: c, extents: extents}, at: position{rest: extents}, end: to}
+		d.at.skip(from)
+		return d
+	}
+	r := &rangeReader{ctx: ctx, client: c, extents: extents, end: to}
+	r.seek(from)
 	return r
 }
 
-// cursor is a position in a file.
+// cursor is a position in the stored bytes of a file.
 type cursor struct {
 	rest           []*messages.Extent // the current one first
 	offset, within uint64             // in the file; in the current extent
@@ -33,12 +38,13 @@ func (c *cursor) skip(bytes uint64) {
 
 // span returns how many bytes follow in the current extent, up to an offset of the file.
 func (c *cursor) span(end uint64) uint64 {
-	if len(c.rest) == 0 {
+	if len(c.rest) == 0 || c.offset >= end {
 		return 0
 	}
 	return min(c.rest[0].BodyBytes-c.within, end-c.offset)
 }
 
+// rangeReader reads stored bytes.
 type rangeReader struct {
 	ctx       context.Context
 	client    *Client
@@ -47,6 +53,13 @@ type rangeReader struct {
 	end       uint64
 	remote    *fetch.Reader // nil until there is something to prefetch
 	begun     bool          // it has delivered bytes
+}
+
+// seek sets where the first read begins.
+func (r *rangeReader) seek(offset uint64) {
+	r.at = cursor{rest: r.extents}
+	r.at.skip(offset)
+	r.ahead = r.at
 }
 
 // Read implements io.Reader.

@@ -19,7 +19,7 @@ import (
 // response, so a failure would cut it.
 const resumeTimeout = 30 * time.Second
 
-// extentRead is a read of the bytes [from, to) of an extent.
+// extentRead is a read of the stored bytes [from, to) of an extent.
 type extentRead struct {
 	extent        *messages.Extent
 	from, to      uint64
@@ -34,8 +34,11 @@ type extentRead struct {
 //
 // Errors: not_found if the volume was dropped, so that the caller looks up the file again; corrupt if every copy is
 // damaged, or the content is lost; unavailable, with the names of the members that may have it, if they cannot be
-// reached.
+// reached. A missing or wrong key is unavailable, or invalid_argument if it is a customer's.
 func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
+	if e.Encoding != nil {
+		return c.readDecoded(ctx, e, from, to, dst)
+	}
 	return c.readExtent(ctx, extentRead{extent: e, from: from, to: to}, dst)
 }
 

@@ -16,6 +16,7 @@ import (
 	"tiercel/internal/credit"
 	"tiercel/internal/edge/backlog"
 	"tiercel/messages"
+	"tiercel/store/codec"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -57,7 +58,7 @@ func (c *Client) put(
 	p.file.SizeBytes = uint64(max(0, req.Size)) // as declared, so that an upload can reserve room
 	p.fingerprint.Reset()
 	if req.CopyOf != nil {
-		if source := c.shareable(ctx, req); source != nil {
+		if source := c.shareable(ctx, req); source != nil && p.keepsKey(ctx, source.Row) {
 			return p.share(ctx, source)
 		}
 	}
@@ -105,7 +106,8 @@ type putting struct {
 	granted int             // the class of the part that turns has granted
 
 	upload      uint64
-	uploads     bool // an upload was opened
+	options     codec.Options // of its parts
+	uploads     bool          // an upload was opened
 	parts       uint64
 	flight      []*part // oldest first
 	flightBytes int
@@ -118,6 +120,9 @@ func (p *putting) owner() string { return cmp.Or(p.req.MemoryOwner, p.req.Tenant
 
 // read reads the body and sends all parts but the last, which stays in p.buf.
 func (p *putting) read(ctx context.Context) (err error) {
+	if len(p.req.Stored) > 0 {
+		return p.putStored(ctx)
+	}
 	if p.req.Size > placement.LargeWriteBytes {
 		if err := p.awaitTurn(ctx); err != nil {
 			return err
@@ -243,11 +248,7 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 			ended := p.turns.Send(p.size)
 			defer func() { ended(p.finished) }()
 		}
-		reply, err = ask[*messages.PutReply](ctx, p.client, &messages.Put{
-			Header: &messages.Header{}, File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey,
-		})
-		p.client.credit.finish(p.buf, err == nil && reply.Error == nil && !reply.BodyHeld)
-		p.buf = nil
+		reply, err = p.putWhole(ctx)
 	} else {
 		reply, err = p.finishUpload(ctx)
 	}

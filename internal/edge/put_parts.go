@@ -45,7 +45,7 @@ func (p *putting) awaitTurn(ctx context.Context) error {
 // partBytes returns how many bytes the buffer may take.
 func (p *putting) partBytes() int {
 	if p.turns == nil {
-		return cap(p.buf.data)
+		return classes[p.buf.class]
 	}
 	return classes[min(p.buf.class, p.granted)]
 }
@@ -108,13 +108,18 @@ func (p *putting) renew(ctx context.Context) error {
 
 // open begins an upload. Without a master it waits for one.
 func (p *putting) open(ctx context.Context) error {
-	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
-		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
-	if err == nil {
-		p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
-		p.client.singleNode.Store(r.SingleNode)
-	}
-	return err
+	return p.client.withRules(ctx, p.req.Tenant, func(rules *messages.EncodingRules) (err error) {
+		if p.options, err = p.client.applyRule(ctx, rules, p.req, p.file); err != nil {
+			return err
+		}
+		r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
+			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
+		if err == nil {
+			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+			p.client.singleNode.Store(r.SingleNode)
+		}
+		return err
+	})
 }
 
 // drop gives the upload up. The gateway would drop it when it is idle, only later.
@@ -165,7 +170,10 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 		close(sent.hashed)
 	}()
 	go func() {
-		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
+		if !p.options.Plain() {
+			<-sent.hashed // encoding overwrites the content
+		}
+		r, err := p.storePart(ctx, msg)
 		ended(err == nil)
 		<-sent.hashed
 		then(buf, err == nil && !r.BodyHeld)
@@ -173,6 +181,14 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 		close(sent.done)
 	}()
 	return sent
+}
+
+// storePart encodes the body of a part, and sends it.
+func (p *putting) storePart(ctx context.Context, msg *messages.UploadPart) (_ *messages.UploadPartReply, err error) {
+	if msg.Body, msg.Encoding, err = p.client.encode(msg.Body, p.options); err != nil {
+		return nil, err
+	}
+	return consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
 }
 
 // await waits until at most mostBytes are in flight. It returns the error of the first part that has failed.

@@ -129,7 +129,7 @@ func (c *Client) putFrom(
 		return nil, err
 	}
 	defer body.Close()
-	req.Body = body
+	req.Body, req.Inherited = body, row.Encryption.Request()
 	// the content comes from other nodes, perhaps slowly
 	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size)))
 }
@@ -192,7 +192,7 @@ func (c *Client) retierOne(
 	}
 	put := rewrite(req.Tenant, path, row, req.Tier)
 	put.IfMatch, put.Versions = true, []uint64{row.Version}
-	put.SameContent, put.ByRule = true, req.ByRule
+	put.SameContent, put.ByRule, put.Encryption = true, req.ByRule, row.Encryption.Request()
 	if _, err := c.putFrom(ctx, req.Tenant, path, row, put, row.ModifiedUnixMs); err != nil {
 		return err
 	}

@@ -114,6 +114,7 @@ func startOn(
 		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
 		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes,
 		BodyCredit: credit, StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
+		Keys: edge.FixedKeys{"": defaultKey},
 	})
 	stopped := false
 	stop = func() {
@@ -151,7 +152,7 @@ func (n *node) read(t *testing.T, path string) []byte {
 	require.NoError(t, err)
 	out := []byte{}
 	for _, e := range extents {
-		out, err = n.ReadExtent(t.Context(), e, 0, e.BodyBytes, out)
+		out, err = n.ReadExtent(t.Context(), e, 0, e.ContentBytes(), out)
 		require.NoError(t, err)
 	}
 	require.Equal(t, s.Row.Crc32C, crc(out))

@@ -90,7 +90,8 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 		ctx.Err() == nil {
 		r.opened.replace(ctx, row, nil)
 	}
-	if len(row.Extents) == 1 && model.CodeOf(err) == model.CodeUnavailable {
+	if len(row.Extents) == 1 && model.CodeOf(err) == model.CodeUnavailable &&
+		model.ReasonOf(err) != model.ReasonKeyMissing {
 		r.failed[row.Extents[0].Volume] = err
 	}
 	p.Crc32C = crc32.Checksum(p.Body, castagnoli)
@@ -195,6 +196,7 @@ func (s *Service) store(
 		file, outcome := link.Attributes(ref.Tenant, entry), &messages.LinkPiece{Error: p.Error}
 		if p.Part {
 			file = s.upload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
+			file.Path, file.Encryption = entry.Path, entry.Row.Encryption
 		} else if drops, err := locks.drops(ctx, entry); err != nil {
 			return nil, err
 		} else if drops { // it may be newer than the entry that was offered

@@ -47,7 +47,7 @@ func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes
 // chain returns the parts that hold the start of the file without a gap, where they end, and all other parts.
 func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
 	for _, f := range stored {
-		if f.Path == u.part(end, 0, 0).Part.Part {
+		if f.Path == u.part(end, 0, 0).Part.Part && f.Row.Encryption.Satisfies(u.entry.Row.Encryption) {
 			chain, end = append(chain, f), end+f.Row.SizeBytes
 		} else {
 			others = append(others, f)

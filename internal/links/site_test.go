@@ -168,6 +168,18 @@ func TestServe_ReportsEachPieceThatItDidNotStore(t *testing.T) {
 	assert.Len(t, c.touched, 1)
 }
 
+func TestServe_StoresFilesAndPartsWithTheirEncryptionAndFinalPath(t *testing.T) {
+	for _, part := range []bool{false, true} {
+		c, piece := &oneLink{}, onlyPart(7, "/m/f")
+		piece.Part = part
+		piece.Entry.Row.Encryption = &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: "hr"}
+		_, err := c.serve(t, 7, storeCall(piece))
+		require.NoError(t, err)
+		assert.Equal(t, "hr", c.files[0].Encryption.GetKeyName())
+		assert.Equal(t, "/m/f", c.files[0].Path)
+	}
+}
+
 // A file may get its lock between the offer and the transfer of its content.
 func TestServe_RejectsALockedFileWithoutObjectLock(t *testing.T) {
 	c, piece := &oneLink{}, onlyPart(7, "/m/f")

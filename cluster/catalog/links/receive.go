@@ -178,7 +178,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	}
 	verdict := messages.LinkVerdict_LINK_SEND
 	switch has := !source.Lost && link.HasContent(source.Row, in); {
-	case in.Row == nil, has && source.Row.Tier == in.Row.Tier:
+	case in.Row == nil, has && source.Row.Tier == in.Row.Tier && source.Row.Encryption.Satisfies(in.Row.Encryption):
 		verdict = messages.LinkVerdict_LINK_DONE
 	case has && source == local:
 		verdict = messages.LinkVerdict_LINK_REUSE
@@ -206,6 +206,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	} else {
 		file := link.Attributes(tenant, in)
 		file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
+		file.Encryption = source.Row.Encryption
 		row := c.NewRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents

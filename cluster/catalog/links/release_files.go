@@ -49,7 +49,7 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 	for _, path := range paths {
 		same := c.FileAt(namespace.FileKey(tenant, path))
 		if !link.HasContent(same, in) || same.Tier != in.Row.Tier || same.ContentType != in.Row.ContentType ||
-			!maps.Equal(same.Meta, in.Row.Meta) || c.Unreadable(same) {
+			!maps.Equal(same.Meta, in.Row.Meta) || !same.Encryption.Satisfies(in.Row.Encryption) || c.Unreadable(same) {
 			continue
 		}
 		if c.CheckQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(same.Meta), Files: 1}) != nil {

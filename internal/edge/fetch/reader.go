@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -184,7 +185,7 @@ func (r *Reader) Close() {
 	f := r.fetcher
 	f.mu.Lock()
 	defer f.unlock()
-	r.releaseUntil(uint64(r.position.End))
+	r.releaseUntil(math.MaxUint64)
 	if rest := slices.DeleteFunc(f.convoys[r.file], func(other *Reader) bool { return other == r }); len(rest) > 0 {
 		f.convoys[r.file] = rest
 	} else {

@@ -1,0 +1,264 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/internal/credit"
+	"tiercel/messages"
+	"tiercel/store/codec"
+)
+
+// maxRuleTries limits how often a write is sent while its tenant's encoding rules keep changing.
+const maxRuleTries = 4
+
+// withRules calls try with a tenant's cached rules, and again if it has failed because they were outdated.
+func (c *Client) withRules(ctx context.Context, tenant string, try func(*messages.EncodingRules) error) error {
+	for tries := 1; ; tries++ {
+		rules := c.rules.get(tenant)
+		err := try(rules)
+		switch {
+		case err == nil || tries == maxRuleTries:
+			return err
+		case lacksKey(err): // the coordinator has not seen this write, so it could not check the rules
+			_, unknown := c.EncodingRules(ctx, tenant)
+			if unknown != nil || c.rules.get(tenant).GetVersion() == rules.GetVersion() {
+				return err
+			}
+		case !c.rulesChanged(ctx, tenant, err):
+			return err
+		}
+	}
+}
+
+func lacksKey(err error) bool {
+	return model.ReasonOf(err) == model.ReasonNoKey || model.ReasonOf(err) == model.ReasonKeyMissing
+}
+
+// applyRule sets the attributes that follow from the rule of a file, and returns how its content is encoded. Of req it
+// reads only FinalPath, Encryption, Inherited and Stored.
+func (c *Client) applyRule(
+	ctx context.Context, rules *messages.EncodingRules, req *model.PutRequest, file *messages.FileAttributes,
+) (o codec.Options, err error) {
+	rule, e := encoding.For(rules.GetRules(), cmp.Or(req.FinalPath, file.Path)), req.Encryption
+	file.Erasure, file.RulesVersion = rule.GetErasure(), &noRules.Version
+	if rules != nil {
+		file.RulesVersion = &rules.Version
+	}
+	switch {
+	case e.Mode != model.NotEncrypted || len(req.Stored) > 0:
+	case rule.GetEncrypt() && rule.KeyName != "":
+		e = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
+	case rule.GetEncrypt():
+		e = model.Encryption{Mode: model.WithDefaultKey}
+	case req.Inherited.Mode != model.WithCustomerKey:
+		e = req.Inherited
+	}
+	file.Encryption = messages.StoredEncryption(e)
+	if len(req.Stored) == 0 {
+		o.Compress = rule.GetCompress() && e.Mode != model.WithCustomerKey // lengths reveal something about content
+		o.Key, err = c.keyFor(ctx, file.Tenant, e)
+	}
+	return o, err
+}
+
+// noRules saves an allocation for each write of a tenant without rules.
+var noRules messages.EncodingRules
+
+// keyFor returns the key that encrypts new content, or the zero Key if e has no mode.
+func (c *Client) keyFor(ctx context.Context, tenant string, e model.Encryption) (model.Key, error) {
+	switch {
+	case e.Mode == model.NotEncrypted:
+		return model.Key{}, nil
+	case e.Mode == model.WithCustomerKey && e.CustomerKey == nil:
+		return model.Key{}, errCustomerKey
+	case e.Mode == model.WithCustomerKey:
+		return model.Key{ID: model.CustomerKeyID, Secret: e.CustomerKey}, nil
+	case c.cfg.Keys == nil:
+		return model.Key{}, model.Errorf(model.CodeInvalidArgument, "encrypt",
+			"the file must be encrypted, but this node has no keyring; start it with --keyring").
+			With(model.DetailReason, model.ReasonNoKey)
+	}
+	return c.cfg.Keys.Active(ctx, tenant, e.KeyName)
+}
+
+// encode turns content into the body of a record, in place as by codec.Encode. All writes pass through it.
+func (c *Client) encode(content []byte, o codec.Options) ([]byte, *messages.Encoding, error) {
+	o.Salts = c.cfg.Salts
+	body, e, err := codec.Encode(content, o)
+	return body, messages.EncodingOf(e), err
+}
+
+// write is a file of one record, which may have to be encoded again under newer rules.
+type write struct {
+	put      *messages.Put
+	req      *model.PutRequest // for applyRule
+	sent     bool              // put must not change
+	borrowed bool              // others may read put.Body, so it must not change
+	secret   *[32]byte         // of put.Body
+}
+
+// encodeWrite makes w.put follow the rules.
+func (c *Client) encodeWrite(ctx context.Context, rules *messages.EncodingRules, w *write) error {
+	if w.sent {
+		w.put = &messages.Put{
+			File: new(messages.FileAttributes).CopyFrom(w.put.File), Body: w.put.Body, Encoding: w.put.Encoding,
+			IdempotencyKey: w.put.IdempotencyKey,
+		}
+	}
+	w.sent = true
+	content, old := w.put.Body, w.put.Encoding.Model()
+	o, err := c.applyRule(ctx, rules, w.req, w.put.File)
+	if err != nil {
+		return err
+	}
+	if w.put.Encoding != nil || w.borrowed && !o.Plain() {
+		room := make([]byte, 0, codec.Bound(max(len(content), int(old.ContentBytes))))
+		if content, err = codec.Decode(room, content, old, w.secret); err != nil {
+			return err
+		}
+	}
+	w.secret = o.Key.Secret
+	w.put.Body, w.put.Encoding, err = c.encode(content, o)
+	return err
+}
+
+// putWhole stores a file whose content is in p.buf, and gives up that buffer.
+func (p *putting) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
+	w := write{req: p.req, put: &messages.Put{File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey}}
+	err = p.client.withRules(ctx, p.req.Tenant, func(rules *messages.EncodingRules) (err error) {
+		if err := p.client.encodeWrite(ctx, rules, &w); err != nil {
+			return err
+		}
+		w.put.Header = &messages.Header{}
+		if reply, err = ask[*messages.PutReply](ctx, p.client, w.put); err != nil {
+			return err
+		}
+		w.borrowed = w.borrowed || reply.BodyHeld
+		return reply.Error.Err("put")
+	})
+	p.client.credit.finish(p.buf, err == nil && !w.borrowed)
+	p.buf = nil
+	return reply, err
+}
+
+// putAll stores files of one tenant with one message, and returns a reply for each, or the error of all.
+func (c *Client) putAll(ctx context.Context, writes []write) (replies []*messages.PutReply, failed error) {
+	replies = make([]*messages.PutReply, len(writes))
+	_ = c.withRules(ctx, writes[0].put.File.Tenant, func(rules *messages.EncodingRules) error { // replies have errors
+		first, sent := replies[0] == nil, make([]int, 0, len(writes))
+		msg := &messages.PutBatch{Header: &messages.Header{}, Items: make([]*messages.Put, 0, len(writes))}
+		for i := range writes {
+			if !first && (!blamesRules(replies[i]) || overtaken(writes[i:], replies[i:])) {
+				continue
+			}
+			if err := c.encodeWrite(ctx, rules, &writes[i]); err != nil {
+				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
+			} else {
+				sent, msg.Items = append(sent, i), append(msg.Items, writes[i].put)
+			}
+		}
+		outcomes, err := c.sendBatch(ctx, msg)
+		if err != nil && first {
+			failed = err
+			return nil
+		}
+		for n, i := range sent {
+			if err != nil {
+				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
+				continue
+			}
+			replies[i], writes[i].borrowed = outcomes[n], writes[i].borrowed || outcomes[n].BodyHeld
+		}
+		if i := slices.IndexFunc(replies, blamesRules); i >= 0 {
+			return replies[i].Error.Err("put")
+		}
+		return nil
+	})
+	if failed != nil {
+		return nil, failed
+	}
+	return replies, nil
+}
+
+// sendBatch returns one reply for each item, or an error.
+func (c *Client) sendBatch(ctx context.Context, msg *messages.PutBatch) ([]*messages.PutReply, error) {
+	if len(msg.Items) == 0 {
+		return nil, nil
+	}
+	r, err := consult[*messages.PutBatchReply](ctx, c, "put", msg)
+	if err == nil && len(r.Items) != len(msg.Items) {
+		err = model.Errorf(model.CodeInternal, "put", "the gateway gave no outcome for an item of a batch")
+	}
+	return r.GetItems(), err
+}
+
+// blamesRules reports whether a write has stored nothing, and may succeed under newer rules.
+func blamesRules(r *messages.PutReply) bool {
+	switch r.Error.GetDetails()[model.DetailReason] {
+	case model.ReasonRulesChanged, model.ReasonEncryptionRequired, model.ReasonNoKey, model.ReasonKeyMissing:
+		return true
+	}
+	return false
+}
+
+// overtaken reports whether a later write may have stored the path of the first. A retry would reverse their order.
+func overtaken(writes []write, replies []*messages.PutReply) bool {
+	for i := 1; i < len(writes); i++ {
+		if writes[i].put.File.Path == writes[0].put.File.Path && !blamesRules(replies[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// putStored stores the records of PutRequest.Stored unchanged, one after the other.
+func (p *putting) putStored(ctx context.Context) (err error) {
+	if p.req.Checksum == nil {
+		return model.Errorf(model.CodeInvalidArgument, "put", "stored records need the checksum of their content")
+	}
+	p.size, p.crc = p.req.Size, *p.req.Checksum
+	for _, record := range p.req.Stored {
+		if record.Bytes == 0 {
+			continue
+		}
+		if !p.uploads {
+			if err := p.open(ctx); err != nil {
+				return err
+			}
+		}
+		if err := p.sendStored(ctx, record); err != nil {
+			return err
+		}
+	}
+	if err := p.expectEnd(); err != nil {
+		return err
+	}
+	p.buf, err = p.client.buffer(ctx, p.owner(), p.from, 0) // an empty last part
+	return err
+}
+
+func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error {
+	buf, err := p.client.buffer(ctx, p.owner(), credit.Shared, classFor(int64(record.Bytes)))
+	if err != nil {
+		return err
+	}
+	defer p.client.credit.abandon(buf)
+	if record.Bytes > cap(buf.data) {
+		return model.Errorf(model.CodeTooLarge, "put", "no record has a body of %d bytes", record.Bytes)
+	}
+	body := buf.data[:record.Bytes]
+	if _, err := io.ReadFull(p.req.Body, body); err != nil {
+		return bodyError(err)
+	}
+	_, err = consult[*messages.UploadPartReply](ctx, p.client, "upload part", &messages.UploadPart{
+		Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: body,
+		Encoding: messages.EncodingOf(record.Encoding),
+	})
+	p.parts++
+	return err
+}
