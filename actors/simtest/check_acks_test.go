@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 	"tiercel/store/volume"
 	"tiercel/store/wal"
 )
@@ -30,8 +31,13 @@ func (s *story) streamOf(id stream) *streamWatch {
 func eachRecord(m *messages.ReplicateRecords, visit func(offset uint64, checksum uint32)) uint64 {
 	offset := m.Offset
 	for _, it := range m.Items {
-		visit(offset, crcOf(it.Body)^crcOf([]byte(it.Path)))
-		offset += volume.RecordsBytes([]volume.Record{{Tenant: it.Tenant, Path: it.Path, Body: it.Body}})
+		record := volume.Record{Tenant: it.Tenant, Path: it.Path, Body: it.Body, Encoding: it.Encoding.Model()}
+		common := it.Body // to all followers
+		if c := it.Checksums; c != nil {
+			record.Coded, common = &erasure.Checksums{BodyBytes: int(c.BodyBytes), Blocks: c.Blocks}, c.Blocks
+		}
+		visit(offset, crcOf(common)^crcOf([]byte(it.Path)))
+		offset += volume.RecordsBytes([]volume.Record{record})
 	}
 	return offset
 }
@@ -98,7 +104,7 @@ func (o *observer) checkAppended(m *messages.AppendRecordsReply) {
 			continue
 		}
 		id, end, needed := stream{e.Volume, e.Generation}, e.Offset+e.RecordBytes, it.DurableOn
-		if state.Tier == model.TierCritical {
+		if state.Tier == model.TierCritical || state.Fragment.Scheme.Coded() {
 			needed = slices.Concat(needed, o.members[id])
 		}
 		if state.Tier == model.TierImportant || slices.Contains(needed, string(o.name)) {

@@ -26,9 +26,10 @@ func (s *story) checkContent(in input, m *messages.StatReply) string {
 	return value
 }
 
-// checkAcknowledged checks invariant 1: an acknowledged write is durable on every running member (tier 1) or on the
-// primary (tier 2). Checking when the receipt arrives is valid, because a copy keeps its durable bytes. A process that
-// restarted since the write was sent may know an older watermark, so the length that it found on disk is used instead.
+// checkAcknowledged checks invariant 1: an acknowledged write is durable on all running members (tier 1, coded) or on
+// the primary (tier 2). Checking when the receipt arrives is valid, because a copy keeps its durable bytes. A process
+// that restarted since the write was sent may know an older watermark, so the length that it found on disk is used
+// instead.
 func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	tier := model.Tier(m.Row.GetTier())
 	if tier == model.TierRebuildable || len(m.Volumes) != 1 {
@@ -37,7 +38,7 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	for _, e := range m.Row.Extents {
 		for i, member := range m.Volumes[0].Members {
 			h := s.hostOf(member.Node)
-			if h == nil || h.gone || !h.node.Up() || h.data == nil || i > 0 && tier != model.TierCritical {
+			if h == nil || h.gone || !h.node.Up() || h.data == nil || i > 0 && !syncsAllMembers(m.Volumes[0]) {
 				continue
 			}
 			for _, state := range h.data.Volumes.States() {
@@ -124,6 +125,9 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 // readExtent reads from every member that can be reached and covers the extent:
 // each must answer the right bytes (invariant 6).
 func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]byte, error) {
+	if volume.Scheme().Coded() {
+		return s.readCoded(volume, e)
+	}
 	var body []byte
 	err := fmt.Errorf("no member holds it")
 	for _, m := range volume.Members {
@@ -140,17 +144,25 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 		if body == nil {
 			err = fmt.Errorf("%s: %w", m.Node, readErr)
 		}
-		if errors.Is(readErr, vfs.ErrCrashed) {
-			continue // this read triggered a pending CrashAfter
-		}
-		if s.corruptedOn[e.Volume] == m.Node && !s.scrubbed && model.CodeOf(readErr) == model.CodeCorrupt {
-			continue // injected corruption, correctly detected
-		}
-		if s.covers(h, e) {
-			s.violate("%s covers extent %v and cannot read it: %v", m.Node, e, readErr)
-		}
+		s.checkFailedRead(h, e, readErr)
 	}
 	return body, err
+}
+
+// checkFailedRead checks that a member has a reason for an error.
+func (s *story) checkFailedRead(h *host, e *messages.Extent, err error) {
+	switch {
+	case errors.Is(err, vfs.ErrCrashed): // this read triggered a pending CrashAfter
+	case s.corruptedOn[e.Volume] == string(h.name) && !s.scrubbed && model.CodeOf(err) == model.CodeCorrupt:
+	// injected corruption, correctly detected
+	case s.covers(h, e):
+		s.violate("%s covers extent %v and cannot read it: %v", h.name, e, err)
+	}
+}
+
+// syncsAllMembers reports whether every member of an open volume must have all that was acknowledged.
+func syncsAllMembers(v *messages.VolumeRow) bool {
+	return model.Tier(v.Tier) == model.TierCritical || v.Scheme().Coded()
 }
 
 // covers reports whether a copy claims to hold the extent durably.
@@ -177,7 +189,7 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		case h.gone && len(v.Members) == 1:
 			s.count("content of the first node's only copy lost with its disk")
 			return true
-		case h.gone && tier == model.TierImportant && i == 0:
+		case h.gone && tier == model.TierImportant && i == 0 && !v.Scheme().Coded():
 			s.count("tier 2 content lost with its primary's disk")
 			return true
 		case !h.gone && !h.node.Up() && !s.faultsEnded:

@@ -18,10 +18,11 @@ const backgroundLimit = 256 << 10
 
 // copiesWatch is the state of the volume checkers during a run.
 type copiesWatch struct {
-	newest   at              // position of the newest catalog checked
-	verified map[uint64]int  // number of verified members, by volume
-	grants   []grantSeen     // copy traffic of the last second
-	seen     map[uint64]bool // every volume that ever existed
+	newest   at                             // position of the newest catalog checked
+	verified map[uint64]int                 // number of verified members, by volume
+	coded    map[uint64]*messages.VolumeRow // the sealed coded volumes
+	grants   []grantSeen                    // copy traffic of the last second
+	seen     map[uint64]bool                // every volume that ever existed
 }
 
 type grantSeen struct {
@@ -39,12 +40,18 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 	}
 	if place.generation > w.newest.generation && c.Cluster().GetAdoptBelow() > 0 {
 		clear(w.verified) // a recovered catalog is older, and verifies the copies again
+		clear(w.coded)
 	}
 	w.newest = place
-	now := make(map[uint64]int)
+	now, coded := make(map[uint64]int), make(map[uint64]*messages.VolumeRow)
 	for _, row := range c.Volumes() {
 		w.seen[row.Id] = true
 		if row.State == messages.VolumeState_OPEN {
+			continue
+		}
+		if row.Scheme().Coded() {
+			s.checkFragmentsKept(w.coded[row.Id], row)
+			coded[row.Id] = row
 			continue
 		}
 		damaged := false
@@ -61,7 +68,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 			s.violate("the last whole copy of volume %d was given up: %v", row.Id, row.Members)
 		}
 	}
-	w.verified = now
+	w.verified, w.coded = now, coded
 }
 
 // watchBandwidth checks invariant 10: in any second, the copy traffic stays within the limit plus the allowed burst.
@@ -112,8 +119,13 @@ func (s *story) whole() (bool, string) {
 			}
 		}
 		wanted := min(len(able), tier.WantedOf(row, c.Cluster().Tiers, int(c.Cluster().ReplicationFactor)))
+		if row.Scheme().Coded() {
+			wanted = row.Scheme().Fragments() // with fewer hosts, compaction must empty it
+		}
 		switch {
-		case good == 0 && s.mayBeGone(row):
+		case row.Scheme().Coded() && row.Distinct((*messages.VolumeMember).GetVerified) < wanted:
+			return false, fmt.Sprintf("volume %d lacks a fragment: %v", row.Id, row)
+		case good == 0 && !row.Scheme().Coded() && s.mayBeGone(row):
 		case len(hosts) < good:
 			return false, fmt.Sprintf("volume %d has two copies on one machine: %v", row.Id, row)
 		case good < wanted:
@@ -182,6 +194,10 @@ func (s *story) checkCopies() {
 
 // compareCopies reads every copy of a volume up to its sealed end.
 func (s *story) compareCopies(row *messages.VolumeRow) {
+	if row.Scheme().Coded() {
+		s.compareFragments(row)
+		return
+	}
 	var first []byte
 	for _, m := range row.Members {
 		h := s.hostOf(m.Node)
@@ -204,7 +220,8 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 // watchCopied calls see with the size of each piece of a volume that crosses the network from now on.
 func (s *story) watchCopied(see func(bytes int)) {
 	s.world.Tap(func(_, _ model.NodeID, message string, size int) {
-		if strings.HasSuffix(message, ".ReadVolumeReply") {
+		fragment := s.params.Erasure && strings.HasSuffix(message, ".ReadExtentReply")
+		if fragment || strings.HasSuffix(message, ".ReadVolumeReply") {
 			see(size)
 		}
 	})

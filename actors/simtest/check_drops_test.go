@@ -17,7 +17,7 @@ const pinSilence = 15 * time.Second
 // isNewest reports whether no catalog has applied more than that of this host.
 func (h *host) isNewest() bool { return !placeOf(h.catalog).before(h.story.watch.copies.newest) }
 
-// checkDropCopy checks that the catalog does not list a copy that is about to be deleted, and that another disk has
+// checkDropCopy checks that the catalog does not list a copy that is about to be deleted, and that other disks have
 // the live data.
 func (o *observer) checkDropCopy(m *messages.DropCopy) {
 	s := o.story
@@ -38,7 +38,7 @@ func (o *observer) checkDropCopy(m *messages.DropCopy) {
 		h := s.hostOf(member.Node)
 		return h != nil && h != o.host && h.durableEnd(row.Id) >= row.SealedEnd
 	}
-	if row.LiveBytes > 0 && !m.SetAside && !slices.ContainsFunc(row.Members, holds) {
+	if row.LiveBytes > 0 && !m.SetAside && row.Tolerates(holds) < 0 {
 		s.violate("%s is ordered to drop the last whole copy of volume %d (%s): %v", o.name, row.Id, m.Cause, row)
 	}
 }

@@ -153,6 +153,7 @@ func (c *client) newFile(in input, content []byte) *messages.FileAttributes {
 	c.story.values.add(in.value, content)
 	return &messages.FileAttributes{
 		Tenant: clientTenant, Path: pathOf(in.group, in.path), SizeBytes: uint64(len(content)), Crc32C: crcOf(content),
+		Erasure: c.story.erasureOf(pathOf(in.group, in.path)),
 	}
 }
 

@@ -280,7 +280,7 @@ func (s *story) jumpClock() {
 // replace destroys a machine and adds an empty one with a new identity. It does so at most once in a run, and only if a
 // quorum and a second copy remain. Otherwise it crashes a node.
 func (s *story) replace() {
-	if s.replaced || len(s.currentHosts()) < 4 {
+	if s.replaced || s.fragile || len(s.currentHosts()) < 4 {
 		s.crash(s.anyHost(), false)
 		return
 	}

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/volume"
 )
@@ -69,7 +68,7 @@ func (s *story) drain() {
 
 func (s *story) rebalance() { s.sendRequest(&messages.StartRebalance{Header: s.header()}) }
 
-// flip corrupts one byte of a copy. It picks a volume that has another verified copy on a running host, so that repair
+// flip corrupts one byte of a copy. It picks a volume that other verified, running members can restore, so that repair
 // must succeed.
 func (s *story) flip() {
 	c := s.catalogAt(0)
@@ -82,19 +81,16 @@ func (s *story) flip() {
 		if row.State == messages.VolumeState_OPEN {
 			end = row.CommittedEnd
 		}
-		// Only in tier 1 are the committed bytes of an open volume on every member.
-		if end <= volume.DataStart || row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) {
+		if end <= volume.DataStart || row.State == messages.VolumeState_OPEN && !syncsAllMembers(row) {
 			continue
 		}
-		whole := 0
-		for _, m := range row.Members {
-			if h := s.hostOf(m.Node); h != nil && !h.gone && m.Verified && h.node.Up() {
-				whole++
-			}
-		}
+		spare := row.Tolerates(func(m *messages.VolumeMember) bool {
+			h := s.hostOf(m.Node)
+			return h != nil && !h.gone && m.Verified && h.node.Up()
+		})
 		for _, m := range row.Members {
 			h := s.hostOf(m.Node)
-			if whole < 2 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.corruptedOn[row.Id] != "" {
+			if spare < 1 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.corruptedOn[row.Id] != "" {
 				continue
 			}
 			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+
@@ -102,6 +98,7 @@ func (s *story) flip() {
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
 					s.corruptedOn[row.Id] = m.Node // corrupt at most one copy of each volume
+					s.fragile = s.fragile || row.Scheme().Coded() && spare == 1
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
 						s.count("byte of an open volume flipped")

@@ -48,15 +48,17 @@ func (p *probe) fillTiers() {
 }
 
 // large stores a value of so many bytes.
-func (p *probe) large(path, value string, size int) {
+func (p *probe) large(path, value string, size int) *messages.PutReply {
 	p.t.Helper()
 	content := blob(value, size)
 	p.story.values.add(value, content)
 	r := ask[*messages.PutReply](p, gatewayPath, &messages.Put{Header: p.header(), Body: content,
 		File: &messages.FileAttributes{
 			Tenant: clientTenant, Path: path, SizeBytes: uint64(size), Crc32C: crcOf(content),
+			Erasure: p.story.erasureOf(path),
 		}})
 	require.Nil(p.t, r.Error, "%s", path)
+	return r
 }
 
 // wholeAgain waits until every volume has the copies it should.

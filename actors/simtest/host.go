@@ -161,6 +161,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.tune != nil {
 		h.tune(&opt)
 	}
+	if h.story.params.Erasure {
+		opt.Settings.ErasureMinBytes = erasureMinBytes
+	}
 	h.story.varyOptions(&opt)
 	return opt
 }

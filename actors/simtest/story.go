@@ -12,6 +12,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/license"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -26,6 +27,7 @@ type Params struct {
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
+	Erasure    bool          // small records can be coded, and Run sets and changes rules with schemes
 	// Knobs matches the names of the limits that the seed may vary (runtime.Knob). nil: none.
 	Knobs *regexp.Regexp
 	// observe, if not nil, attaches further checkers to a starting process, and returns the disk that it must use.
@@ -74,17 +76,19 @@ type story struct {
 	bad           []string
 	seen          map[string][]string // violations reported already, by format
 	working       int
-	faultTimes    []time.Duration   // of the scheduled faults, ascending
-	faultsEnded   bool              // no more faults
-	noFaultsUntil time.Duration     // no faults until then: a voter has lost log entries
-	powerCut      bool              // unsynced data may be gone: tier 3 may have lost some
-	replaced      bool              // a disk is gone, and with it any single copies
-	limited       bool              // the cluster has a background limit
-	added         int               // machines, not counting replacements
-	places        int               // addresses given to hosts so far
-	drained       []string          // nodes
-	corruptedOn   map[uint64]string // node with the corrupted copy, by volume
-	scrubbed      bool              // the final scrub has run
+	faultTimes    []time.Duration         // of the scheduled faults, ascending
+	faultsEnded   bool                    // no more faults
+	noFaultsUntil time.Duration           // no faults until then: a voter has lost log entries
+	powerCut      bool                    // unsynced data may be gone: tier 3 may have lost some
+	replaced      bool                    // a disk is gone, and with it any single copies
+	limited       bool                    // the cluster has a background limit
+	added         int                     // machines, not counting replacements
+	places        int                     // addresses given to hosts so far
+	drained       []string                // nodes
+	corruptedOn   map[uint64]string       // node with the corrupted copy, by volume
+	scrubbed      bool                    // the final scrub has run
+	fragile       bool                    // a coded volume with a corrupted member cannot lose another one
+	schemes       map[string]model.Scheme // that clients ask for, by directory
 	operator      runtime.Runtime
 	batches       bool // clients send some of their puts together
 	// pipelined: clients send some of their writes to one path without waiting for answers.
@@ -115,6 +119,7 @@ func Run(p Params) Outcome {
 	}
 	s.schedule(rand.New(rand.NewPCG(p.Seed, 0x6661756c)), p.Horizon)
 	s.scheduleQuotas(p.Horizon)
+	s.scheduleSchemes(p.Horizon)
 	s.world.Run(p.Horizon)
 	s.converge()
 	return Outcome{
@@ -126,7 +131,7 @@ func Run(p Params) Outcome {
 // newStory makes an empty world.
 func newStory(p Params) *story {
 	s := &story{
-		params: p, fired: make(map[string]int), values: values{},
+		params: p, fired: make(map[string]int), values: values{}, schemes: make(map[string]model.Scheme),
 		seen: make(map[string][]string), corruptedOn: make(map[uint64]string),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}

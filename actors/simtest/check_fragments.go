@@ -1,0 +1,117 @@
+package simtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/erasure"
+	"tiercel/store/volume"
+)
+
+// This file checks the cases of invariants 6, 7 and 11 that differ for coded volumes.
+
+// readFragment returns a host's whole fragment of a record.
+func (h *host) readFragment(f model.Fragment, e *messages.Extent) (erasure.Piece, error) {
+	if h == nil || h.gone || h.data == nil {
+		return erasure.Piece{}, errors.New("its disk is gone")
+	}
+	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
+	piece, err := h.data.Volumes.ReadFragment(model.VolumeID(e.Volume), at, f.Index, 0,
+		f.Scheme.MemberBytes(e.BodyBytes))
+	if len(piece.Damaged) > 0 {
+		err = model.Errorf(model.CodeCorrupt, "read", "blocks %v are damaged", piece.Damaged)
+	}
+	return piece, err
+}
+
+// readCoded reads a record from all members. Each that covers it must have exactly its fragment of the body, so any k
+// of them can restore it.
+func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, error) {
+	scheme := row.Scheme()
+	var holders []erasure.Holder
+	var failures error
+	pieces := make(map[string]erasure.Piece)
+	for _, m := range row.Members {
+		piece, err := s.hostOf(m.Node).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
+		if err == nil {
+			holders, pieces[m.Node] = append(holders, erasure.Holder{Node: m.Node, Fragment: int(m.Fragment)}), piece
+			continue
+		}
+		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Node, err))
+		if h := s.hostOf(m.Node); h != nil && !h.gone && h.data != nil && !h.hasOlderCopy(row.Id, m) {
+			s.checkFailedRead(h, e, err)
+		}
+	}
+	read := erasure.NewRead(scheme, e.BodyBytes, holders, 0, e.BodyBytes)
+	err := read.Run(func(h erasure.Holder, _, _ uint64) (erasure.Piece, error) { return pieces[h.Node], nil })
+	if err != nil {
+		return nil, errors.Join(err, failures)
+	}
+	body, fragments := read.Append(nil, 0, e.BodyBytes), make([][]byte, scheme.Fragments())
+	for i := range fragments {
+		fragments[i] = make([]byte, scheme.MemberBytes(e.BodyBytes))
+	}
+	_, err = erasure.Encode(scheme, body, fragments)
+	for _, h := range holders {
+		if !bytes.Equal(pieces[h.Node].Data, fragments[h.Fragment]) {
+			s.violate("%s has a wrong fragment %d of %v", h.Node, h.Fragment, e)
+		}
+	}
+	s.count("coded record read")
+	return body, err
+}
+
+// hasOlderCopy reports whether a new member still has the file of an earlier membership, which may be another fragment.
+func (h *host) hasOlderCopy(id uint64, m *messages.VolumeMember) bool {
+	state, _ := h.data.Volumes.State(model.VolumeID(id))
+	return !m.Verified && state.ReplicaGen < m.ReplicaGen
+}
+
+// checkFragmentsKept checks that a verified member is removed only if another one has its fragment. before is the row
+// at the last check, or nil.
+func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
+	if row.LiveBytes == 0 || before.GetSealedEnd() != row.SealedEnd {
+		return
+	}
+	for _, old := range before.GetMembers() {
+		h := s.hostOf(old.Node)
+		if !old.Verified || h == nil || h.gone || s.corruptedOn[row.Id] == old.Node {
+			continue
+		}
+		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+			return m.Fragment == old.Fragment && (m.Verified || m.Damaged || m.ReplicaGen == old.ReplicaGen)
+		}) {
+			s.violate("the last member with fragment %d of volume %d was given up: %v", old.Fragment, row.Id, row)
+		}
+	}
+}
+
+// compareFragments checks that all members of a whole volume have the same records, each with its own fragment.
+func (s *story) compareFragments(row *messages.VolumeRow) {
+	for _, m := range row.Members {
+		if !s.covers(s.hostOf(m.Node),
+			&messages.Extent{Volume: row.Id, Generation: row.Generation, Offset: row.SealedEnd}) {
+			s.violate("%s is a whole member of volume %d and does not reach its end", m.Node, row.Id)
+		}
+	}
+	first := s.hostOf(row.Members[0].Node).data.Volumes
+	for offset := uint64(volume.DataStart); offset < row.SealedEnd; {
+		raw, _, readErr := first.RawHeader(model.VolumeID(row.Id), offset, offset)
+		_, at, err := volume.HeaderFor(model.Fragment{Scheme: row.Scheme()}, raw, offset)
+		if err == nil {
+			_, err = s.readCoded(row, &messages.Extent{
+				Volume: row.Id, Generation: row.Generation, Offset: offset, RecordBytes: at.RecordBytes,
+				BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,
+			})
+		}
+		if err != nil {
+			s.violate("the record at %d of volume %d cannot be read: %v", offset, row.Id, errors.Join(readErr, err))
+			return
+		}
+		offset += at.RecordBytes
+	}
+}
