@@ -58,10 +58,13 @@ func (c *Coordinator) ordinary(tier model.Tier) []placement.Open {
 // item should wait for them. A retry after a failure does not wait. A single node needs no routes.
 func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginItem, scheme model.Scheme) (wait bool) {
 	r := routeOf(item, scheme)
-	if r.Entry == "" && !scheme.Coded() || len(c.Nodes) == 1 || !r.Tier.Valid() || scheme.Coded() && !scheme.Valid() {
-		return false
+	_, known := slices.BinarySearch(c.Nodes, r.Entry)
+	nodes := len(c.Nodes)
+	if scheme.Coded() { // also workers that no round has seen yet, so that a new cluster codes its first write
+		known = scheme.Valid() && (known || r.Entry == "" || !c.joined[r.Entry].IsZero())
+		nodes += len(c.joined)
 	}
-	if _, known := slices.BinarySearch(c.Nodes, r.Entry); !known && r.Entry != "" {
+	if !known || nodes == 1 || !r.Tier.Valid() {
 		return false
 	}
 	added := c.volumes.KeepRoute(ctx, r)

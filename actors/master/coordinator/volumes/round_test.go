@@ -55,3 +55,36 @@ func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T)
 		})
 	}
 }
+
+// passiveHost takes no part in a seal before it is logged.
+type passiveHost struct{ Host }
+
+func (passiveHost) Withdraw(uint64) {}
+
+func TestKeeper_EndsIdleCodedRoutesAndThenSealsTheirVolumes(t *testing.T) {
+	replicated := rules.Route{Class: rules.Class{Tier: model.TierImportant}, Entry: "a"}
+	coded := rules.Route{Class: rules.Class{Tier: model.TierImportant, Scheme: model.SchemeOf(2, 1)}, Entry: "a"}
+	rig, k := mastertest.New(t, 1), New(Config{}, workers.NewView(), passiveHost{})
+	k.number, k.last = 1, &round{
+		rows:    []*messages.VolumeRow{{Id: 7, Members: []*messages.VolumeMember{{Node: "a"}}}},
+		reports: map[string]map[uint64]*messages.VolumeReport{"a": {7: {}}},
+	}
+	var classes, seals []int
+	rig.Spawn("m", "keeper", func(ctx *runtime.Context, msg any) {
+		if _, started := msg.(*actor.Started); started {
+			k.routes[replicated], k.routes[coded] = ctx.Now(), ctx.Now()
+		} else if msg != (roundDue{}) {
+			return
+		}
+		entries, u := k.entries(ctx), rules.Usable{Volume: 7, Scheme: coded.Scheme}
+		if entries[coded.Class] != nil {
+			u.Routes = []rules.Route{coded}
+		}
+		k.sealIdle(ctx, k.last, []rules.Usable{u})
+		classes, seals = append(classes, len(entries)), append(seals, len(k.steps))
+		ctx.After(3*time.Minute, roundDue{})
+	})
+	rig.World.Run(13 * time.Minute)
+	assert.Equal(t, []int{2, 2, 1, 1, 1}, classes)
+	assert.Equal(t, []int{0, 0, 0, 0, 1}, seals)
+}
