@@ -111,18 +111,20 @@ func (f *frame) leave(node string) {
 	}
 }
 
-// dropLeftMembers may remove the members that have left. A sealed volume that keeps a verified member loses nothing.
+// dropLeftMembers may remove the members that have left. A sealed volume that can still be read loses nothing.
 func (f *frame) dropLeftMembers(v *messages.VolumeRow) {
-	left, intact := false, false
+	left, intact := false, map[uint32]bool{}
 	for _, m := range v.Members {
 		if decodeRow("w", f.ix.rows["w/"+m.Node]).(*messages.WorkerRow).State == messages.WorkerState_LEFT {
 			f.may(volumeKey(v.Id), memberFields(m.Node, "-"))
 			left = true
 		} else if m.Verified && v.State != messages.VolumeState_OPEN {
-			intact = true
+			intact[m.Fragment] = true
 		}
 	}
-	f.mayIf(left && !intact, volumeKey(v.Id), "state sealed_end digest lost.+")
+	lost := left && len(intact) < v.Scheme().Data()
+	f.mayIf(lost, volumeKey(v.Id), "state sealed_end digest lost.+")
+	f.mayIf(lost && v.Scheme().Coded(), volumeKey(v.Id), "sealed_unix_ms members.*.verified")
 }
 
 // relabel may move workers to the datacenters that they have requested.

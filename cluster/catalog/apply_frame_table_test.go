@@ -165,9 +165,13 @@ var frames = map[string]func(*frame){
 		f.mayIf(!short, volumeKey(m.Volume), "generation generation_start")
 		f.mayIf(short, volumeKey(m.Volume), "state sealed_end sealed_unix_ms lost.+ members.*.verified")
 	}),
-	"truncate_volume": volumeFrame("sealed_end digest lost.+"),
-	"retire_volume":   volumeFrame("state retired_at"),
-	"mark_scanned":    volumeFrame("unscanned"),
+	"truncate_volume": frameFor(func(f *frame, m *messages.TruncateVolume) {
+		coded := f.volume(m.Volume).Scheme().Coded()
+		f.mayIf(!coded, volumeKey(m.Volume), "sealed_end digest lost.+")
+		f.mayIf(coded, volumeKey(m.Volume), "sealed_end digest members.*.verified members.*.job")
+	}),
+	"retire_volume": volumeFrame("state retired_at"),
+	"mark_scanned":  volumeFrame("unscanned"),
 	"drop_volume": frameFor(func(f *frame, m *messages.DropVolume) {
 		f.may(volumeKey(m.Volume), "-")
 		f.may("q/"+hex16(m.Volume), "+ value")
@@ -272,6 +276,7 @@ var frames = map[string]func(*frame){
 		f.mayBelow("v/", "state retired_at gaps unscanned recovered", memberFields("*", "verified job unreported"))
 		for id, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
 			f.mayIf(v.State == messages.VolumeState_OPEN, "v/"+id, "sealed_end sealed_unix_ms")
+			f.mayIf(v.Scheme().Coded(), "v/"+id, memberFields("*", "fenced fenced_end"))
 		}
 	}),
 	"adopt_copy": frameFor(func(f *frame, m *messages.AdoptCopy) {
@@ -282,6 +287,7 @@ var frames = map[string]func(*frame){
 		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Node, "*"))
 		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
 			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
+			f.mayIf(v.Scheme().Coded(), volumeKey(m.Volume), memberFields("*", "job unreported"))
 		}
 	}),
 }

@@ -148,12 +148,12 @@ func (c *Client) askWorker(
 	return r, nil
 }
 
-// ReadAside reads an extent from any copy of its volume that a node still has, including copies in quarantine.
-func (c *Client) ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error) {
-	r, err := c.askWorker(ctx, node, &messages.ReadExtent{
-		Header: &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, Extent: e, To: e.BodyBytes, Aside: true,
-	})
-	return r.GetBody(), err
+// ReadAside reads from any copy of a volume that a node still has, including copies in quarantine. It changes m.
+func (c *Client) ReadAside(
+	ctx context.Context, node string, m *messages.ReadExtent,
+) (*messages.ReadExtentReply, error) {
+	m.Header, m.Aside = &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, true
+	return c.askWorker(ctx, node, m)
 }
 
 // unreadable returns the error for an extent that no member could give. It is corrupt only if every copy was found to

@@ -229,6 +229,9 @@ func (k *fileSaver) pages(tenant string) iter.Seq[[]*messages.ListedFile] {
 	}
 }
 
+// maxKeptExtents limits the extents in a tar header, which has at most 1 MiB. Longer files stay in their volumes.
+const maxKeptExtents = 8192
+
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
 func (k *fileSaver) tenant(name string, from uint64) error {
 	var kept []*messages.ListedFile
@@ -240,9 +243,11 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 			if f.Row.Version < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.moved) {
 				continue
 			}
-			if k.copyContent(io.Discard, f.Row) != nil {
+			tooLong := f.Row.ManifestExtents > maxKeptExtents && verbatim(f.Row, k.cat.Extents(f.Row))
+			if tooLong || k.copyContent(io.Discard, f.Row) != nil {
 				away := &messages.LostFile{Tenant: name, Path: f.Path, Row: proto.CloneOf(f.Row)}
 				away.Row.Extents = k.cat.Extents(f.Row)
+				k.keepSchemes(away.Row.Extents)
 				k.part.Away = append(k.part.Away, away)
 				continue
 			}
@@ -269,12 +274,19 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	row := proto.CloneOf(f.Row)
 	row.Extents, row.Manifest, row.ManifestExtents = nil, 0, 0
+	size := row.SizeBytes
+	if extents := k.cat.Extents(f.Row); verbatim(row, extents) {
+		row.Extents, size = extents, 0
+		for _, e := range extents {
+			size += e.BodyBytes
+		}
+	}
 	encoded, err := proto.Marshal(row)
 	if err != nil {
 		return err
 	}
 	head := &tar.Header{
-		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.Path, "/"), Mode: 0o644, Size: int64(f.Row.SizeBytes),
+		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.Path, "/"), Mode: 0o644, Size: int64(size),
 		Format:     tar.FormatPAX,
 		ModTime:    time.UnixMilli(f.Row.ModifiedUnixMs),
 		PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(encoded)},
@@ -285,11 +297,16 @@ func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	return k.copyContent(out, f.Row)
 }
 
-// copyContent writes the content of a file to out. It fails unless this node has all of it, intact.
+// copyContent writes the kept form of a file to out. It fails unless this node has all of it, intact.
 func (k *fileSaver) copyContent(out io.Writer, row *messages.FileRow) error {
-	for _, e := range k.cat.Extents(row) {
+	extents := k.cat.Extents(row)
+	asStored := verbatim(row, extents)
+	for _, e := range extents {
 		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
 			e.BodyBytes, nil)
+		if err == nil {
+			body, err = keptForm(body, e, asStored)
+		}
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -29,11 +30,12 @@ func (b *base) nextGeneration(generation uint64, fork string, first model.NodeID
 func (s *sources) describe(cat *catalog.Catalog) {
 	s.step("looking for files whose content is elsewhere")
 	report := &s.report
-	ends := make(map[uint64]uint64) // of the longest copy of each volume
+	found := make(map[uint64][]*messages.VolumeMember)
 	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if !v.Broken {
-				ends[uint64(v.ID)] = max(ends[uint64(v.ID)], v.End)
+				found[uint64(v.ID)] = append(found[uint64(v.ID)],
+					&messages.VolumeMember{Fragment: uint32(v.Fragment.Index), Fenced: true, FencedEnd: v.End})
 			}
 		}
 	}
@@ -55,6 +57,8 @@ func (s *sources) describe(cat *catalog.Catalog) {
 			report.Absent = append(report.Absent, model.NodeID(node))
 		}
 	}
-	left, missing := countBeyond(cat, func(row *messages.VolumeRow) uint64 { return ends[row.Id] })
+	left, missing := countBeyond(cat, func(row *messages.VolumeRow) uint64 {
+		return storage.FencedEnd(&messages.VolumeRow{Erasure: row.Erasure, Members: found[row.Id]})
+	})
 	report.Elsewhere, report.Missing = left.Files, missing
 }

@@ -31,7 +31,7 @@ type Cluster interface {
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ProbeExtent(ctx context.Context, e *messages.Extent) error
-	ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error)
+	ReadAside(ctx context.Context, node string, m *messages.ReadExtent) (*messages.ReadExtentReply, error)
 	CopyVersion(
 		ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
 	) (*messages.PutReply, error)
@@ -116,7 +116,8 @@ type redoing struct {
 	failed     error                       // why content could not be fetched
 	gone       map[uint64]bool             // volumes that could not be read
 
-	bucketNotes []string // changes of buckets that are not replayed, for named
+	decommissioned []string // workers
+	bucketNotes    []string // changes of buckets that are not replayed, for named
 }
 
 func (r *redoing) redoAll(ctx context.Context) error {
@@ -134,6 +135,8 @@ func (r *redoing) redoAll(ctx context.Context) error {
 			r.nodes = append(r.nodes, node)
 		case messages.WorkerState_UNREACHABLE:
 			r.away = append(r.away, node)
+		case messages.WorkerState_DECOMMISSIONED:
+			r.decommissioned = append(r.decommissioned, node)
 		}
 	}
 	r.gap = archive.Gap{
@@ -189,7 +192,7 @@ func (r *redoing) storeTar(ctx context.Context, name string) error {
 			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", f.Path, name, err)
 		}
 		return r.store(ctx, f, !unsure, func(req *model.PutRequest) error {
-			req.Body = io.NewSectionReader(body, 0, body.Size())
+			setBody(req, f.Row, io.NewSectionReader(body, 0, body.Size()))
 			_, err := r.cluster.Put(ctx, req)
 			return err
 		})
@@ -237,7 +240,9 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	}
 	switch again {
 	case archive.Leave:
-		if !archive.Identical(now, f.Row) {
+		otherKey := (now.NeedsCustomerKey() || f.Row.NeedsCustomerKey()) &&
+			!proto.Equal(now.GetEncryption(), f.Row.Encryption)
+		if otherKey || !archive.Identical(now, f.Row) {
 			return nil
 		}
 		if there, err := r.readable(ctx, f, now); err != nil || there {
@@ -246,6 +251,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		req.Tier, req.ContentType, req.Meta = model.Tier(now.TierAsked), now.ContentType, now.Meta
 		req.SameContent, req.Placed, req.Lock = true, model.Tier(now.Tier), model.Lock{} // the version stays as it is
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
+		req.Inherited = now.Encryption.Request()
 		count = &r.done.Refilled
 	case archive.Replace:
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
@@ -263,12 +269,13 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		req.Lock = model.Lock{} // the directory has no object lock: it is LostFound, or its rule was lost, too
 		err = put(req)
 	}
+	if mustWait(err) {
+		r.noRoom, r.waiting = err, append(r.waiting, f.Row)
+		return nil
+	}
 	switch model.CodeOf(err) {
 	case "":
 		*count++
-		return nil
-	case model.CodeQuotaExceeded, model.CodeClusterFull:
-		r.noRoom, r.waiting = err, append(r.waiting, f.Row)
 		return nil
 	case model.CodePreconditionFailed:
 		if again == archive.Aside {
@@ -278,6 +285,16 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	default:
 		return unlessLinked(err)
 	}
+}
+
+// mustWait reports whether a file cannot be stored until there is room, or an operator has changed a key or a rule. The
+// other files do not wait for it.
+func mustWait(err error) bool {
+	switch model.ReasonOf(err) {
+	case model.ReasonEncryptionRequired, model.ReasonNoKey, model.ReasonKeyMissing, "key_retired":
+		return true
+	}
+	return model.CodeOf(err) == model.CodeQuotaExceeded || model.CodeOf(err) == model.CodeClusterFull
 }
 
 // unlessStagingEnded returns archive.Aside in place of a write to a staging area that the cluster does not have.

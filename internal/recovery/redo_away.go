@@ -18,11 +18,11 @@ var errNowhere = errors.New("its content is on no node")
 func (r *redoing) fetch(ctx context.Context, f *messages.LostFile) error {
 	waiting := len(r.waiting)
 	err := r.store(ctx, f, r.isCommitted(f), func(req *model.PutRequest) error {
-		body := &awayBody{ctx: ctx, from: r, rest: f.Row.Extents}
+		body := r.bodyOf(ctx, f.Row)
 		if body.next(); body.err != nil {
 			return body.err
 		}
-		req.Body = body
+		setBody(req, f.Row, body)
 		_, err := r.cluster.Put(ctx, req)
 		if errors.Is(body.err, errNowhere) {
 			return errNowhere
@@ -33,13 +33,18 @@ func (r *redoing) fetch(ctx context.Context, f *messages.LostFile) error {
 	return err
 }
 
-// awayBody reads content extent by extent from any node that has it.
+// awayBody reads the kept form of a file extent by extent from any node that has it.
 type awayBody struct {
-	ctx   context.Context
-	from  *redoing
-	piece []byte
-	rest  []*messages.Extent
-	err   error
+	ctx      context.Context
+	from     *redoing
+	piece    []byte
+	rest     []*messages.Extent
+	err      error
+	asStored bool
+}
+
+func (r *redoing) bodyOf(ctx context.Context, row *messages.FileRow) *awayBody {
+	return &awayBody{ctx: ctx, from: r, rest: row.Extents, asStored: verbatim(row, row.Extents)}
 }
 
 func (b *awayBody) Read(p []byte) (int, error) {
@@ -59,19 +64,39 @@ func (b *awayBody) next() {
 	if len(b.rest) == 0 {
 		return
 	}
-	b.err = errNowhere
-	if len(b.from.away) > 0 {
-		b.err = model.Errorf(model.CodeUnavailable, "replay changes",
-			"content may be on %s, which cannot be reached", strings.Join(b.from.away, ", "))
+	e := b.rest[0]
+	body, err := b.from.readBody(b.ctx, e)
+	if err == nil {
+		body, err = keptForm(body, e, b.asStored)
 	}
-	for _, node := range b.from.nodes {
-		piece, err := b.from.cluster.ReadAside(b.ctx, node, b.rest[0])
+	if b.err = err; err == nil {
+		b.piece, b.rest = body, b.rest[1:]
+	}
+}
+
+// readBody returns the stored body of a record.
+func (r *redoing) readBody(ctx context.Context, e *messages.Extent) ([]byte, error) {
+	if row := codedRow(r.part, e.Volume); row != nil {
+		return r.readFragments(ctx, row, e)
+	}
+	failed := mayBeOn(r.away)
+	for _, node := range r.nodes {
+		reply, err := r.cluster.ReadAside(ctx, node, &messages.ReadExtent{Extent: e, To: e.BodyBytes})
 		if err == nil {
-			b.piece, b.rest, b.err = piece, b.rest[1:], nil
-			return
+			return reply.Body, nil
 		}
 		if model.CodeOf(err) != model.CodeNotFound {
-			b.err = err // this node may have the content
+			failed = err // this node may have the content
 		}
 	}
+	return nil, failed
+}
+
+// mayBeOn returns the error for content that only these unreachable nodes may have.
+func mayBeOn(nodes []string) error {
+	if len(nodes) == 0 {
+		return errNowhere
+	}
+	return model.Errorf(model.CodeUnavailable, "replay changes",
+		"content may be on %s, which cannot be reached", strings.Join(nodes, ", "))
 }

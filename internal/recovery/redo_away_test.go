@@ -26,13 +26,13 @@ func (c *asideCluster) Cluster(ctx context.Context) (*messages.ClusterStatusRepl
 	return s, err
 }
 
-func (c *asideCluster) ReadAside(context.Context, string, *messages.Extent) ([]byte, error) {
+func (c *asideCluster) ReadAside(context.Context, string, *messages.ReadExtent) (*messages.ReadExtentReply, error) {
 	if c.busy > 0 {
 		c.busy--
 		return nil, context.DeadlineExceeded
 	}
 	c.reads++
-	return []byte("12345"), nil
+	return &messages.ReadExtentReply{Body: []byte("12345")}, nil
 }
 
 func (c *asideCluster) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {

@@ -244,7 +244,7 @@ func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 	if err != nil || now.GetVersion() != f.Row.Version {
 		return false, err
 	}
-	if !sameRecords(now, renamed.Row) {
+	if !sameRecords(now, renamed.Row) || verbatim(renamed.Row, renamed.Row.Extents) { // a copy would need the key
 		if err := r.fetch(ctx, renamed); !errors.Is(err, errNowhere) {
 			if err != nil {
 				r.failed = err

@@ -61,7 +61,7 @@ func (c *playedCluster) ProbeExtent(context.Context, *messages.Extent) error {
 	return nil
 }
 
-func (c *playedCluster) ReadAside(context.Context, string, *messages.Extent) ([]byte, error) {
+func (c *playedCluster) ReadAside(context.Context, string, *messages.ReadExtent) (*messages.ReadExtentReply, error) {
 	return nil, errNowhere
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"tiercel/cluster/model"
@@ -30,6 +31,7 @@ func (k *fileSaver) uploads(tenant string, from uint64) error {
 			kept.Parts = append(kept.Parts, &messages.LostFile{Path: p.Path, Row: p.Row})
 			write := func(w io.Writer) error { return k.copyContent(w, p.Row) }
 			if write(io.Discard) != nil {
+				k.keepSchemes(p.Row.Extents)
 				continue // other nodes may have it
 			}
 			if err := writeFile(k.fs, keptPart(k.dir, p.Row), write); err != nil {
@@ -80,17 +82,18 @@ func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 
 // storePart stores a kept part in place of a version, which is 0 if there is none.
 func (r *redoing) storePart(ctx context.Context, u *multipart.Upload, p *messages.LostFile, now uint64) error {
-	away := &awayBody{ctx: ctx, from: r, rest: p.Row.Extents}
+	away := r.bodyOf(ctx, p.Row)
 	req := &model.PutRequest{
-		Meta: p.Row.Meta, Size: int64(p.Row.SizeBytes), Checksum: &p.Row.Crc32C, MustNotExist: now == 0, Body: away,
+		Meta: p.Row.Meta, Size: int64(p.Row.SizeBytes), Checksum: &p.Row.Crc32C, MustNotExist: now == 0,
 		Digests: p.Row.Digests.Request(),
 	}
+	setBody(req, p.Row, away)
 	if now != 0 {
 		req.IfMatch, req.Versions = true, []uint64{now}
 	}
 	if file, err := r.fs.OpenReadOnly(keptPart(r.dir, p.Row)); err == nil {
 		defer file.Close() // it was only read
-		req.Body = io.NewSectionReader(file, 0, req.Size)
+		req.Body = io.NewSectionReader(file, 0, math.MaxInt64)
 	}
 	_, err := u.PutPart(ctx, p.Path, req)
 	if errors.Is(away.err, errNowhere) {

@@ -162,7 +162,7 @@ func (s *sources) survey() {
 			if v.Damage != "" {
 				s.report.note("%s: volume %d: %s", d.name, v.ID, v.Damage)
 			}
-			if v.Tier != model.TierCritical || v.Broken {
+			if v.Tier != model.TierCritical || v.Broken || v.Fragment.Scheme.Coded() {
 				continue
 			}
 			err := d.volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -198,4 +200,28 @@ func TestRepair_NamesTheFilesThatNobodyCanReadWhileTheyAre(t *testing.T) {
 	assert.Equal(t, "no copy can be read of other files in volume 1", got[len(got)-1])
 	y.World.Run(unreadFor + 10*time.Second)
 	assert.Len(t, newestBlockers(), 1, "they were deleted, or stored again")
+}
+
+func TestRepair_CutsAnUncommittedTailThatTooFewFragmentsHave(t *testing.T) {
+	y := newRepairRig(t, 3)
+	row := y.sealed(1, "w-1", "w-2", "dead")
+	row.Erasure, row.CommittedEnd, row.Members[1].Verified = uint32(model.SchemeOf(2, 1)), 900, false
+	for i, m := range row.Members {
+		m.Fragment, y.copies[m.Node][0].Fragment, y.copies[m.Node][0].Erasure = uint32(i), uint32(i), row.Erasure
+	}
+	// With an active job, repair plans in each tick.
+	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_SCRUB, State: messages.JobState_PAUSED}}
+	y.keepReporting()
+	y.World.Run(3 * time.Second)
+	order := y.orders["w-2"][0].(*messages.SettleVolume)
+	assert.Empty(t, order.Sources, "the others have other fragments")
+	assert.Equal(t, "dead", order.Holders[2].Node)
+	y.send("w-2", &messages.SettleVolumeReply{
+		Volume: 1, Node: "w-2", ReplicaGen: order.ReplicaGen, End: 950, Intact: true,
+		Error: messages.FromError(model.Errorf(model.CodeUnavailable, "settle volume", "too few fragments")),
+	})
+	y.World.Run(time.Second)
+	assert.True(t, slices.ContainsFunc(y.Logged, func(c *messages.Command) bool {
+		return c.GetTruncateVolume().GetEnd() == 900
+	}))
 }

@@ -185,18 +185,51 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return fmt.Errorf("it names bytes %d to %d of volume %d, whose intact records end at %d", e.Offset,
 			e.Offset+e.RecordBytes, id, end)
 	}
-	sum.bytes += e.BodyBytes
+	sum.bytes += e.ContentBytes()
 	if c.o.Quick {
 		return nil
 	}
-	body, err := c.volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, r.buffer[:0])
+	crc, err := r.record(row, e)
 	if err != nil {
 		return err
 	}
-	r.buffer = body
-	sum.crc = crc32.Update(sum.crc, castagnoli, body)
-	atomic.AddInt64(&c.report.CheckedBytes, int64(len(body)))
+	sum.crc = model.JoinChecksums(sum.crc, crc, e.ContentBytes())
+	atomic.AddInt64(&c.report.CheckedBytes, int64(e.ContentBytes()))
 	atomic.AddInt64(c.covered[id], int64(e.RecordBytes))
-	c.o.Watch.Moved(int64(len(body)))
+	c.o.Watch.Moved(int64(e.ContentBytes()))
 	return nil
+}
+
+// record verifies what this node stores of a record, and returns the checksum of its content. That of a fragment or of
+// an encoded body comes from the record's header, so neither keys nor other nodes are needed.
+func (r *reader) record(row *messages.VolumeRow, e *messages.Extent) (crc uint32, err error) {
+	volumes, id, coded := r.c.volumes, model.VolumeID(e.Volume), row.Scheme().Coded()
+	if coded {
+		err = r.fragment(row, e)
+	} else {
+		r.buffer, err = volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, r.buffer[:0])
+	}
+	if err != nil {
+		return 0, err
+	}
+	if !coded && e.Encoding == nil {
+		return crc32.Checksum(r.buffer, castagnoli), nil
+	}
+	header, err := volumes.Header(id, e.Offset)
+	if err == nil && header.Encoding != e.Encoding.Model() {
+		err = fmt.Errorf("its record at byte %d of volume %d is not encoded as the catalog says", e.Offset, id)
+	}
+	return header.ContentCRC(), err
+}
+
+func (r *reader) fragment(row *messages.VolumeRow, e *messages.Extent) error {
+	id := model.VolumeID(e.Volume)
+	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
+	p, err := r.c.volumes.ReadFragment(id, at, r.c.states[id].Fragment.Index, 0, row.Scheme().MemberBytes(e.BodyBytes))
+	if len(p.Damaged) > 0 {
+		return fmt.Errorf(
+			"its fragment at byte %d of volume %d is damaged; a running cluster rebuilds it from %d others",
+			e.Offset, id, row.Scheme().Data())
+	}
+	return err
 }

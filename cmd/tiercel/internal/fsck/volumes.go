@@ -92,6 +92,10 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 	if uint32(state.Tier) != row.Tier {
 		wrong("it is stored under tier %d but belongs to tier %d", state.Tier, row.Tier)
 	}
+	f := model.Fragment{Scheme: row.Scheme(), Index: int(row.MemberOn(string(c.node.NodeID)).Fragment)}
+	if !state.Broken && state.Fragment != f {
+		wrong("it has another fragment than the catalog says; a running cluster rebuilds it")
+	}
 	if state.Generation > row.Generation {
 		wrong("it has generation %d on disk but %d in the catalog: the catalog is older than the data",
 			state.Generation, row.Generation)
