@@ -33,6 +33,7 @@ type fakeGateway struct {
 	pins, unpins atomic.Int64
 	renewals     atomic.Int64
 	latePins     atomic.Int64              // how many of the next pins are refused
+	encodings    []*messages.EncodingRule  // of all tenants
 	lifecycle    []*messages.LifecycleRule // of all tenants
 
 	onStat   func(path string) error

@@ -136,6 +136,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 	exempt := map[string]string{
 		"/whoami":   "it uses only the node's token file",
 		"/versions": "it sets CheckedOnly", "/uploads": "it sets CheckedOnly", "/uploads/{id}": "it sets CheckedOnly",
+		"/encoding":  "the gateway sets CheckedOnly",
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly",

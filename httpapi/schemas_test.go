@@ -37,6 +37,7 @@ var (
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.VersionListing{}, api.VersioningRules{}, api.InitResult{},
 		api.LifecycleRule{}, api.LifecycleRules{}, api.LifecycleEffect{}, api.FileCount{}, api.BackupList{},
+		api.EncodingRule{}, api.EncodingRules{}, api.EncodingEstimate{}, api.FileEncoding{}, api.StatusEncoding{},
 		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},

@@ -33,8 +33,11 @@ type upload struct {
 	singleNode bool // as in OpenUploadReply
 
 	volumes      []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
+	extents      []*messages.Extent    // for the receipt; nil if there are more than maxReceiptExtents
 	missedScheme uint32                // of any part; see op.missedScheme
 }
+
+const maxReceiptExtents = 256
 
 // hold adds the volume of a part that is stored.
 func (u *upload) hold(v *messages.VolumeRow) {
@@ -209,6 +212,10 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		u.logID, u.lastActive = result.Id, ctx.Now()
 		u.staged++
 		u.hold(g.volumeOf(o))
+		u.extents = append(u.extents, o.extent)
+		if u.staged > maxReceiptExtents {
+			u.extents = nil
+		}
 		u.missedScheme = max(u.missedScheme, o.missedScheme())
 	}
 	ctx.Send(o.from, &messages.UploadPartReply{

@@ -87,6 +87,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 			r.Volumes = []*messages.VolumeRow{g.volumeOf(o)}
 		} else if o.upload != nil {
 			r.Volumes, r.ErasureWanted = o.upload.volumes, o.upload.missedScheme
+			r.Row.Extents = o.upload.extents
 		}
 		r.Earlier = result.Version != o.index
 		r.EpochGeneration, r.EpochTerm = g.master.EpochGeneration, g.master.EpochTerm

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strconv"
 
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
@@ -66,14 +68,22 @@ func ExplainPlacement(c *request.Call) error {
 		tier, reason = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.path)
 	}
 	ctx := c.Context()
+	rules, err := c.Env.Gateway.EncodingRules(ctx, req.tenant)
+	if err != nil {
+		return err
+	}
+	rule := encoding.For(rules, req.path)
 	reply, err := request.Ask[*messages.ExplainPlacementReply](ctx, c.Env.Gateway, &messages.ExplainPlacement{
-		Tier: uint32(tier), Bytes: req.size, From: req.from,
+		Tier: uint32(tier), Bytes: req.size, From: req.from, Erasure: rule.GetErasure(),
 	})
 	if err != nil {
 		return err
 	}
 	out := newExplanation(reply)
 	out.Path, out.Tier, out.TierReason, out.SizeBytes = req.path, int(tier), reason, int64(req.size)
+	if rule != nil {
+		out.Rule = new(files.RuleOf(rule))
+	}
 	if out.Copies == 0 {
 		out.Copies = int(copiesOf(status.GetCluster(), tier))
 	}
@@ -102,7 +112,7 @@ func hideSums(a *api.Explanation) {
 
 func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 	a := &api.Explanation{
-		Copies: int(r.Copies),
+		Copies: int(r.Copies), Erasure: model.Scheme(r.Erasure).String(), Fallback: r.Fallback,
 		Weights: api.PlacementTerms{
 			FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency,
 		},
@@ -131,7 +141,7 @@ func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 
 func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 	p := api.PlacedVolume{
-		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier),
+		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier), Erasure: v.Scheme().String(),
 		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
 	}
 	for i, m := range v.Members {
@@ -157,10 +167,10 @@ func whereIs(
 	if err != nil {
 		return nil, err
 	}
-	row := stat.Row
+	row, receipt := stat.Row, files.CurrentReceipt(c, ctx, req.path, stat)
 	a := &api.CurrentPlace{
 		Version: row.Version, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), VolumeIDs: []uint64{},
-		Members: []string{}, Volumes: []api.PlacedVolume{},
+		Members: []string{}, Volumes: []api.PlacedVolume{}, Encoding: receipt.Encoding(),
 	}
 	switch byTable, reason := c.Env.Gateway.TierOf(cluster.GetTiers(), req.path); {
 	case row.TierAsked != 0:

@@ -71,6 +71,9 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 		a.Capacity = CapacityOf(r.Capacity)
 	}
 	a.Files = filesOf(r)
+	if !r.Unchecked && len(r.VolumeTotals.GetByScheme()) > 0 { // without a master, the states of workers are outdated
+		a.Encoding = new(EncodingOf(r))
+	}
 	a.License = newLicense(r.License)
 	a.Unchecked = r.Unchecked
 	if cluster != nil {
@@ -176,6 +179,22 @@ func filesOf(r *messages.ClusterStatusReply) *api.StatusFiles {
 	}
 	f.RawBytes = r.VolumeTotals.GetRawBytes()
 	return f
+}
+
+// EncodingOf returns how the live content is stored.
+func EncodingOf(r *messages.ClusterStatusReply) (a api.StatusEncoding) {
+	for _, s := range r.VolumeTotals.GetByScheme() {
+		a.Schemes = append(a.Schemes, api.SchemeUse{
+			Erasure: model.Scheme(s.Erasure).String(), SurvivesLosses: int(s.Tolerates), ContentBytes: s.ContentBytes,
+			DiskBytes: s.DiskBytes,
+		})
+	}
+	for _, job := range r.Jobs {
+		if job.Kind == messages.JobKind_CONVERSION && job.Active() {
+			a.UnconvertedBytes += max(0, int64(job.TotalBytes)-int64(job.DoneBytes))
+		}
+	}
+	return a
 }
 
 // nameUnknown lists the parts that are null.

@@ -33,6 +33,8 @@ type Receipt struct {
 	Replicas       []Replica   `json:"replicas"`
 	VolumeIDs      []uint64    `json:"volume_ids"`
 	ModifiedAt     *Timestamp  `json:"modified_at"` // null: not known
+	// Encoding is absent for plain replicas.
+	Encoding *FileEncoding `json:"encoding,omitempty"`
 }
 
 // ReceiptTier is the tier that was asked for and what has been achieved.
@@ -40,7 +42,7 @@ type ReceiptTier struct {
 	Asked         int `json:"asked"` // that of the path if none was asked for
 	Achieved      int `json:"achieved"`
 	CopiesWanted  int `json:"copies_wanted"`
-	CopiesDurable int `json:"copies_durable"`
+	CopiesDurable int `json:"copies_durable"` // of coded content: the copies that survive as many losses
 	// LimitedBy is "license" if the licence limited the copies when the file was written.
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Placement says why no replicas are named, in the answer to a repeated Idempotency-Key:
@@ -53,6 +55,8 @@ type Replica struct {
 	WorkerID string `json:"worker_id"`
 	Durable  bool   `json:"durable"` // synced to its disk
 	InSync   bool   `json:"in_sync"` // complete
+	// Fragments is true if the worker has fragments of coded records, and no full copy.
+	Fragments bool `json:"fragments,omitempty"`
 }
 
 // Relocation asks for a file to be moved or copied. A move renames a directory if From and To end in "/".

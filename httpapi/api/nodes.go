@@ -30,7 +30,7 @@ type Locations struct {
 type Location struct {
 	OffsetBytes int64    `json:"offset_bytes"`
 	LengthBytes int64    `json:"length_bytes"`
-	NodeIDs     []string `json:"node_ids"`
+	NodeIDs     []string `json:"node_ids"` // empty for coded content
 }
 
 // InitResult is the answer to POST /cluster/init.

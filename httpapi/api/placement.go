@@ -15,6 +15,10 @@ type Explanation struct {
 	ChoiceNames []string       `json:"choice_names,omitempty" names:"Choice"`
 	OpenVolumes []PlacedVolume `json:"open_volumes"` // that take writes of this tier now
 	Current     *CurrentPlace  `json:"current"`      // null: there is no such file
+
+	Rule     *EncodingRule `json:"rule,omitempty"`     // of the path
+	Erasure  string        `json:"erasure,omitempty"`  // that a write would get now; empty: replicas
+	Fallback string        `json:"fallback,omitempty"` // why it would get replicas although the rule has a scheme
 }
 
 // PlacementTerms are the terms of a worker's score, each 0 to 1, 1 being best; or their
@@ -47,6 +51,7 @@ type PlacedVolume struct {
 	EndBytes *int64         `json:"end_bytes"` // of all content in it; null for the token of one tenant
 	Members  []VolumeMember `json:"members"`
 	Decision string         `json:"decision" names:""` // why these members, as it was logged
+	Erasure  string         `json:"erasure,omitempty"` // empty: the members are full copies
 }
 
 // VolumeMember is a worker with a copy of a volume.
@@ -68,4 +73,5 @@ type CurrentPlace struct {
 	VolumeIDs  []uint64       `json:"volume_ids"`
 	Members    []string       `json:"members"` // workers with a copy of any of its content
 	Volumes    []PlacedVolume `json:"volumes"`
+	Encoding   *FileEncoding  `json:"encoding,omitempty"` // absent: it is in no volume
 }

@@ -17,6 +17,8 @@ type ClusterStatus struct {
 	Archive *StatusArchive `json:"archive,omitempty"`
 	Space   *StatusSpace   `json:"space,omitempty"` // absent: the master has not reported it
 	License *License       `json:"license"`         // null: not known; without its features
+	// absent: there is no content, or no master
+	Encoding *StatusEncoding `json:"encoding,omitempty"`
 	// Unchecked is true if no quorum confirmed the answer, so it may be stale.
 	Unchecked bool      `json:"unchecked,omitempty"`
 	Warnings  []Warning `json:"warnings"` // the most severe first

@@ -58,6 +58,7 @@ type Gateway interface {
 	losses
 	versioned
 	lifecycles
+	encodings
 	// Cluster returns the cluster row, the workers and what the licence allows; sealed
 	// volumes are left out. The reply may be unchecked, so a handler that shows it must call askMaster.
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
@@ -94,6 +95,15 @@ type lifecycles interface {
 	SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error)
 	// LifecycleEffect is a dry run of SetLifecycle.
 	LifecycleEffect(ctx context.Context, set *messages.SetLifecycle) (*messages.LifecycleEffect, error)
+}
+
+// encodings is the part of the Gateway that deals with encoding rules.
+type encodings interface {
+	// EncodingRules returns all rules of a tenant, sorted by prefix.
+	EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error)
+	SetEncoding(ctx context.Context, set *messages.SetEncoding) (existed bool, err error)
+	// EstimateEncoding is a dry run of SetEncoding.
+	EstimateEncoding(ctx context.Context, set *messages.SetEncoding) (*messages.EncodingEstimate, error)
 }
 
 // versioned is the part of the Gateway that deals with old versions.

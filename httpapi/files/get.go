@@ -122,12 +122,10 @@ func getReceipt(c *request.Call, ctx context.Context, read fileRead, path string
 	if err != nil {
 		return err
 	}
-	r := Receipt{path: read.path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
-		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
-	c.Scratch = r.Append(c.Scratch[:0])
-	c.AnswerJSON(fasthttp.StatusOK)
+	r := CurrentReceipt(c, ctx, path, stat)
+	r.path = read.path
+	r.Answer(c, fasthttp.StatusOK)
 	c.SetConsistencyHeader(stat.Unchecked)
-	versionHeaders(c, stat.Row)
 	return nil
 }
 

@@ -43,7 +43,8 @@ func ListLifecycle(c *request.Call) error {
 // SetLifecycle answers PUT /lifecycle?dry_run= with the tenant's rules after the change, or with its effect.
 func SetLifecycle(c *request.Call) error {
 	f := c.ReadObject(lifecycleFields...)
-	set, dryRun := readLifecycleChange(c, f)
+	prefix, dryRun := readRulePrefix(c, f)
+	set := &messages.SetLifecycle{Tenant: c.Tenant(), Prefix: prefix}
 	if set.Rules = append(set.Rules, decodeLifecycleRule(set.Prefix, f)); f.Err != nil {
 		return f.Err
 	}
@@ -59,17 +60,11 @@ func SetLifecycle(c *request.Call) error {
 
 // RemoveLifecycle answers DELETE /lifecycle?prefix=&dry_run=: 204, or 200 with the effect of the remaining rules.
 func RemoveLifecycle(c *request.Call) error {
-	f := c.ReadOptionalObject("prefix")
-	if prefix, given := c.Params["prefix"]; given && f.Err == nil {
-		if f.Has("prefix") && f.Object["prefix"] != any(prefix) {
-			return parse.BadQuery("the query and the body name different prefixes")
-		}
-		f.Object["prefix"] = prefix
+	prefix, dryRun, err := readRemovedPrefix(c)
+	if err != nil {
+		return err
 	}
-	set, dryRun := readLifecycleChange(c, f)
-	if f.Err != nil {
-		return f.Err
-	}
+	set := &messages.SetLifecycle{Tenant: c.Tenant(), Prefix: prefix}
 	ctx := c.Context()
 	missing := model.Errorf(model.CodeNotFound, "remove lifecycle rule",
 		"no rule has the prefix %q; GET /lifecycle lists the rules", parse.Clip(set.Prefix))
@@ -86,13 +81,26 @@ func RemoveLifecycle(c *request.Call) error {
 	return c.AnswerEmpty(nil)
 }
 
-// readLifecycleChange returns a change that removes the rule of the request's prefix.
-func readLifecycleChange(c *request.Call, f *parse.Fields) (set *messages.SetLifecycle, dryRun bool) {
-	set = &messages.SetLifecycle{Tenant: c.Tenant(), Prefix: f.Text("prefix")}
-	f.Require(set.Prefix != "", `"prefix" is required, for example "/cache/"; "/" covers all files`)
+// readRemovedPrefix reads the prefix of a rule from the query or the body.
+func readRemovedPrefix(c *request.Call) (prefix string, dryRun bool, err error) {
+	f := c.ReadOptionalObject("prefix")
+	if prefix, given := c.Params["prefix"]; given && f.Err == nil {
+		if f.Has("prefix") && f.Object["prefix"] != any(prefix) {
+			return "", false, parse.BadQuery("the query and the body name different prefixes")
+		}
+		f.Object["prefix"] = prefix
+	}
+	prefix, dryRun = readRulePrefix(c, f)
+	return prefix, dryRun, f.Err
+}
+
+// readRulePrefix reads the prefix of a rule from the body.
+func readRulePrefix(c *request.Call, f *parse.Fields) (prefix string, dryRun bool) {
+	prefix = f.Text("prefix")
+	f.Require(prefix != "", `"prefix" is required, for example "/cache/"; "/" covers all files`)
 	dryRun, err := parse.HasFlag(c.Query, "dry_run")
-	f.Check(cmp.Or(err, model.CheckPrefix(set.Prefix), parse.CheckWritable(set.Prefix)))
-	return set, dryRun
+	f.Check(cmp.Or(err, model.CheckPrefix(prefix), parse.CheckWritable(prefix)))
+	return prefix, dryRun
 }
 
 func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule {

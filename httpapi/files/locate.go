@@ -51,12 +51,13 @@ func sendLocations(
 	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(src.extents, volumes, span)})
 }
 
-// locate returns the holders of a span. It joins neighbouring extents that have the same holders.
+// locate returns the holders of a span. It joins neighbouring extents that have the same holders. A coded extent
+// has none, because no node can read it alone.
 func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span parse.Span) (ranges []api.Location) {
 	holders := map[uint64][]string{}
 	for _, v := range volumes {
 		for _, m := range v.Members {
-			if m.Verified || v.State == messages.VolumeState_OPEN {
+			if !v.Scheme().Coded() && (m.Verified || v.State == messages.VolumeState_OPEN) {
 				holders[v.Id] = append(holders[v.Id], m.Node)
 			}
 		}

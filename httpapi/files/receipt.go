@@ -2,6 +2,7 @@ package files
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strconv"
 
@@ -26,6 +27,10 @@ type Receipt struct {
 	// placement says why no copies are named: the version was "replaced" since, or where
 	// they are is "unknown". Empty: they are named.
 	placement string
+
+	extents       []*messages.Extent // all; empty: not known
+	away          []string           // members that are unreachable or gone
+	erasureWanted model.Scheme       // as in api.FileEncoding
 }
 
 // CopiesWanted is the number of copies of a tier (docs/design.md "Tiers").
@@ -47,6 +52,7 @@ func (r *Receipt) copiesWanted() uint32 {
 type replica struct {
 	worker          string
 	durable, inSync bool
+	fragments       bool // it has some records only as fragments
 }
 
 // replicas reads the copies of a stored file off the rows of its volumes:
@@ -54,22 +60,29 @@ type replica struct {
 //   - a sealed volume: a member is verified against the digest of the whole file, or not there yet;
 //   - an open one of tier 1: the write was acknowledged by every member's fsync;
 //   - of tier 2: by the primary's, and the log does not know how far the others are;
-//   - of tier 3: the primary has it, not yet fsynced.
+//   - of tier 3: the primary has it, not yet fsynced;
+//   - a coded one counts as the number of copies that survives as many losses.
 func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) {
 	for _, v := range volumes {
 		tier := model.Tier(v.Tier)
-		open := v.State == messages.VolumeState_OPEN
+		open, coded := v.State == messages.VolumeState_OPEN, v.Scheme().Coded()
 		durableHere := uint32(0)
 		for i, m := range v.Members {
 			inSync := m.Verified
-			if open {
+			if coded {
+				inSync = holdsCommitted(v, m)
+			} else if open {
 				inSync = i == 0 || tier == model.TierCritical
 			}
 			hardened := inSync && (!open || tier.Synced())
 			if hardened {
 				durableHere++
 			}
-			copies = addReplica(copies, m.Node, hardened, inSync)
+			copies = addReplica(copies, replica{m.Node, hardened, inSync, coded})
+		}
+		if coded {
+			tolerates := v.Tolerates(func(m *messages.VolumeMember) bool { return holdsCommitted(v, m) })
+			durableHere = uint32(max(0, tolerates+1))
 		}
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere
@@ -78,14 +91,15 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 	return copies, durable
 }
 
-func addReplica(copies []replica, worker string, durable, inSync bool) []replica {
+func addReplica(copies []replica, more replica) []replica {
 	for i := range copies {
-		if r := &copies[i]; r.worker == worker {
-			r.durable, r.inSync = r.durable && durable, r.inSync && inSync
+		if r := &copies[i]; r.worker == more.worker {
+			r.durable, r.inSync = r.durable && more.durable, r.inSync && more.inSync
+			r.fragments = r.fragments || more.fragments
 			return copies
 		}
 	}
-	return append(copies, replica{worker, durable, inSync})
+	return append(copies, more)
 }
 
 // Append appends the receipt in the form of docs/api.md "Files".
@@ -121,7 +135,12 @@ func (r *Receipt) Append(dst []byte) []byte {
 		dst = append(dst, `,"placement":`...)
 		dst = render.AppendJSONString(dst, r.placement)
 	}
-	dst = append(dst, `},"replicas":[`...)
+	dst = append(dst, '}')
+	if r.encoded() {
+		text, _ := json.Marshal(r.Encoding()) // it has only strings, numbers and flags
+		dst = append(append(dst, `,"encoding":`...), text...)
+	}
+	dst = append(dst, `,"replicas":[`...)
 	for i, c := range copies {
 		if i > 0 {
 			dst = append(dst, ',')
@@ -132,6 +151,9 @@ func (r *Receipt) Append(dst []byte) []byte {
 		dst = strconv.AppendBool(dst, c.durable)
 		dst = append(dst, `,"in_sync":`...)
 		dst = strconv.AppendBool(dst, c.inSync)
+		if c.fragments {
+			dst = append(dst, `,"fragments":true`...)
+		}
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"volume_ids":[`...)
@@ -158,16 +180,22 @@ func appendETagJSON(dst []byte, row *messages.FileRow) []byte {
 // AnswerReceipt answers a PUT or a copy: 201 for a new path, 200 for a replaced one.
 func AnswerReceipt(c *request.Call, path string, reply *messages.PutReply) error {
 	r := ReceiptOf(path, reply)
-	c.Scratch = r.Append(c.Scratch[:0])
-	c.AnswerJSON(PutStatus(reply))
-	versionHeaders(c, r.row)
+	r.Answer(c, PutStatus(reply))
 	return nil
+}
+
+// Answer sends the receipt as the response.
+func (r *Receipt) Answer(c *request.Call, status int) {
+	c.Scratch = r.Append(c.Scratch[:0])
+	c.AnswerJSON(status)
+	versionHeaders(c, r.row)
 }
 
 // ReceiptOf returns the receipt for a file that was just stored.
 func ReceiptOf(path string, reply *messages.PutReply) Receipt {
 	return Receipt{path: path, row: reply.Row, volumes: reply.Volumes, factor: reply.ReplicationFactor,
 		wanted: reply.CopiesWanted, placement: reply.Placement,
+		extents: reply.Row.GetExtents(), erasureWanted: model.Scheme(reply.ErasureWanted),
 		epoch: model.Epoch{Generation: reply.EpochGeneration, Term: reply.EpochTerm}}
 }
 

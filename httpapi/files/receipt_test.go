@@ -5,7 +5,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/parse"
 	"tiercel/messages"
 )
 
@@ -25,19 +27,19 @@ func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
 		copies  []replica
 	}{
 		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b")}, 2,
-			[]replica{{"a", true, true}, {"b", true, true}}},
+			[]replica{{"a", true, true, false}, {"b", true, true, false}}},
 		{"tier 2 open: only the primary is known", []*messages.VolumeRow{fixtures.OpenVolume(1, 2, "a", "b")}, 1,
-			[]replica{{"a", true, true}, {"b", false, false}}},
+			[]replica{{"a", true, true, false}, {"b", false, false, false}}},
 		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 3, "a")}, 0,
-			[]replica{{"a", false, true}}},
+			[]replica{{"a", false, true, false}}},
 		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1,
-			[]replica{{"a", true, true}, {"b", false, false}}},
+			[]replica{{"a", true, true, false}, {"b", false, false, false}}},
 		{"two volumes on different workers",
 			[]*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b"), fixtures.OpenVolume(2, 1, "a")}, 1,
-			[]replica{{"a", true, true}, {"b", true, true}}},
+			[]replica{{"a", true, true, false}, {"b", true, true, false}}},
 		{"a worker that lacks one of its volumes",
 			[]*messages.VolumeRow{fixtures.OpenVolume(2, 1, "a", "b"), sealed(1, true, false)}, 1,
-			[]replica{{"a", true, true}, {"b", false, false}}},
+			[]replica{{"a", true, true, false}, {"b", false, false, false}}},
 		{"no volume: an empty file", nil, 0, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -63,4 +65,41 @@ func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
 	assert.Contains(t, text(1, 3), `"copies_wanted":3,"copies_durable":1,"limited_by":"license"}`)
 	assert.NotContains(t, text(0, 3), "limited_by")
 	assert.NotContains(t, text(1, 1), "limited_by", "one copy is what the tier wants")
+}
+
+func TestReceipt_FragmentsAreNotCopies(t *testing.T) {
+	v := fixtures.OpenVolume(1, 2, "a", "b", "c", "d", "e", "f")
+	v.Erasure = uint32(model.SchemeOf(4, 2))
+	for i, m := range v.Members {
+		m.Fragment = uint32(i)
+	}
+	r := ReceiptOf("/a", &messages.PutReply{Volumes: []*messages.VolumeRow{v}, Row: &messages.FileRow{
+		Extents: []*messages.Extent{
+			{Volume: 1, RecordBytes: 110, BodyBytes: 400, Encoding: &messages.Encoding{ContentBytes: 600}},
+		},
+	}})
+	assert.Contains(t, string(r.Append(nil)), `"copies_durable":3},`+
+		`"encoding":{"erasure":"4+2","compressed":true,"survives_losses":2,"disk_bytes":660},`+
+		`"replicas":[{"worker_id":"a","durable":true,"in_sync":true,"fragments":true}`)
+	assert.Empty(t, locate(r.extents, r.volumes, parse.Span{To: 600})[0].NodeIDs)
+
+	v.Members = append(v.Members, &messages.VolumeMember{Node: "moved", Fragment: 5, Verified: true},
+		&messages.VolumeMember{Node: "unfinished", Job: 1})
+	r.away, v.Members[1].Damaged = []string{"a"}, true
+	assert.Zero(t, r.Encoding().SurvivesLosses)
+	r.away = []string{"a", "c", "d"}
+	assert.Equal(t, -1, r.Encoding().SurvivesLosses)
+}
+
+func TestReceipt_NamesTheSchemeThatALargeReplicatedRecordAwaits(t *testing.T) {
+	scheme, v := uint32(model.SchemeOf(4, 2)), fixtures.OpenVolume(1, 1, "a", "b", "c")
+	v.ConvertBytes = map[uint32]int64{scheme: 1}
+	r := ReceiptOf("/a", &messages.PutReply{
+		Volumes: []*messages.VolumeRow{v},
+		Row:     &messages.FileRow{Extents: []*messages.Extent{{Volume: 1, BodyBytes: 9}}},
+	})
+	r.noteWanted(scheme, 10)
+	assert.NotContains(t, string(r.Append(nil)), "encoding")
+	r.noteWanted(scheme, 9)
+	assert.Contains(t, string(r.Append(nil)), `"encoding":{"erasure_wanted":"4+2","survives_losses":2}`)
 }

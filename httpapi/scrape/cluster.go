@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -90,6 +91,12 @@ var clusterFamilies = []metrics.Family[*figures]{
 		func(f *figures) int64 { return f.files().Count }),
 	metrics.One("tiercel_cluster_logical_bytes", "Content of all files, counted once.",
 		func(f *figures) int64 { return f.files().LogicalBytes }),
+	byScheme("tiercel_cluster_content_bytes", "Live content, by the lost hosts that it survives now; -1: unreadable.",
+		func(s api.SchemeUse) int64 { return s.ContentBytes }),
+	byScheme("tiercel_cluster_content_disk_bytes", "Space that all copies or fragments of that content take.",
+		func(s api.SchemeUse) int64 { return s.DiskBytes }),
+	metrics.One("tiercel_cluster_unconverted_bytes", "Bytes that do not have the erasure scheme of their rule yet.",
+		func(f *figures) int64 { return admin.EncodingOf(f.reply).UnconvertedBytes }),
 	metrics.Many("tiercel_cluster_dead_bytes", "", "Deleted content that is still on disk, all copies counted.",
 		func(f *figures, emit metrics.Emit) {
 			if space := f.reply.Space; space != nil {
@@ -211,6 +218,14 @@ func byLink(name, help string, read func(api.Link) float64) metrics.Family[*figu
 		for _, status := range f.links {
 			l := links.Describe(status)
 			emit(read(l), l.Name)
+		}
+	})
+}
+
+func byScheme(name, help string, value func(api.SchemeUse) int64) metrics.Family[*figures] {
+	return metrics.Many(name, "scheme survives", help, func(f *figures, emit metrics.Emit) {
+		for _, s := range admin.EncodingOf(f.reply).Schemes {
+			emit(float64(value(s)), cmp.Or(s.Erasure, "replicas"), strconv.Itoa(s.SurvivesLosses))
 		}
 	})
 }

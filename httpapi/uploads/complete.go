@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"net/http"
 	"strconv"
 
 	"tiercel/cluster/model"
@@ -59,22 +60,21 @@ func Complete(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	return files.AnswerReceipt(c, m.target, m.locate(ctx, row))
+	receipt := m.locate(ctx, row)
+	receipt.Answer(c, http.StatusOK)
+	return nil
 }
 
 // locate adds the replicas of the file, if they can be found. The file is stored in any case.
-func (m *completion) locate(ctx context.Context, row *messages.FileRow) *messages.PutReply {
+func (m *completion) locate(ctx context.Context, row *messages.FileRow) files.Receipt {
 	stat, err := files.StatVersion(ctx, m.Env.Gateway, m.tenant, m.target, row.VersionID(), true)
 	switch {
 	case err == nil && stat.Row.Version == row.Version:
-		return &messages.PutReply{
-			Row: stat.Row, Volumes: stat.Volumes, ReplicationFactor: stat.ReplicationFactor,
-			CopiesWanted: stat.CopiesWanted, EpochGeneration: stat.EpochGeneration, EpochTerm: stat.EpochTerm,
-		}
+		return files.CurrentReceipt(m.Call, ctx, m.target, stat)
 	case err == nil && !stat.Unchecked || model.CodeOf(err) == model.CodeNotFound:
-		return &messages.PutReply{Row: row, Placement: "replaced"}
+		return files.ReceiptOf(m.target, &messages.PutReply{Row: row, Placement: "replaced"})
 	}
-	return &messages.PutReply{Row: row, Placement: "unknown"}
+	return files.ReceiptOf(m.target, &messages.PutReply{Row: row, Placement: "unknown"})
 }
 
 func readCompletion(c *request.Call) (*completion, error) {

@@ -2,11 +2,14 @@ package edge
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
+	"tiercel/store/codec"
 )
 
 // maxCachedRuleBytes limits the memory of a ruleCache, which counts cachedRuleBytes for each rule and its texts.
@@ -94,4 +97,142 @@ func (c *Client) SetEncoding(ctx context.Context, set *messages.SetEncoding) (ex
 // checkRule makes the checks of a rule that do not need the catalog.
 func (c *Client) checkRule(ctx context.Context, set *messages.SetEncoding) error {
 	return encoding.Check(set)
+}
+
+// An estimate lists at most estimatePages pages of files, and reads one block for each of its samples.
+const (
+	estimatePages   = 10
+	estimateSamples = 64
+)
+
+// EstimateEncoding is a dry run of SetEncoding. It returns the disk space of the current files with the rule's prefix,
+// now and if they were written after the change. The samples are evenly spaced over their content.
+func (c *Client) EstimateEncoding(ctx context.Context, set *messages.SetEncoding) (*messages.EncodingEstimate, error) {
+	if err := c.checkRule(ctx, set); err != nil {
+		return nil, err
+	}
+	after, err := c.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ENCODING, Tenant: set.Tenant, Prefix: "/",
+		Encoding: set,
+	})
+	if err != nil {
+		return nil, err
+	}
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e := &estimate{client: c, tenant: set.Tenant, rules: after.Encoding.GetRules(), cluster: status.Cluster}
+	if err := e.list(ctx, set.Rule.Prefix); err != nil {
+		return nil, err
+	}
+	for i := uint64(0); i < estimateSamples && e.sum.ContentBytes > 0; i++ {
+		err := e.sample(ctx, e.sum.ContentBytes*(2*i+1)/(2*estimateSamples))
+		if err != nil && model.CodeOf(err) != model.CodeNotFound { // not_found: it was deleted or moved meanwhile
+			return nil, err
+		}
+	}
+	weight := float64(e.sum.ContentBytes) / max(1, e.samples)
+	e.sum.DiskBytes, e.sum.DiskBytesAfter = uint64(e.now*weight), uint64(e.after*weight)
+	return &e.sum, nil
+}
+
+// estimate is the state of EstimateEncoding.
+type estimate struct {
+	client  *Client
+	tenant  string
+	rules   []*messages.EncodingRule // after the change
+	cluster *messages.ClusterRow
+	sum     messages.EncodingEstimate
+
+	paths  []string
+	starts []uint64 // of each file in the content of all
+
+	path    string // of the previous sample
+	stat    *messages.StatReply
+	extents []*messages.Extent
+
+	samples, now, after float64 // sums over the samples of 1, and of the bytes on disk for each byte of content
+}
+
+func (e *estimate) list(ctx context.Context, prefix string) error {
+	next := ""
+	for range estimatePages {
+		page, err := e.client.List(ctx,
+			&messages.List{Tenant: e.tenant, Prefix: prefix, After: next, Limit: model.MaxListLimit})
+		if err != nil {
+			return err
+		}
+		for _, f := range page.Files {
+			e.paths, e.starts = append(e.paths, f.Path), append(e.starts, e.sum.ContentBytes)
+			e.sum.Files++
+			e.sum.ContentBytes += f.Row.SizeBytes
+		}
+		if next = page.Next; next == "" {
+			return nil
+		}
+	}
+	e.sum.Partial = true
+	return nil
+}
+
+// sample adds the record at a position in the content of all files.
+func (e *estimate) sample(ctx context.Context, at uint64) error {
+	following, _ := slices.BinarySearch(e.starts, at+1)
+	if path := e.paths[following-1]; path != e.path {
+		stat, err := e.client.Stat(ctx, e.tenant, path, true)
+		if err != nil {
+			return err
+		}
+		extents, err := e.client.Extents(ctx, e.tenant, path, stat.Row)
+		if err != nil {
+			return err
+		}
+		e.path, e.stat, e.extents = path, stat, extents
+	}
+	at -= e.starts[following-1]
+	for _, x := range e.extents {
+		if at < x.ContentBytes() {
+			return e.addRecord(ctx, x, at)
+		}
+		at -= x.ContentBytes()
+	}
+	return nil // a shorter file has replaced it
+}
+
+// addRecord adds a record, assuming that all of it compresses like the block at a position.
+func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64) error {
+	i := slices.IndexFunc(e.stat.Volumes, func(v *messages.VolumeRow) bool { return v.Id == x.Volume })
+	if i < 0 {
+		return nil // it has just been moved
+	}
+	v, rule, body := e.stat.Volumes[i], encoding.For(e.rules, e.path), x.ContentBytes()
+	if rule.GetCompress() && !e.stat.Row.NeedsCustomerKey() {
+		from := at - at%codec.BlockBytes
+		block, err := e.client.ReadExtent(ctx, x, from, min(from+codec.BlockBytes, body), nil)
+		if err != nil {
+			return err
+		}
+		packed, _, err := codec.Encode(slices.Clone(block), codec.Options{Compress: true})
+		if err != nil {
+			return err
+		}
+		e.sum.SampledBytes += uint64(len(block))
+		body = body * uint64(len(packed)) / uint64(len(block))
+	}
+	if rule.GetEncrypt() {
+		body = uint64(codec.Bound(int(body)))
+	}
+	scheme, members := model.Replicated, len(v.Members)
+	if s := model.Scheme(rule.GetErasure()); body >= e.cluster.GetSettings().GetErasureMinBytes() &&
+		tier.AllowsScheme(e.cluster.GetTiers(), model.Tier(v.Tier), int(e.cluster.GetReplicationFactor()), s) {
+		scheme, members = s, s.Fragments()
+	} else if v.Scheme().Coded() {
+		members = int(e.stat.CopiesWanted)
+	}
+	header := x.RecordBytes - v.Scheme().MemberBytes(x.BodyBytes)
+	e.samples++
+	e.now += float64(x.RecordBytes) * float64(len(v.Members)) / float64(x.ContentBytes())
+	e.after += float64(header+scheme.MemberBytes(body)) * float64(members) / float64(x.ContentBytes())
+	return nil
 }

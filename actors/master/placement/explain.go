@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -71,6 +72,14 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	}
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
 	ranking := rules.RankingOf(rules.Rank(workers, cluster.GetTiers(), weights))
+	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
+		members, fallback := explainCoded(r.Volumes, m, cluster, workers, ranking)
+		if r.Fallback = fallback; fallback == "" {
+			r.Erasure, r.Chosen = m.Erasure, members
+			req.Bytes, req.Copies = scheme.MemberBytes(m.Bytes), scheme.Fragments()
+		}
+	}
+	r.Volumes = slices.DeleteFunc(r.Volumes, func(v *messages.VolumeRow) bool { return v.Erasure != r.Erasure })
 	var judged []rules.Evaluation
 	if len(r.Chosen) > 0 {
 		judged = rules.Explain(req, r.Chosen, workers, ranking)
@@ -85,4 +94,31 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		})
 	}
 	ctx.ReplyBulk(r)
+}
+
+// explainCoded returns the members of a coded volume that could take a write, or why it would go to replicas. A write
+// without a size counts as a large one.
+func explainCoded(
+	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, workers []rules.Worker,
+	ranking rules.Ranking,
+) (members []string, fallback string) {
+	t, scheme := model.Tier(m.Tier), model.Scheme(m.Erasure)
+	switch least := cluster.GetSettings().GetErasureMinBytes(); {
+	case m.Bytes > 0 && m.Bytes < least:
+		return nil, fmt.Sprintf("records below %d bytes stay replicated", least)
+	case !tier.AllowsScheme(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()), scheme):
+		return nil, fmt.Sprintf("tier %d does not allow %s", t, scheme)
+	case !license.Of(cluster.GetLicense()).Replicates(t):
+		return nil, fmt.Sprintf("the licence allows only one copy in tier %d", t)
+	}
+	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {
+		return usable[i].Nodes(), ""
+	}
+	fast := slices.DeleteFunc(slices.Clone(workers), func(w rules.Worker) bool { return w.Slow != "" })
+	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
+	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
+		return nil, fmt.Sprintf("%s needs %d hosts, and only %d can take it now; it is converted later",
+			scheme, req.Copies, len(members))
+	}
+	return members, ""
 }

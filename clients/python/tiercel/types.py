@@ -19,7 +19,7 @@ class TierState:
     asked: int
     achieved: int
     copies_wanted: int
-    copies_durable: int
+    copies_durable: int  # of erasure-coded content: the copies that survive as many losses
     limited_by: Optional[str] = None  # "license", if that is why there are fewer copies
     placement: Optional[str] = None  # why no copies are named: "replaced" or "unknown"
 
@@ -31,6 +31,7 @@ class Replica:
     worker_id: str
     durable: bool
     in_sync: bool
+    fragments: bool = False  # it has fragments of erasure-coded content, and no full copy
 
 
 @dataclass(frozen=True)
@@ -47,6 +48,7 @@ class Receipt:
     replicas: Tuple[Replica, ...]
     volume_ids: Tuple[int, ...]
     modified_at: datetime
+    encoding: Optional[Mapping[str, Any]] = field(default=None, hash=False)  # as in the API; None for plain replicas
 
     @classmethod
     def of(cls, wire: Mapping[str, Any]) -> Receipt:
@@ -66,7 +68,10 @@ class Receipt:
                 tier.get("limited_by"),
                 tier.get("placement"),
             ),
-            replicas=tuple(Replica(r["worker_id"], r["durable"], r["in_sync"]) for r in wire["replicas"]),
+            replicas=tuple(
+                Replica(r["worker_id"], r["durable"], r["in_sync"], r.get("fragments", False)) for r in wire["replicas"]
+            ),
+            encoding=wire.get("encoding"),
             volume_ids=tuple(wire["volume_ids"]),
             modified_at=parse_time(wire["modified_at"]),
         )

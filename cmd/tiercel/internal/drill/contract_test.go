@@ -62,6 +62,10 @@ var prepare = map[string]func(*contract) []string{
 		w.must("PUT", "/files/locked/2026.log", "x")
 		return nil
 	},
+	"removeEncoding": func(w *contract) []string {
+		w.must("PUT", "/encoding", `{"prefix":"/datasets/","compress":true}`)
+		return nil
+	},
 	"removeLifecycle": func(w *contract) []string {
 		w.must("PUT", "/lifecycle", `{"prefix":"/cache/","evict":true}`)
 		return nil

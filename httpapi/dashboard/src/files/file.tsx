@@ -1,6 +1,7 @@
 import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import { bytes, plural, tierName, time } from "../format";
+import { encodingFacts } from "../pages/encoding";
 import { Preview } from "../preview/view";
 import { href } from "../route";
 import { Action, Card, Facts, Loaded, Noted, Page } from "../ui";
@@ -45,7 +46,8 @@ export function FilePage(file: FileRef) {
                 of={{
                   Size: <Noted note={plural(r.size_bytes, "byte")}>{bytes(r.size_bytes)}</Noted>,
                   Tier: tierName(r.tier.asked),
-                  "Durable copies": readable(file) && `${r.tier.copies_durable} of ${r.tier.copies_wanted}`,
+                  ...(!r.encoding?.erasure && {"Durable copies": readable(file) && `${r.tier.copies_durable} of ${r.tier.copies_wanted}`}),
+...encodingFacts(r.encoding),
                   Modified: time(r.modified_at),
                   CRC32C: <span class="id">{r.checksum_crc32c}</span>,
                 }}

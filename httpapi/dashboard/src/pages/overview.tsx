@@ -6,6 +6,7 @@ import { bytes, count, messageOf, plural, time, until } from "../format";
 import { Action, Badge, Card, Icon, Loaded, Page, Prose, Stat, WorkerLink, type Question } from "../ui";
 import { Capacity } from "./capacity";
 import { TrafficCharts } from "./charts";
+import { Schemes } from "./encoding";
 import { Redundancy } from "./redundancy";
 
 type Status = Schema<"ClusterStatus">;
@@ -24,6 +25,7 @@ export function Overview() {
               <Capacity status={status} />
               <Redundancy />
             </div>
+{status.encoding && <Schemes of={status.encoding} />}
           </>
         )}
       </Loaded>

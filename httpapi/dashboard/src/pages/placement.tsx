@@ -21,6 +21,7 @@ import {
   WorkerLink,
   type Column,
 } from "../ui";
+import { encodingFacts, storedAs } from "./encoding";
 
 type Explanation = Schema<"Explanation">;
 
@@ -70,6 +71,7 @@ function Explained() {
                   Size: bytes(e.current.size_bytes),
                   Version: e.current.version,
                   Tier: <Noted note={e.current.tier_reason}>{tierName(e.current.tier)}</Noted>,
+...encodingFacts(e.current.encoding),
                 }}
               />
               <Volumes label="Volumes of the file" volumes={e.current.volumes} />
@@ -79,7 +81,8 @@ function Explained() {
             <Facts
               of={{
                 Tier: <Noted note={e.tier_reason}>{tierName(e.tier)}</Noted>,
-                Copies: `${e.copies}, at least ${e.min_copies}`,
+                ...(e.rule && {"Stored as": <Noted note={e.fallback}>{storedAs(e.erasure, e.rule.compress, e.rule.encrypt)}</Noted>}),
+...(!e.erasure && {Copies: `${e.copies}, at least ${e.min_copies}`}),
                 "Choice, primary first": e.choice.length
                   ? e.choice.map((id) => (
                       <div>
@@ -102,7 +105,7 @@ function Explained() {
   );
 }
 
-function Scores({ of: { workers, weights } }: { of: Explanation }) {
+function Scores({ of: { workers, weights, erasure } }: { of: Explanation }) {
   const rows = workers.toSorted((a, b) => Number(b.chosen) - Number(a.chosen) || b.score - a.score);
   return (
     <Card
@@ -124,7 +127,7 @@ function Scores({ of: { workers, weights } }: { of: Explanation }) {
           ["Outcome", (w) => <Badge state={w.chosen ? "chosen" : w.refusal ? "refused" : "eligible"} />],
           [
             "Reason",
-            (w) => <Noted note={w.detail}>{w.refusal ? words(w.refusal) : w.place && `Copy ${w.place}`}</Noted>,
+            (w) => <Noted note={w.detail}>{w.refusal ? words(w.refusal) : w.place && `${erasure ? "Fragment" : "Copy"} ${w.place}`}</Noted>,
             "prose",
           ],
         ]}
@@ -140,9 +143,9 @@ function Volumes({ label, volumes }: { label: string; volumes: Schema<"PlacedVol
       rows={volumes}
       empty="The file is in no volume."
       columns={[
-        ["Volume", (v) => <Noted note={v.state}>{v.volume_id}</Noted>],
+        ["Volume", (v) => <Noted note={v.erasure ? `${v.state}, ${v.erasure}` : v.state}>{v.volume_id}</Noted>],
         [
-          "Copies",
+          volumes.some((v) => v.erasure) ? "Members" : "Copies",
           (v) =>
             v.members.map((m) => (
               <Noted note={m.cause}>

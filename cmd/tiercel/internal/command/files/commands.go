@@ -6,6 +6,7 @@ import "tiercel/cmd/tiercel/internal/cli"
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		putCommand(), getCommand(), lsCommand(), rmCommand(), relocateCommand(false), relocateCommand(true),
-		releaseCommand(), versioningCommand(), rollbackCommand(), lockCommand(), lifecycleCommand(), uploadsCommand(),
+		releaseCommand(), versioningCommand(), rollbackCommand(), lockCommand(), lifecycleCommand(), encodingCommand(),
+		uploadsCommand(),
 	}
 }

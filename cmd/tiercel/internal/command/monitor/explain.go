@@ -74,15 +74,37 @@ func (e *explanation) print(out io.Writer) {
 		fmt.Fprintf(out, "%s is on %s\nversion %d, %s, tier %d: %s\n", e.Path,
 			cmp.Or(replicasOf(members), "no worker: it has no content"), now.Version,
 			cli.Bytes(now.SizeBytes), now.Tier, now.TierReason)
+		printFileEncoding(out, now.Encoding)
 		if slices.ContainsFunc(now.Volumes, e.stranded) {
 			fmt.Fprintln(out, "warning: it may be unreadable, because no healthy worker has some of its content")
 		}
 		printPlaced(out, now.Volumes)
 	}
 	fmt.Fprintf(out, "\na new write would get\ntier    %d: %s\n", e.Tier, e.TierReason)
-	fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
+	if e.Rule != nil {
+		fmt.Fprintf(out, "rule    %s: %s\n", e.Rule.Prefix, cli.EncodingText(*e.Rule))
+	}
+	if e.Fallback != "" {
+		fmt.Fprintln(out, "scheme  replicas: "+e.Fallback)
+	}
+	if e.Erasure != "" {
+		fmt.Fprintf(out, "scheme  %s on %d hosts; small records get %d copies\n\n", e.Erasure, len(e.Choice), e.Copies)
+	} else {
+		fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
+	}
 	e.printWorkers(out)
 	e.printOpen(out)
+}
+
+func printFileEncoding(out io.Writer, e *api.FileEncoding) {
+	if e == nil {
+		return
+	}
+	form := cli.EncodingText(api.EncodingRule{Erasure: e.Erasure, Compress: e.Compressed, Encrypt: e.Encrypted})
+	fmt.Fprintf(out, "%s: %s on disk, %s\n", form, cli.Bytes(e.DiskBytes), cli.Survives(e.SurvivesLosses))
+	if e.ErasureWanted != "" {
+		fmt.Fprintf(out, "its replicated records await conversion to %s; see 'tiercel jobs'\n", e.ErasureWanted)
+	}
 }
 
 // printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
@@ -148,7 +170,7 @@ func (e *explanation) printOpen(out io.Writer) {
 	}
 }
 
-// stranded reports whether all workers with a copy of a volume are down.
+// stranded reports whether too few workers of a volume are up to read it.
 func (e *explanation) stranded(v api.PlacedVolume) bool {
 	down := 0
 	for _, k := range e.Workers {
@@ -157,7 +179,8 @@ func (e *explanation) stranded(v api.PlacedVolume) bool {
 			down++
 		}
 	}
-	return down == len(v.Members)
+	scheme, _ := model.ParseScheme(v.Erasure) // model.Replicated if it has none
+	return len(v.Members)-down < scheme.Data()
 }
 
 func isMember(members []api.VolumeMember, worker string) bool {
@@ -188,6 +211,9 @@ func replicasOf(members []api.VolumeMember) string {
 // printPlaced shows volumes and why they are where they are.
 func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 	for _, v := range volumes {
+		if v.Erasure != "" {
+			v.State += ", " + v.Erasure
+		}
 		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(v.Members))
 		if v.Decision != "" {
 			fmt.Fprintln(out, "    because: "+v.Decision)

@@ -78,6 +78,7 @@ func (s clusterStatus) table() string {
 	} else {
 		row("files", "unknown")
 	}
+	printEncoding(row, s.Encoding)
 	if space := s.Space; space != nil {
 		row("space", "%s dead, %s of it pinned", cli.Bytes(space.DeadBytes),
 			cli.Bytes(space.PinnedBytes))
@@ -188,4 +189,21 @@ func licenseLine(d *api.License) string {
 		line += " (development)"
 	}
 	return line
+}
+
+// printEncoding prints the content by scheme, if any of it is or should be erasure-coded.
+func printEncoding(row func(name, format string, args ...any), e *api.StatusEncoding) {
+	coded := func(s api.SchemeUse) bool { return s.Erasure != "" }
+	if e == nil || e.UnconvertedBytes == 0 && !slices.ContainsFunc(e.Schemes, coded) {
+		return
+	}
+	name := "encoding"
+	for _, s := range e.Schemes {
+		row(name, "%s: %s of content, %s on disk, %s", cmp.Or(s.Erasure, "replicas"), cli.Bytes(s.ContentBytes),
+			cli.Bytes(s.DiskBytes), cli.Survives(s.SurvivesLosses))
+		name = ""
+	}
+	if e.UnconvertedBytes > 0 {
+		row(name, "%s await conversion to the scheme of their rule; see 'tiercel jobs'", cli.Bytes(e.UnconvertedBytes))
+	}
 }

@@ -1,0 +1,27 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestEncodingSet_SendsTheRuleAndWarnsOfGapsInEncryption(t *testing.T) {
+	const rules = `{"tenant":"default","rules":[{"prefix":"/","encrypt":true},{"prefix":"/a/b/","compress":true}]}`
+	c := newShell(t)
+	c.server.Say("GET /encoding", said(rules))
+	c.server.Say("PUT /encoding", said(rules))
+	for _, x := range []struct{ line, body, warning string }{
+		{"--erasure 4+2 --compress", `"erasure":"4+2","compress":true`, "no longer encrypted"},
+		{"--erasure none --encrypt", `"encrypt":true`, "/a/b/ has its own rule"},
+	} {
+		assert.Contains(t, c.must(strings.Fields("encoding set /a "+x.line)...), x.warning)
+		assert.JSONEq(t, `{"prefix":"/a/",`+x.body+"}", c.server.Asked[len(c.server.Asked)-1].Body)
+	}
+	for line, want := range map[string]string{
+		"": "give --erasure", "--erasure 6": "such as 4+2", "--key-name k": "needs --encrypt",
+	} {
+		assert.Contains(t, c.run(strings.Fields("encoding set /a "+line)...).stderr, want)
+	}
+}

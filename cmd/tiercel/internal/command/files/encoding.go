@@ -1,0 +1,180 @@
+package files
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+func encodingCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:   "encoding",
+		Short: "Erasure-code, compress or encrypt files by prefix",
+		Long: `Shows the encoding rules of a tenant. A rule says how the files with a prefix are stored.
+The rule with the longest prefix applies as a whole. Without a rule, files are replicated.`,
+		Example: "  tiercel encoding set /models --erasure 4+2 --compress\n  tiercel encoding",
+	}, listEncoding, setEncodingCommand(), removeEncodingCommand(), cli.Tenant(&cli.Command{
+		Use:     "ls [PREFIX]",
+		Short:   "List the encoding rules",
+		Long:    "Lists all rules of the tenant, or those at and below PREFIX.\n\n" + prefixHelp,
+		Example: "  tiercel encoding ls\n  tiercel encoding ls /models",
+	}, listEncoding))
+}
+
+func listEncoding(c *cli.Call) (err error) {
+	prefix := "/"
+	if len(c.Args) > 0 {
+		if prefix, err = rulePrefix(c.Args[0]); err != nil {
+			return err
+		}
+	}
+	list, err := c.Conn.Encoding(c.Context(), prefix)
+	if err != nil || c.JSON || len(list.Rules) == 0 {
+		return c.Result(list, err, "The tenant %s has no encoding rules under %s; see 'tiercel encoding set --help'.\n",
+			list.Tenant, prefixArgument(prefix))
+	}
+	for row, rule := range cli.Table(c, "TENANT\tPREFIX\tSTORED AS", list.Rules) {
+		row(list.Tenant, prefixArgument(rule.Prefix), cli.EncodingText(rule))
+	}
+	return nil
+}
+
+func setEncodingCommand() *cli.Command {
+	var rule api.EncodingRule
+	var dryRun bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "set PREFIX",
+		Short: "Create or replace the encoding rule of a prefix",
+		Long: `Replaces the whole rule of PREFIX. It inherits nothing from rules with a shorter prefix.
+
+The scheme K+M needs K+M hosts, survives the loss of M, and stores (K+M)/K bytes for each
+byte. Small files stay replicated. Existing files are converted to the scheme in the
+background. Compression and encryption apply to new files.
+
+` + prefixHelp,
+		Example: `  tiercel encoding set /models --erasure 4+2 --compress --dry-run
+  tiercel encoding set / --encrypt
+  tiercel encoding set /models/hot --erasure none`,
+	}, func(c *cli.Call) error { return setEncoding(c, rule, dryRun) })
+	flags := cmd.Flags()
+	flags.StringVar(&rule.Erasure, "erasure", "", "erasure-code with this `SCHEME`, such as 4+2; none: use replicas")
+	flags.BoolVar(&rule.Compress, "compress", false, "compress tensors and text")
+	flags.BoolVar(&rule.Encrypt, "encrypt", false, "encrypt with a key from the servers' keyring")
+	flags.StringVar(&rule.KeyName, "key-name", "", "with --encrypt: use the key with this `NAME`")
+	flags.BoolVar(&dryRun, "dry-run", false, "only check the rule, and estimate the saving from a sample")
+	cli.CompleteFlag(cmd, "erasure", "4+2", "none")
+	return cmd
+}
+
+func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
+	switch _, bad := model.ParseScheme(rule.Erasure); {
+	case rule.KeyName != "" && !rule.Encrypt:
+		return cli.Usagef("--key-name needs --encrypt")
+	case rule == api.EncodingRule{}:
+		return cli.Usagef("give --erasure, --compress or --encrypt; '--erasure none' alone stores plain replicas")
+	case rule.Erasure == "none":
+		rule.Erasure = ""
+	case rule.Erasure != "" && bad != nil:
+		return cli.Usagef("--erasure: %s", tiercel.Message(bad))
+	}
+	if rule.Prefix, err = rulePrefix(c.Args[0]); err != nil {
+		return err
+	}
+	old, err := c.Conn.Encoding(c.Context(), "")
+	if err != nil {
+		return err
+	}
+	summary := changeText(rule.Prefix, applyingRule(old, rule.Prefix), rule)
+	for _, r := range old.Rules {
+		if rule.Encrypt && !r.Encrypt && r.Prefix != rule.Prefix && strings.HasPrefix(r.Prefix, rule.Prefix) {
+			summary += fmt.Sprintf("warning: %s has its own rule, which does not encrypt\n", prefixArgument(r.Prefix))
+		}
+	}
+	if dryRun {
+		estimate, err := c.Conn.EncodingEstimate(c.Context(), rule)
+		return c.Result(estimate, err, "%s%s", summary, estimateTable(estimate))
+	}
+	rules, err := c.Conn.SetEncoding(c.Context(), rule)
+	return c.Result(rules, err, "%s", summary)
+}
+
+func removeEncodingCommand() *cli.Command {
+	var dryRun bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "rm PREFIX",
+		Short: "Remove the encoding rule of a prefix",
+		Long: `Removes the rule of PREFIX. The rule with the next shorter prefix then applies. Erasure-coded
+files may be converted back to replicas, which need more space: try --dry-run first. Existing
+files stay compressed and encrypted.
+
+` + prefixHelp,
+		Example: "  tiercel encoding rm /models --dry-run",
+	}, func(c *cli.Call) error {
+		prefix, err := rulePrefix(c.Args[0])
+		if err != nil {
+			return err
+		}
+		rules, err := c.Conn.Encoding(c.Context(), "")
+		if err != nil {
+			return err
+		}
+		old := applyingRule(rules, prefix)
+		summary := changeText(prefix, old, applyingRule(rules, prefix[:len(prefix)-1]))
+		if dryRun {
+			estimate, err := c.Conn.RemoveEncodingEstimate(c.Context(), prefix)
+			return c.Result(estimate, err, "%s%s", summary, estimateTable(estimate))
+		}
+		return c.Result(old, c.Conn.RemoveEncoding(c.Context(), prefix), "removed the rule\n%s", summary)
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only estimate the disk space under the remaining rules")
+	return cmd
+}
+
+// applyingRule returns the rule with the longest prefix of a path, or the zero rule.
+func applyingRule(list api.EncodingRules, path string) (rule api.EncodingRule) {
+	for _, r := range list.Rules {
+		if strings.HasPrefix(path, r.Prefix) {
+			rule = r
+		}
+	}
+	return rule
+}
+
+// changeText says what it means for a prefix that one rule applies in place of another.
+func changeText(prefix string, old, rule api.EncodingRule) string {
+	text := fmt.Sprintf("%s: %s (before: %s)\n", prefixArgument(prefix), cli.EncodingText(rule), cli.EncodingText(old))
+	if rule.Erasure != old.Erasure {
+		text += "Existing large files are converted to " + cmp.Or(rule.Erasure, "replicas") + "; see 'tiercel jobs'.\n"
+	}
+	if rule.Compress && !old.Compress || rule.Encrypt && !old.Encrypt {
+		text += "Compression and encryption apply only to new files.\n"
+	}
+	if old.Encrypt && !rule.Encrypt {
+		text += "warning: new files with this prefix are no longer encrypted\n"
+	}
+	return text
+}
+
+func estimateTable(e api.EncodingEstimate) string {
+	var b strings.Builder
+	row, more := cli.RowPrinter(&b, 10), ""
+	if e.Partial {
+		more = "; further files were not counted"
+	}
+	row("content", "%s in %s%s", cli.Bytes(e.ContentBytes), cli.Count(e.Files, "file"), more)
+	if e.DiskBytes > 0 {
+		row("on disk", "about %s now, %s if written after this change", cli.Bytes(e.DiskBytes),
+			cli.Bytes(e.DiskBytesAfter))
+		name, bytes := "saving", e.SavedBytes
+		if bytes < 0 {
+			name, bytes = "growth", -bytes
+		}
+		row(name, "%s (%.0f%%)", cli.Bytes(bytes), 100*float64(bytes)/float64(e.DiskBytes))
+	}
+	return b.String() + "Dry run: nothing was changed.\n"
+}

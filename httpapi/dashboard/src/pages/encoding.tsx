@@ -1,0 +1,42 @@
+import type { Schema } from "../api/types";
+import { bytes, plural } from "../format";
+import { Card, Noted, Table } from "../ui";
+
+export const storedAs = (erasure?: string, compressed?: boolean, encrypted?: boolean) =>
+  [erasure ? `Erasure ${erasure}` : "Replicas", compressed && "compressed", encrypted && "encrypted"]
+    .filter(Boolean)
+    .join(", ");
+
+const survives = (losses: number) => (losses < 0 ? "Unreadable" : plural(losses, "lost host"));
+
+export const encodingFacts = (e?: Schema<"FileEncoding">) =>
+  e && {
+    "Stored as": (
+      <Noted note={e.erasure_wanted && `awaits conversion to ${e.erasure_wanted}`}>
+        {storedAs(e.erasure, e.compressed, e.encrypted)}
+      </Noted>
+    ),
+    "Survives now": survives(e.survives_losses),
+    "On disk": bytes(e.disk_bytes),
+  };
+
+export function Schemes({ of: { schemes, unconverted_bytes } }: { of: Schema<"StatusEncoding"> }) {
+  return (
+    <Card
+      title="How content is stored"
+      about={unconverted_bytes > 0 && `${bytes(unconverted_bytes)} await conversion to the scheme of their rule.`}
+    >
+      <Table
+        label="Content by scheme"
+        rows={schemes}
+        empty="There is no content yet."
+        columns={[
+          ["Scheme", (s) => storedAs(s.erasure)],
+          ["Survives now", (s) => survives(s.survives_losses)],
+          ["Content", (s) => bytes(s.content_bytes), "number"],
+          ["On disk", (s) => bytes(s.disk_bytes), "number"],
+        ]}
+      />
+    </Card>
+  );
+}

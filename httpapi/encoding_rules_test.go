@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/encoding"
+	"tiercel/messages"
+)
+
+func (g *fakeGateway) EncodingRules(context.Context, string) ([]*messages.EncodingRule, error) {
+	return g.encodings, nil
+}
+
+func (g *fakeGateway) SetEncoding(_ context.Context, set *messages.SetEncoding) (bool, error) {
+	existed := encoding.At(g.encodings, set.Rule.Prefix) != nil
+	g.encodings = encoding.After(g.encodings, set).Rules
+	return existed, nil
+}
+
+func (g *fakeGateway) EstimateEncoding(context.Context, *messages.SetEncoding) (*messages.EncodingEstimate, error) {
+	return &messages.EncodingEstimate{DiskBytes: 15, DiskBytesAfter: 30}, nil
+}
+
+func TestEncoding_ARuleIsTriedSetAndRemoved(t *testing.T) {
+	w := inMemory(t, Config{})
+	send := func(method, query, body string) string {
+		return string(w.do(method, storageURL+"/encoding"+query, strings.NewReader(body)).body)
+	}
+	const rule = `{"prefix":"/m/","erasure":"4+2","compress":true,"encrypt":true,"key_name":"k"}`
+	assert.Contains(t, send("PUT", "?dry_run=true", rule), `"saved_bytes":-15`)
+	for _, bad := range []string{`"erasure":"4"`, `"erasure":4`, `"erasure":"4+9"`, `"encrypt":1`, `"encrypted":true`} {
+		assert.Contains(t, send("PUT", "", `{"prefix":"/m/",`+bad+`}`), "invalid_argument")
+	}
+	assert.Empty(t, w.gw.encodings)
+	assert.JSONEq(t, `{"tenant":"default","rules":[`+rule+`]}`, send("PUT", "", rule))
+	assert.JSONEq(t, `{"tenant":"default","rules":[]}`, send("GET", "?prefix=/d", ""))
+	assert.Contains(t, send("DELETE", "?prefix=/m/&dry_run", ""), "saved_bytes")
+	assert.Contains(t, send("DELETE", "?prefix=/m&dry_run", ""), "not_found")
+	assert.Empty(t, send("DELETE", "?prefix=/m/", ""))
+	assert.Contains(t, send("DELETE", "", `{"prefix":"/m/"}`), "not_found")
+}

@@ -1,0 +1,97 @@
+package files
+
+import (
+	"cmp"
+	"strings"
+
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// ListEncoding answers GET /encoding?prefix= with the tenant's rules.
+func ListEncoding(c *request.Call) error {
+	page, err := firstPage(c)
+	if err != nil {
+		return err
+	}
+	rules, err := c.Env.Gateway.EncodingRules(c.Context(), page.Tenant)
+	if err != nil {
+		return err
+	}
+	out := api.EncodingRules{Tenant: page.Tenant, Rules: []api.EncodingRule{}}
+	for _, r := range rules {
+		if strings.HasPrefix(r.Prefix, page.Prefix) {
+			out.Rules = append(out.Rules, RuleOf(r))
+		}
+	}
+	return c.AnswerValue(out)
+}
+
+// RuleOf returns the JSON form of an encoding rule.
+func RuleOf(r *messages.EncodingRule) api.EncodingRule {
+	return api.EncodingRule{
+		Prefix: r.Prefix, Erasure: model.Scheme(r.Erasure).String(), Compress: r.Compress, Encrypt: r.Encrypt,
+		KeyName: r.KeyName,
+	}
+}
+
+// SetEncoding answers PUT /encoding?dry_run= with the tenant's rules after the change, or with an estimate.
+func SetEncoding(c *request.Call) error {
+	f := c.ReadObject("prefix", "erasure", "compress", "encrypt", "key_name")
+	prefix, dryRun := readRulePrefix(c, f)
+	set := &messages.SetEncoding{Tenant: c.Tenant(), Rule: &messages.EncodingRule{
+		Prefix: prefix, Compress: f.Flag("compress"), Encrypt: f.Flag("encrypt"), KeyName: f.Text("key_name"),
+	}}
+	if text := f.Text("erasure"); text != "" {
+		scheme, err := model.ParseScheme(text)
+		set.Rule.Erasure = uint32(scheme)
+		f.Check(err)
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	if dryRun {
+		return answerEstimate(c, set)
+	}
+	if _, err := c.Env.Gateway.SetEncoding(c.Context(), set); err != nil {
+		return err
+	}
+	return ListEncoding(c)
+}
+
+// RemoveEncoding answers DELETE /encoding?prefix=&dry_run=: 204, or 200 with an estimate for the remaining rules.
+func RemoveEncoding(c *request.Call) error {
+	prefix, dryRun, err := readRemovedPrefix(c)
+	if err != nil {
+		return err
+	}
+	set := &messages.SetEncoding{Tenant: c.Tenant(), Rule: &messages.EncodingRule{Prefix: prefix}, Remove: true}
+	missing := model.Errorf(model.CodeNotFound, "remove encoding rule",
+		"no rule has the prefix %q; 'tiercel encoding ls' and GET /encoding list the rules", parse.Clip(prefix))
+	if dryRun {
+		if rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant); encoding.At(rules, prefix) == nil {
+			return cmp.Or[error](err, missing)
+		}
+		return answerEstimate(c, set)
+	}
+	if existed, err := c.Env.Gateway.SetEncoding(c.Context(), set); err != nil || !existed {
+		return cmp.Or[error](err, missing)
+	}
+	return c.AnswerEmpty(nil)
+}
+
+func answerEstimate(c *request.Call, set *messages.SetEncoding) error {
+	e, err := c.Env.Gateway.EstimateEncoding(c.Context(), set)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(api.EncodingEstimate{
+		DryRun: true, Files: int64(e.Files), ContentBytes: int64(e.ContentBytes), Partial: e.Partial,
+		SampledBytes: int64(e.SampledBytes), DiskBytes: int64(e.DiskBytes), DiskBytesAfter: int64(e.DiskBytesAfter),
+		SavedBytes: int64(e.DiskBytes) - int64(e.DiskBytesAfter),
+	})
+}
