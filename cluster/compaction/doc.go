@@ -3,11 +3,13 @@
 // master's compactor moves their readable content and drops them.
 //
 // It has no state: the same rows and settings give the same choice. It leaves out volumes that could not be emptied.
-// Imports cluster/model, cluster/placement (which disks are short of space) and messages.
+// Imports cluster/license, cluster/model, cluster/placement (which disks are short of space), cluster/tier and
+// messages.
 //
 // space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
+// target.go says which scheme a moved record gets, and conversion.go when records are moved to change their scheme.
 //
 // Invariants: for each worker and tier, no volume is chosen beyond MaxRetiring with MaxRetiringBytes of content, plus
-// MaxSalvage damaged ones. A volume that is not verified yet, or has a lost range, is chosen only if it has no live
-// content.
+// as many coded ones that repair cannot restore, and MaxSalvage damaged ones. Any other volume that is not verified
+// yet, or has a lost range, is chosen only if it has no live content.
 package compaction

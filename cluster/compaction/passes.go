@@ -12,16 +12,23 @@ import (
 // MaxPasses limits the passes that run concurrently.
 const MaxPasses = 16
 
-// Pass is a list of retiring volumes that are read from one worker, one after the other.
+// Pass is a list of volumes that are read from one worker, one after the other.
 type Pass struct {
 	Source  string
 	Volumes []uint64
 }
 
-// sources returns the online workers from which the records of a volume can be read.
+// sources returns the online workers from which the records of a volume can be read, or nil if they are too few.
 func (s *Space) sources(row *messages.VolumeRow) (nodes []string) {
+	source := func(m *messages.VolumeMember) bool {
+		return !s.Offline[m.Node] && (m.Whole() || m.Damaged && Damaged(row) ||
+			row.State == messages.VolumeState_OPEN || row.Scheme().Coded() && hasRecords(m))
+	}
+	if row.Tolerates(source) < 0 {
+		return nil
+	}
 	for _, m := range row.Members {
-		if !s.Offline[m.Node] && (m.Verified && !m.Damaged || m.Damaged && Damaged(row)) {
+		if source(m) {
 			nodes = append(nodes, m.Node)
 		}
 	}
@@ -30,7 +37,8 @@ func (s *Space) sources(row *messages.VolumeRow) (nodes []string) {
 
 // stranded reports whether a volume has content that cannot be moved now.
 func (s *Space) stranded(row *messages.VolumeRow) bool {
-	return row.State != messages.VolumeState_OPEN && row.LiveBytes > 0 && len(s.sources(row)) == 0
+	return row.State != messages.VolumeState_OPEN && row.LiveBytes > 0 &&
+		(len(s.sources(row)) == 0 || s.lacksTarget(row))
 }
 
 // TargetRoom returns the least room for moved records on any disk that is short of space and has an open volume.

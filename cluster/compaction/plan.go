@@ -3,6 +3,7 @@ package compaction
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"tiercel/messages"
@@ -186,28 +187,33 @@ func (p *planner) canEmpty(row *messages.VolumeRow) bool { return p.open[row.Tie
 // readable reports whether a volume has a source to move records from. One with a lost part stays until the files in it
 // are deleted.
 func readable(row *messages.VolumeRow) bool {
-	whole := func(m *messages.VolumeMember) bool { return m.Verified && !m.Damaged }
-	return len(row.Lost) == 0 && (Damaged(row) || slices.ContainsFunc(row.Members, whole))
+	return len(row.Lost) == 0 && (Damaged(row) || row.Tolerates((*messages.VolumeMember).Whole) >= 0)
 }
 
-// merge takes small volumes of a tier together, at least two, the smallest first.
+// small reports whether the records of a sealed volume take fewer bytes than a limit, without their parity.
+func small(row *messages.VolumeRow, below uint64) bool {
+	return row.SealedEnd*uint64(row.Scheme().Data()) < below
+}
+
+// merge takes small volumes of a tier and a scheme together, at least two, the smallest first.
 func (p *planner) merge(rows []*messages.VolumeRow) {
-	for tier := uint32(1); tier <= 3; tier++ {
-		var small []*messages.VolumeRow
-		for _, row := range rows {
-			if row.Tier == tier && row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 &&
-				row.SealedEnd < p.mergeBelow && !Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {
-				small = append(small, row)
-			}
+	byForm := make(map[form][]*messages.VolumeRow)
+	for _, row := range rows {
+		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && small(row, p.mergeBelow) &&
+			!Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {
+			byForm[formOf(row)] = append(byForm[formOf(row)], row)
 		}
-		if len(small) < 2 {
+	}
+	for _, f := range slices.SortedFunc(maps.Keys(byForm), compareForms) {
+		alike := byForm[f]
+		if len(alike) < 2 {
 			continue
 		}
-		slices.SortStableFunc(small, func(a, b *messages.VolumeRow) int {
+		slices.SortStableFunc(alike, func(a, b *messages.VolumeRow) int {
 			return cmp.Compare(a.SealedEnd, b.SealedEnd)
 		})
 		var taken []*messages.VolumeRow
-		for _, row := range small {
+		for _, row := range alike {
 			if p.take(row, fmt.Sprintf("it has only %d bytes and is merged with others", row.SealedEnd)) {
 				taken = append(taken, row)
 			}

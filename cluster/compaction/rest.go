@@ -3,6 +3,7 @@ package compaction
 import (
 	"slices"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -15,7 +16,9 @@ type Rest struct {
 	evictable        bool
 	backups, lasting []*messages.BackupPin
 	short            map[string]bool
+	hosts            hosts
 
+	backlog                backlog
 	dead, freeable, pinned int64
 	byBackup               []int64          // parallel to backups
 	freeing                map[string]int64 // by node, what ordinary compaction will free
@@ -26,27 +29,29 @@ func NewRest(s *Space) *Rest {
 	return &Rest{
 		deadShare: DeadShareOf(s.Settings), mergeBelow: s.Settings.GetMergeBelowBytes(), evictable: s.Evictable,
 		backups: s.Backups, lasting: s.lasting(), short: make(map[string]bool), byBackup: make([]int64, len(s.Backups)),
-		freeing: make(map[string]int64),
+		freeing: make(map[string]int64), hosts: s.hosts, backlog: backlog{bytes: make(map[form]int64)},
 	}
 }
 
-// Fits reports whether the settings and backups of s still give the same rule. A nil rule fits nothing.
+// Fits reports whether the settings, backups and hosts of s still give the same rule. A nil rule fits nothing.
 func (r *Rest) Fits(s *Space) bool {
 	same := func(a, b *messages.BackupPin) bool {
 		return a.Id == b.Id && a.Snapshot == b.Snapshot && a.VolumesBelow == b.VolumesBelow
 	}
 	return r != nil && r.deadShare == DeadShareOf(s.Settings) && r.mergeBelow == s.Settings.GetMergeBelowBytes() &&
 		r.evictable == s.Evictable && slices.EqualFunc(r.backups, s.Backups, same) &&
-		slices.EqualFunc(r.lasting, s.lasting(), same)
+		slices.EqualFunc(r.lasting, s.lasting(), same) && r.hosts.staying == s.hosts.staying &&
+		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
 }
 
-// Learn takes the disk reports of s, and returns the workers whose volumes must be checked again.
+// Learn takes the workers of s, and returns the workers whose volumes must be checked again.
 func (r *Rest) Learn(s *Space, nodes []string) (changed []string) {
 	for _, node := range nodes {
-		if short := s.Short(node); short != r.short[node] {
+		if short := s.Short(node); short != r.short[node] || r.hosts.leaving[node] != s.hosts.leaving[node] {
 			r.short[node], changed = short, append(changed, node)
 		}
 	}
+	r.hosts = s.hosts
 	return changed
 }
 
@@ -56,8 +61,9 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	if onShortDisk(row, func(node string) bool { return r.short[node] }) {
 		pressure = Squeezed
 	}
-	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && row.SealedEnd >= r.mergeBelow &&
-		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row)
+	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
+		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row) &&
+		len(row.ConvertBytes) == 0 && r.hosts.unfit(row) == ""
 }
 
 // With a large backlog, a round plans only for a sample of it. Redis chooses keys for eviction in the same way.
@@ -70,7 +76,7 @@ const (
 
 // group has volumes that compete for the same work. Volumes of one group cannot displace those of another.
 type group struct {
-	tier          uint32
+	form          form
 	pressure      Pressure
 	small, pinned bool
 }
@@ -84,7 +90,7 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 	kept, stays := make(map[group]int), make(map[uint64]bool)
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
-		g := group{row.Tier, s.Pressure(row), row.SealedEnd < s.Settings.GetMergeBelowBytes(), Pinned(s.Backups, row)}
+		g := group{formOf(row), s.Pressure(row), small(row, s.Settings.GetMergeBelowBytes()), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
 			(row.LiveBytes <= 0 || readable(row)) {
 			kept[g]++
@@ -100,6 +106,7 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
 	dead := sign * int64(deadInCopies(row))
 	r.dead += dead
+	r.backlog.count(row, sign)
 	r.freeable += sign * int64(freeableBytes(row, r.evictable, r.lasting))
 	if Pinned(r.backups, row) {
 		r.pinned += dead

@@ -32,6 +32,7 @@ type Space struct {
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Workers map[string]*messages.WorkerView // by node
+	hosts   hosts
 }
 
 func (s *Space) shortfall(node string, freeing int64) uint64 {
@@ -49,10 +50,16 @@ func (s *Space) Movable() []*messages.VolumeRow {
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
-		return s.stranded(row) || row.State == messages.VolumeState_SEALED && !Damaged(row) &&
+		return s.stranded(row) || row.State == messages.VolumeState_SEALED && !s.atRisk(row) &&
 			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row) || s.awaitsRepair(row))
 	})
 }
+
+// atRisk reports whether the records of a volume must move, because repair cannot restore it.
+func (s *Space) atRisk(row *messages.VolumeRow) bool { return Damaged(row) || s.hosts.unfit(row) != "" }
+
+// Urgent reports whether the compaction of a volume must not wait for its conversion.
+func (s *Space) Urgent(row *messages.VolumeRow) bool { return s.atRisk(row) || s.Pressure(row) > Roomy }
 
 // awaitsMaintenance reports whether the content of a volume stays in place until a maintenance ends. To move it would
 // cause the traffic that maintenance avoids, and its new volume may have fewer copies. A lack of space comes first.
@@ -138,7 +145,7 @@ func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
 		maps.Copy(freeing, s.Rest.freeing)
 	}
 	for _, row := range s.Rows {
-		if !s.freeable(row, Short) || Pinned(s.Backups, row) {
+		if !s.freeable(row, Short) || Pinned(s.Backups, row) || s.lacksTarget(row) {
 			continue
 		}
 		for _, m := range row.Members {

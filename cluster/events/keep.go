@@ -19,9 +19,10 @@ func Oldest(newest uint64) uint64 {
 	return newest - Kept + 1
 }
 
-// Routine reports whether an event is the start or end of a compaction, of which a busy cluster has too many to keep.
+// Routine reports whether an event is the start or end of a compaction or a conversion, of which a busy cluster has too
+// many to keep.
 func Routine(e *messages.EventRow) bool {
-	return e.JobKind == messages.JobKind_COMPACTION &&
+	return (e.JobKind == messages.JobKind_COMPACTION || e.JobKind == messages.JobKind_CONVERSION) &&
 		(e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE)
 }
 

@@ -8,13 +8,13 @@ import (
 // requestBandwidth asks whether an extent may be read now. Without a job there is no bandwidth, and the next pass tries
 // again.
 func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
-	if c.job == nil {
+	if m.pass.job == nil {
 		c.end(ctx, m)
 		return
 	}
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
-		Header: &messages.Header{Request: m.id}, Job: c.job.Id, Bytes: m.named.Extent.RecordBytes,
-		Volume: m.named.Extent.Volume,
+		Header: &messages.Header{Request: m.id}, Job: m.pass.job.Id, Volume: m.named.Extent.Volume,
+		Bytes: m.named.Extent.RecordBytes * uint64(m.row.Scheme().Data()),
 	})
 }
 

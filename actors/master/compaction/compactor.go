@@ -30,21 +30,20 @@ type Compactor struct {
 	cluster    *messages.ClusterRow
 	nodes      []string // workers, in order
 	workers    []*messages.WorkerRow
-	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
 	view       *inventory.View
 	rows       map[uint64]*messages.VolumeRow // of view
 	busy       bool                           // a volume is being emptied or dropped
 	proposedAt map[uint64]time.Time           // RetireVolume and DropVolume in flight, by volume
 
-	passes           []*pass            // the next one to start a move comes first
-	moves            []*move            // of all passes, oldest first
-	advancing        bool               // advance is running
-	window           uint64             // bytes that all passes may have in flight
-	retiring         map[uint64]backoff // the volumes whose content can be moved
-	loggedUnreadable map[uint64]bool    // versions of the unreadable files already logged
-	space            rules.Space        // as of the newest rows
-	readers          readers
-	eviction         eviction
+	passes                 []*pass // the next one to start a move comes first
+	moves                  []*move // of all passes, oldest first
+	advancing              bool    // advance is running
+	window                 uint64  // bytes that all passes may have in flight
+	compaction, conversion work
+	loggedUnreadable       map[uint64]bool // versions of the unreadable files already logged
+	space                  rules.Space     // as of the newest rows
+	readers                readers
+	eviction               eviction
 }
 
 // Intervals of the compactor.
@@ -61,7 +60,7 @@ func New(cfg Config) *Compactor {
 	return &Compactor{
 		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
-		readers: readers{nodes: make(map[string]*pinsOf)},
+		readers: readers{nodes: make(map[string]*pinsOf)}, conversion: work{backoffs: make(map[uint64]backoff)},
 	}
 }
 
@@ -86,6 +85,8 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onBandwidth(ctx, m)
 	case *messages.BeginReply:
 		c.onBegun(ctx, m)
+	case beginAgain:
+		c.onBeginAgain(ctx, m)
 	case *messages.Progress:
 		c.onProgress(ctx, m)
 	case *messages.CopyRecordReply:
@@ -142,12 +143,8 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		c.readRows(ctx)
 		return
 	}
-	c.job = nil
-	for _, job := range s.Jobs {
-		if job.Kind == messages.JobKind_COMPACTION && job.Active() {
-			c.job = job
-		}
-	}
+	c.compaction.job = activeJob(s.Jobs, messages.JobKind_COMPACTION)
+	c.conversion.job = activeJob(s.Jobs, messages.JobKind_CONVERSION)
 	c.view.Resume(rules.Resumed)
 	c.space.Rows = c.view.Due()
 	c.askReaders(ctx, c.space.Rows)
@@ -162,13 +159,27 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.window = c.windowBytes()
 	movable := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
-	c.planVolumes(ctx, movable)
+	converting := c.planConversion(ctx, s.Reviewing)
+	c.planVolumes(ctx, slices.DeleteFunc(slices.Clone(movable), func(row *messages.VolumeRow) bool {
+		return converting[row.Id] && row.State == messages.VolumeState_SEALED
+	}))
+	c.busy = c.busy || len(converting) > 0
 	c.dropUnpinned(ctx)
 	report := c.space.Report()
 	report.Applied = s.Applied
-	report.Reclaiming = (report.Reclaiming || evicting) && c.job.GetState() != messages.JobState_PAUSED
+	report.Reclaiming = (report.Reclaiming || evicting) &&
+		c.compaction.job.GetState() != messages.JobState_PAUSED
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
 	c.view.Postpone(c.space.Surplus(movable))
+}
+
+func activeJob(jobs []*messages.JobRow, kind messages.JobKind) *messages.JobRow {
+	for _, job := range jobs {
+		if job.Kind == kind && job.Active() {
+			return job
+		}
+	}
+	return nil
 }
 
 // follow updates the view, and reports whether it has caught up with the catalog.
@@ -178,15 +189,7 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
-	space.Maintenance, space.Awaited = make(map[string]bool), make(map[string]bool)
-	space.Offline = make(map[string]bool)
-	for i, node := range c.nodes {
-		space.Offline[node] = !space.Workers[node].GetReached()
-		space.Awaited[node] = c.workers[i].State < messages.WorkerState_DECOMMISSIONED
-		if c.cluster.InMaintenance(node, c.workers[i]) {
-			space.Maintenance[node] = true
-		}
-	}
+	space.SetWorkers(c.cluster, c.nodes, c.workers)
 	if !space.Rest.Fits(space) {
 		space.Rest = rules.NewRest(space)
 		c.view.Judge(space.Rest)
@@ -198,31 +201,31 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 // planVolumes retires the volumes that are worth compacting, and starts passes over the retiring ones.
 func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	var due []*messages.VolumeRow
-	retiring := make(map[uint64]backoff)
+	w, retiring := &c.compaction, make(map[uint64]backoff)
 	for _, row := range rows {
 		if row.State == messages.VolumeState_RETIRING && row.LiveBytes > 0 &&
 			(len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole)) {
-			retiring[row.Id] = c.retiring[row.Id]
+			retiring[row.Id] = w.backoffs[row.Id]
 			if !ctx.Now().Before(retiring[row.Id].until) {
 				due = append(due, row)
 			}
 		}
 	}
-	c.retiring, c.busy = retiring, len(due) > 0 || slices.ContainsFunc(rows, rules.Emptied)
-	if c.job.GetState() == messages.JobState_PAUSED {
-		c.stopPasses(ctx)
+	w.backoffs, c.busy = retiring, len(due) > 0 || slices.ContainsFunc(rows, rules.Emptied)
+	if w.job.GetState() == messages.JobState_PAUSED {
+		c.stopPasses(ctx, w)
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {
-		for _, choice := range rules.Plan(rows, c.cluster.GetSettings(), c.space.Pressure) {
+		for _, choice := range c.space.Retirements(rows) {
 			if !c.writesTo(choice.Volume) {
 				c.retire(ctx, choice)
 			}
 		}
 	}
 	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
-	if len(due) > 0 && c.job != nil {
-		c.begin(ctx, due)
+	if len(due) > 0 && w.job != nil {
+		c.begin(ctx, w, due, false)
 	}
 }
 

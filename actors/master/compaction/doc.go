@@ -4,6 +4,8 @@
 // location to the log. When no file refers to the old volume, it is dropped. cluster/compaction chooses the volumes.
 // actors/master/repair keeps the compaction job and grants its bandwidth.
 //
+// Conversion (convert.go) moves single records to another erasure scheme in the same way, under its own job.
+//
 // It owns nothing durable: a new master's compactor sees in the catalog which volumes are retiring, and continues.
 //
 // Invariant: the new location of an extent is committed only once every member of its volume has fsynced it.

@@ -30,26 +30,31 @@ type move struct {
 	began    time.Time           // when its bandwidth was granted, or it last made progress
 	since    time.Time           // of the step
 	row      *messages.VolumeRow // of the volume that it leaves
-	tried    []string            // sources, in order; the last is that of the current order
-	target   uint64              // volume that was granted for it
-	replicas []string            // that must hold it
-	proven   []string            // members that have fsynced it
-	behind   map[string]uint64   // the watermarks of the other members
+	form     rules.Target
+	tried    []string          // sources, in order; the last is that of the current order
+	target   uint64            // volume that was granted for it
+	replicas []string          // that must hold it
+	proven   []string          // members that have fsynced it
+	behind   map[string]uint64 // the watermarks of the other members
 	extent   *messages.Extent
 	proposal uint64
 }
 
 func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent) {
 	row := c.rows[n.Extent.Volume]
-	if _, movable := c.retiring[n.Extent.Volume]; !movable || row == nil || p.failed[row.Id] >= passFailures {
+	if _, movable := p.backoffs[n.Extent.Volume]; !movable || row == nil || p.failed[row.Id] >= passFailures {
 		return // the next pass finds it again
 	}
-	c.next++
-	m := &move{id: c.next, pass: p, named: n, row: row, began: ctx.Now(), behind: make(map[string]uint64)}
-	c.moves = append(c.moves, m)
 	if !p.moved[row.Id] {
 		p.moved[row.Id] = false
 	}
+	form, ok := c.targetOf(p, row, n)
+	if !ok {
+		return
+	}
+	c.next++
+	m := &move{id: c.next, pass: p, named: n, row: row, form: form, began: ctx.Now(), behind: make(map[string]uint64)}
+	c.moves = append(c.moves, m)
 	p.moves++
 	p.bytes += n.Extent.BodyBytes
 	c.to(ctx, m, moveWaiting)
@@ -58,8 +63,11 @@ func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent
 
 // sourcesOf returns the copies that a move has not tried: verified ones first (on the reader, on the source of its
 // pass, on healthy workers, then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy
-// is usually intact.
+// is usually intact. All members of a coded volume are one source, without a name.
 func (c *Compactor) sourcesOf(of *move, reader string) []string {
+	if of.row.Scheme().Coded() {
+		return []string{""}[len(of.tried):]
+	}
 	var here, healthy, others, damaged []string
 	for _, m := range of.row.Members {
 		i, known := slices.BinarySearch(c.nodes, m.Node)
@@ -67,7 +75,7 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 		case slices.Contains(of.tried, m.Node):
 		case m.Damaged:
 			damaged = append(damaged, m.Node)
-		case !whole(m):
+		case !whole(m) && of.row.State != messages.VolumeState_OPEN:
 		case m.Node == reader:
 			here = append(here, m.Node)
 		case c.space.Offline[m.Node]:
@@ -108,10 +116,20 @@ func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveBeginning)
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: m.id},
-		Items: []*messages.BeginItem{
-			{Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant, Reserved: true},
-		},
+		Items: []*messages.BeginItem{{
+			Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant,
+			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved,
+		}},
 	})
+}
+
+// beginAgain has the id of a move whose coded volume was not open yet.
+type beginAgain uint64
+
+func (c *Compactor) onBeginAgain(ctx *runtime.Context, id beginAgain) {
+	if m := c.moveOf(uint64(id), moveBeginning); m != nil {
+		c.tryNext(ctx, m)
+	}
 }
 
 // reportUnreadable reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs
@@ -139,11 +157,19 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
-		if m == nil {
+		switch {
+		case m == nil:
 			continue
-		}
-		if g.Error != nil {
+		case g.Error.GetCode() == string(model.CodeUnavailable) && m.form.Scheme.Coded() &&
+			ctx.Now().Sub(m.began) < openLimit:
+			ctx.After(openPause, beginAgain(m.id))
+			continue
+		case g.Error != nil:
 			c.end(ctx, m) // there is no room now; the next pass tries again
+			continue
+		case !c.space.Accepts(m.row, m.form, g):
+			m.pass.failed[m.row.Id]++
+			c.end(ctx, m)
 			continue
 		}
 		source := c.sourcesOf(m, g.Primary)[0]
@@ -155,7 +181,8 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 				BudgetMs: readLimit.Milliseconds(),
 			},
 			Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
-			Volume: g.Volume, Generation: g.Generation,
+			Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
+			Holders: m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
 		})
 	}
 }

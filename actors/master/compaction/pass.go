@@ -20,6 +20,9 @@ const (
 	// leaves time for the report of a silent source.
 	sealedLimit = readLimit + time.Second/2
 	waitLimit   = 2 * time.Minute
+	// A move asks again after openPause, for up to openLimit, while a coded volume is being opened for it.
+	openPause = 100 * time.Millisecond
+	openLimit = 3 * time.Second
 	// passRest is the pause of a volume from which a pass moved nothing, because the cause rarely disappears soon.
 	// It doubles up to passRestMax.
 	passRest    = 5 * time.Second
@@ -34,15 +37,17 @@ const (
 // pass moves the live records of a fixed set of volumes, a bounded number at a time.
 type pass struct {
 	rules.Pass
-	after  string // where the next page begins
-	page   uint64 // request of the page in flight, 0: none
-	pageAt time.Time
-	ended  bool // no further page is needed
-	found  []*messages.NamedExtent
-	moves  int             // in progress
-	bytes  uint64          // of their content
-	moved  map[uint64]bool // for each volume with a move, whether a new place is in the log
-	failed map[uint64]int  // extents that could not be read, by volume
+	*work
+	reserved bool   // of a conversion: as in rules.Target
+	after    string // where the next page begins
+	page     uint64 // request of the page in flight, 0: none
+	pageAt   time.Time
+	ended    bool // no further page is needed
+	found    []*messages.NamedExtent
+	moves    int             // in progress
+	bytes    uint64          // of their content
+	moved    map[uint64]bool // for each volume with a move, whether a new place is in the log
+	failed   map[uint64]int  // extents that could not be read or placed, by volume
 }
 
 // backoff delays the next pass over a volume.
@@ -51,14 +56,27 @@ type backoff struct {
 	until      time.Time
 }
 
-// begin starts passes over volumes that still hold live extents.
-func (c *Compactor) begin(ctx *runtime.Context, due []*messages.VolumeRow) {
-	var running []rules.Pass
+// work is the state of compaction or of conversion. Neither waits for the passes or the bandwidth of the other.
+type work struct {
+	job      *messages.JobRow   // as the rows have it; nil: none
+	backoffs map[uint64]backoff // of all volumes whose records can be moved
+}
+
+func (c *Compactor) running(w *work) (passes []rules.Pass) {
 	for _, p := range c.passes {
-		running = append(running, p.Pass)
+		if p.work == w {
+			passes = append(passes, p.Pass)
+		}
 	}
-	for _, p := range c.space.Passes(due, running) {
-		c.passes = append(c.passes, &pass{Pass: p, moved: make(map[uint64]bool), failed: make(map[uint64]int)})
+	return passes
+}
+
+// begin starts passes over volumes that still hold extents to move.
+func (c *Compactor) begin(ctx *runtime.Context, w *work, due []*messages.VolumeRow, reserved bool) {
+	for _, p := range c.space.Passes(due, c.running(w)) {
+		c.passes = append(c.passes, &pass{
+			Pass: p, work: w, reserved: reserved, moved: make(map[uint64]bool), failed: make(map[uint64]int),
+		})
 	}
 	c.advance(ctx)
 }
@@ -94,7 +112,9 @@ func (c *Compactor) requestPage(ctx *runtime.Context, p *pass) {
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: p.page}, MinApplied: c.applied,
 		Items: []*messages.LookupItem{{Kind: &messages.LookupItem_FindExtents{
-			FindExtents: &messages.FindExtents{Volumes: p.Volumes, After: p.after, Rows: passRows.Get(ctx)},
+			FindExtents: &messages.FindExtents{
+				Volumes: p.Volumes, After: p.after, Rows: passRows.Get(ctx), ToConvert: p.work == &c.conversion,
+			},
 		}}},
 	})
 }
@@ -102,9 +122,11 @@ func (c *Compactor) requestPage(ctx *runtime.Context, p *pass) {
 // stop lets a pass end with the moves that it has begun.
 func (p *pass) stop() { p.found, p.page, p.ended = nil, 0, true }
 
-func (c *Compactor) stopPasses(ctx *runtime.Context) {
+func (c *Compactor) stopPasses(ctx *runtime.Context, w *work) {
 	for _, p := range c.passes {
-		p.stop()
+		if p.work == w {
+			p.stop()
+		}
 	}
 	c.advance(ctx)
 }
@@ -117,15 +139,15 @@ func (c *Compactor) windowBytes() uint64 {
 
 // nextToMove returns the index of the first pass that may start a move, or -1.
 func (c *Compactor) nextToMove(ctx *runtime.Context) int {
-	waiting := 0
+	waiting := make(map[*work]int, 2)
 	for _, m := range c.moves {
 		if m.step == moveWaiting {
-			waiting++
+			waiting[m.pass.work]++
 		}
 	}
 	return slices.IndexFunc(c.passes, func(p *pass) bool {
 		window := min(passBytes, c.window/uint64(len(c.passes)))
-		return waiting < passWaiting.Get(ctx) && len(p.found) > 0 && p.moves < passMoves.Get(ctx) &&
+		return waiting[p.work] < passWaiting.Get(ctx) && len(p.found) > 0 && p.moves < passMoves.Get(ctx) &&
 			(p.bytes == 0 || p.bytes+p.found[0].Extent.GetBodyBytes() <= window)
 	})
 }
@@ -158,13 +180,13 @@ func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 		rest = compactBusy
 	}
 	for _, id := range p.Volumes {
-		b, retiring := c.retiring[id]
+		b, movable := p.backoffs[id]
 		switch moved, tried := p.moved[id]; {
-		case !retiring || !tried:
+		case !movable || !tried:
 		case moved:
-			c.retiring[id] = backoff{}
+			p.backoffs[id] = backoff{}
 		default:
-			c.retiring[id] = backoff{b.idlePasses + 1, ctx.Now().Add(min(rest<<min(b.idlePasses, 8), passRestMax))}
+			p.backoffs[id] = backoff{b.idlePasses + 1, ctx.Now().Add(min(rest<<min(b.idlePasses, 8), passRestMax))}
 		}
 	}
 }

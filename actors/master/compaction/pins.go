@@ -172,7 +172,7 @@ func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 			}
 		}
 	}
-	if c.job.GetState() == messages.JobState_PAUSED {
+	if c.compaction.job.GetState() == messages.JobState_PAUSED {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.readers.first)) {

@@ -69,7 +69,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return // steps of no job have no row to report to
 	case messages.JobKind_SCRUB:
 		blockers, done = j.scrub(ctx)
-	case messages.JobKind_COMPACTION: // the compactor moves the records, and every decrease counts as done
+	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION: // the compactor works; a decrease counts as done
 		j.totalBytes, j.totalItems = max(j.totalBytes, w.RemainingBytes), max(j.totalItems, w.RemainingItems)
 		j.doneBytes, j.doneItems = j.totalBytes-w.RemainingBytes, j.totalItems-w.RemainingItems
 	default: // work that became unnecessary, for example because a worker returned, does not count as done

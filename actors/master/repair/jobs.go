@@ -53,7 +53,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		}
 		run.Jobs, work[j.Id] = append(run.Jobs, w), w
 	}
-	for _, v := range slices.Concat(r.output.Jobs, r.compaction()) {
+	for _, v := range slices.Concat(r.output.Jobs, r.compaction(), r.conversion()) {
 		if w := work[v.ID]; v.ID != 0 {
 			w.RemainingBytes, w.RemainingItems, w.Done = v.RemainingBytes, v.RemainingItems, v.RemainingItems == 0
 			w.Blockers, w.Quarantined = v.Blockers, v.Quarantined
@@ -147,6 +147,34 @@ func (r *Repair) compaction() []replication.JobView {
 		return nil
 	}
 	return []replication.JobView{v}
+}
+
+func (r *Repair) onConversionReport(ctx *runtime.Context, m *messages.ConversionReport) {
+	if remote(ctx) {
+		return
+	}
+	if r.unconverted = m; m.RemainingBytes > 0 {
+		r.idleUntil = ctx.Now()
+	}
+}
+
+// conversion is like compaction, for the records that should have another erasure scheme.
+func (r *Repair) conversion() []replication.JobView {
+	key, left := replication.JobKey{Kind: messages.JobKind_CONVERSION}, r.unconverted
+	j := r.job(r.jobID(key))
+	switch {
+	case j == nil && left.GetRemainingBytes() == 0:
+		return nil
+	case left == nil: // the compactor of this master has not reported yet
+		left = &messages.ConversionReport{
+			RemainingBytes: j.TotalBytes - j.DoneBytes, RemainingVolumes: max(1, j.TotalItems-j.DoneItems),
+			Blockers: j.Blockers,
+		}
+	}
+	return []replication.JobView{{
+		Key: key, ID: j.GetId(), Cause: "records are not stored as their encoding rule says",
+		RemainingBytes: left.RemainingBytes, RemainingItems: left.RemainingVolumes, Blockers: left.Blockers,
+	}}
 }
 
 // info returns a job's row with its current moves, rate and estimated time left.

@@ -52,9 +52,10 @@ type Repair struct {
 	network          *messages.NetworkStatus // from the coordinator; only its cuts are current
 	inDebt           [3]time.Time            // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
-	unread           map[uint64][]unreadFile // by volume
-	idleUntil        time.Time               // earliest next plan while the cluster is idle
-	uneven           time.Time               // next check for an automatic rebalance
+	unconverted      *messages.ConversionReport // the newest; nil before the first
+	unread           map[uint64][]unreadFile    // by volume
+	idleUntil        time.Time                  // earliest next plan while the cluster is idle
+	uneven           time.Time                  // next check for an automatic rebalance
 
 	waiting map[bandwidthKey]bool  // for bandwidth
 	budget  pace.Bucket            // of all jobs together
@@ -130,6 +131,8 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onGrantDue(ctx, m)
 	case *messages.DescribeReplicationReply:
 		r.lags = m
+	case *messages.ConversionReport:
+		r.onConversionReport(ctx, m)
 	case *messages.FileUnread:
 		r.onFileUnread(ctx, m)
 	default:

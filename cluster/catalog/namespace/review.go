@@ -1,0 +1,249 @@
+package namespace
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// This file finds the records whose scheme differs from their rule (docs/design.md "Conversion"). A change of a row or
+// a rule only queues records and manifests for a review. Expire reviews them, and marks the records.
+
+const (
+	// reviewsPerEntry limits the records and manifest rows that one Expire reviews.
+	reviewsPerEntry = 256
+	// maxPolled limits the rows that are read to decide on one record. Further references have no say.
+	maxPolled = 1024
+
+	fieldFileManifest = 7
+	recordReviews     = table.PrefixReview + table.PrefixReference
+)
+
+// OwnerKey returns the key of the row which says that a file row or a part row has a manifest.
+func OwnerKey(manifest uint64, owner string) string {
+	return table.IDKey(table.PrefixOwner, manifest) + owner
+}
+
+// manifestIn returns the manifest of an encoded file or part row that has these records inline, or 0.
+func (c *State) manifestIn(value string, inline []storage.Record) (manifest uint64) {
+	if len(inline) == 0 {
+		c.Scratch = append(c.Scratch[:0], value...)
+		table.EachField(c.Scratch, func(number protowire.Number, varint uint64, _ []byte) {
+			if number == fieldFileManifest {
+				manifest = varint
+			}
+		})
+	}
+	return manifest
+}
+
+// changeOwner updates the owner rows after a file row or a part row has changed. A manifest is 0 if there is none.
+func (c *State) changeOwner(key string, was, is uint64) {
+	if was != is && was != 0 {
+		c.Remove(OwnerKey(was, key))
+		c.queueManifest(was)
+	}
+	if was != is && is != 0 {
+		c.Set(OwnerKey(is, key), "")
+		c.queueManifest(is)
+	}
+}
+
+// queueChanges queues the records to which a row has begun or ceased to refer, if that may change their scheme.
+func (c *State) queueChanges(key string, was, is []storage.Record) {
+	// A growing manifest is reviewed when it gets its owner.
+	growing := strings.HasPrefix(key, table.PrefixManifest) && len(is) > len(was)
+	for _, r := range is {
+		if !growing && !slices.Contains(was, r) {
+			c.queueFor(key, r)
+		}
+	}
+	for _, r := range was {
+		if !slices.Contains(is, r) && !c.staysLive(r) && c.codable(r) && c.Has(r.Key("")) {
+			c.queue(r)
+		}
+	}
+}
+
+// codable reports whether a record is coded or marked, or may be large enough for that.
+func (c *State) codable(r storage.Record) bool {
+	row := c.VolumeByID[r.Volume].Row
+	return row.Scheme().Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes() || c.marked(r)
+}
+
+// queueFor queues a record of a row, unless that is a file row whose rule the record follows.
+func (c *State) queueFor(key string, r storage.Record) {
+	if !c.codable(r) {
+		return
+	}
+	if strings.HasPrefix(key, table.PrefixFile) {
+		if asked, _ := c.askedBy(key); c.allowed(r, asked) == c.schemeOf(r) && !c.marked(r) {
+			return
+		}
+	}
+	c.queue(r)
+}
+
+func (c *State) schemeOf(r storage.Record) model.Scheme { return c.VolumeByID[r.Volume].Row.Scheme() }
+
+func (c *State) marked(r storage.Record) bool { return c.Wanted(r) != c.schemeOf(r) }
+
+func (c *State) queue(r storage.Record) { c.Set(table.PrefixReview+r.Key(""), "") }
+
+func (c *State) queueManifest(id uint64) {
+	if c.ClusterRow.GetErasureUsed() && id != 0 {
+		c.Set(table.PrefixReview+table.IDKey(table.PrefixManifest, id), table.Hex(0, 8))
+	}
+}
+
+// QueueRow queues the content of a row that a scan has reached, if it is a file row or a part row.
+func (c *State) QueueRow(key, value string) {
+	if !c.ClusterRow.GetErasureUsed() || !HoldsExtents(key) {
+		return
+	}
+	records := c.recordsIn(key, value, nil)
+	for _, r := range records {
+		c.queueFor(key, r)
+	}
+	c.queueManifest(c.manifestIn(value, records))
+}
+
+// reviewPrefix starts scans over all rows whose final path may have a prefix, after the scheme for it has changed.
+func (c *State) reviewPrefix(tenant, prefix string) {
+	if !c.ClusterRow.ErasureUsed {
+		row := c.NextCluster()
+		row.ErasureUsed = true
+		c.SetCluster(row)
+	}
+	for _, begin := range []string{prefix, OldBegin + prefix, stagedBegin, releasedBegin} {
+		c.Reschedule(FileKey(tenant, "") + begin)
+	}
+	c.Reschedule(table.PrefixPart + tenant + "\x00")
+}
+
+// ReviewAll starts scans over all files and parts, after a change of which records may be coded.
+func (c *State) ReviewAll() {
+	if c.ClusterRow.ErasureUsed {
+		c.Reschedule(table.PrefixFile)
+		c.Reschedule(table.PrefixPart)
+	}
+}
+
+// ReviewsQueued reports whether Review has work to do.
+func (c *State) ReviewsQueued() bool {
+	return c.ClusterRow.GetErasureUsed() && c.Has(table.PrefixReview)
+}
+
+// Reviewing reports whether a scan may still find records to convert.
+func (c *State) Reviewing() bool { return c.ClusterRow.GetErasureUsed() && c.Scans > 0 }
+
+// Review works off a bounded part of the queue. Records come first, because manifests add more of them.
+func (c *State) Review() {
+	for n := 0; n < reviewsPerEntry && (n == 0 || !c.Exhausted()) && c.ReviewsQueued(); n++ {
+		key, _ := c.First(recordReviews)
+		if key == "" {
+			c.reviewChunk(c.First(table.PrefixReview))
+			continue
+		}
+		c.Remove(key)
+		if r, _, ok := storage.ParseReference(key[len(table.PrefixReview):]); ok {
+			c.reviewRecord(r)
+		}
+	}
+}
+
+// reviewChunk queues the records in the next row of a manifest, except those that follow the rules of its owners.
+func (c *State) reviewChunk(key, next string) {
+	id, _ := table.ParseHex(strings.TrimPrefix(key, table.PrefixReview+table.PrefixManifest), 16)
+	n, _ := table.ParseHex(next, 8)
+	var v vote
+	c.poll(&v, OwnerKey(id, ""))
+	extents := c.Chunk(id, uint32(n))
+	if !v.cast || extents == nil {
+		c.Remove(key)
+		return
+	}
+	c.Set(key, table.Hex(n+1, 8))
+	for _, e := range extents {
+		if r := storage.RecordAt(e); c.marked(r) || c.schemeFor(e, v.scheme) != c.schemeOf(r) {
+			c.queue(r)
+		}
+	}
+}
+
+// reviewRecord marks a record for the scheme on which its references agree, or else for replicas.
+func (c *State) reviewRecord(r storage.Record) {
+	var v vote
+	switch owners := c.poll(&v, r.Key("")); {
+	case v.cast:
+		if e := c.describe(r, owners[0]).Extent; e != nil {
+			c.SetWanted(r, c.schemeFor(e, v.scheme))
+		}
+	case len(owners) > 0:
+		c.SetWanted(r, c.schemeOf(r))
+	}
+}
+
+// vote is the scheme that the rules of some rows ask for.
+type vote struct {
+	rows   int
+	cast   bool // some row has a final path
+	scheme model.Scheme
+}
+
+// poll adds the rows whose keys follow a prefix to a vote, and returns those keys. A manifest stands for its owners.
+func (c *State) poll(v *vote, prefix string) (keys []string) {
+	if v.rows >= maxPolled {
+		return nil
+	}
+	c.Ascend(prefix, func(key, _ string) bool {
+		keys, v.rows = append(keys, key), v.rows+1
+		return v.rows < maxPolled
+	})
+	for _, key := range keys {
+		if name, isManifest := strings.CutPrefix(key, table.PrefixManifest); isManifest {
+			id, _, _ := strings.Cut(name, "/")
+			c.poll(v, table.PrefixOwner+id)
+		} else if asked, known := c.askedBy(key); known {
+			if v.cast && asked != v.scheme {
+				asked = model.Replicated
+			}
+			v.cast, v.scheme = true, asked
+		}
+	}
+	return keys
+}
+
+// askedBy returns the scheme in the rule of a file row or a part row. known is false for a part without a final path.
+func (c *State) askedBy(key string) (scheme model.Scheme, known bool) {
+	tenant, path := SplitFileKey(key[len(table.PrefixFile):])
+	if name, isPart := strings.CutPrefix(key, table.PrefixPart); isPart {
+		path = c.Multipart(ParseMultipart(name)).GetPath()
+	}
+	return model.Scheme(c.EncodingFor(tenant, path).GetErasure()), path != ""
+}
+
+// allowed returns a scheme if the tier of a record allows it, and else Replicated.
+func (c *State) allowed(r storage.Record, asked model.Scheme) model.Scheme {
+	t := model.Tier(c.VolumeByID[r.Volume].Row.Tier)
+	if tier.AllowsScheme(c.ClusterRow.Tiers, t, int(c.ClusterRow.ReplicationFactor), asked) {
+		return asked
+	}
+	return model.Replicated
+}
+
+// schemeFor returns the scheme of a record whose rules ask for one. A small record keeps it, but does not get it.
+func (c *State) schemeFor(e *messages.Extent, asked model.Scheme) model.Scheme {
+	r := storage.RecordAt(e)
+	if asked != c.schemeOf(r) && e.BodyBytes < max(1, c.ClusterRow.GetSettings().GetErasureMinBytes()) {
+		return model.Replicated
+	}
+	return c.allowed(r, asked)
+}

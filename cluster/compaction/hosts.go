@@ -1,0 +1,123 @@
+package compaction
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/license"
+	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// hosts is what decides in which schemes records can be stored.
+type hosts struct {
+	cluster *messages.ClusterRow
+	// leaving has the workers that are draining or decommissioned, or have left.
+	leaving map[string]bool
+	// Numbers of hosts, each a part of the one before: with a worker that is not leaving, with one that takes new
+	// volumes now, and with one that has room for more. They are capped at model.MaxFragments.
+	staying, online, roomy int
+}
+
+// SetWorkers takes the rows of the cluster and its workers. Workers and Settings must be current.
+func (s *Space) SetWorkers(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) {
+	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	leaving, staying, online, roomy := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for i, node := range nodes {
+		row := rows[i]
+		s.Offline[node] = !s.Workers[node].GetReached()
+		s.Awaited[node] = row.State < messages.WorkerState_DECOMMISSIONED
+		if cluster.InMaintenance(node, row) {
+			s.Maintenance[node] = true
+		}
+		if !s.Awaited[node] || row.Draining {
+			leaving[node] = true
+			continue
+		}
+		count := func(set map[string]bool, ok bool) {
+			if ok && len(set) < model.MaxFragments {
+				set[row.HostID(node)] = true
+			}
+		}
+		writable := !s.Offline[node] && !s.Maintenance[node] && row.State < messages.WorkerState_UNREACHABLE &&
+			s.Workers[node].GetReport().GetFailing() == ""
+		count(staying, true)
+		count(online, writable)
+		count(roomy, writable && !s.crowded(node))
+	}
+	s.hosts = hosts{cluster, leaving, len(staying), len(online), len(roomy)}
+}
+
+// crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
+// cause neither evictions nor rejected writes.
+func (s *Space) crowded(node string) bool {
+	return s.shortfall(node, -int64(placement.Plenty(s.Workers[node].GetReport().GetTotalBytes()))) > 0
+}
+
+// form is a scheme in a tier.
+type form struct {
+	tier   model.Tier
+	scheme model.Scheme
+}
+
+func formOf(row *messages.VolumeRow) form { return form{model.Tier(row.Tier), row.Scheme()} }
+
+func (f form) with(scheme model.Scheme) form { return form{f.tier, scheme} }
+
+// members returns how many members a new volume must have to take converted records.
+func (h *hosts) members(f form) int {
+	if f.scheme.Coded() {
+		return f.scheme.Fragments()
+	}
+	return max(1, min(h.staying, h.copies(f.tier)))
+}
+
+func (h *hosts) copies(t model.Tier) int {
+	return tier.Wanted(h.cluster.GetTiers(), t, int(h.cluster.GetReplicationFactor()))
+}
+
+// allows reports whether a form survives as many lost hosts as its tier promises.
+func (h *hosts) allows(f form) bool {
+	return !f.scheme.Coded() ||
+		tier.AllowsScheme(h.cluster.GetTiers(), f.tier, int(h.cluster.GetReplicationFactor()), f.scheme)
+}
+
+// obstacle says why no volume of a form can be opened now, or returns "".
+func (h *hosts) obstacle(f form) string {
+	switch {
+	case !license.Of(h.cluster.GetLicense()).Replicates(f.tier):
+		return "the licence does not cover the replication of that tier"
+	case !h.allows(f):
+		return "that scheme survives fewer lost hosts than the tier promises"
+	case h.online < h.members(f):
+		return fmt.Sprintf("that needs %d hosts, and %d take writes", h.members(f), h.online)
+	}
+	return ""
+}
+
+// unfit says why repair cannot give a coded volume the redundancy that it should have, or returns "". A host that is
+// only unreachable or in maintenance is no reason.
+func (h *hosts) unfit(row *messages.VolumeRow) string {
+	scheme := row.Scheme()
+	if !scheme.Coded() || row.State == messages.VolumeState_OPEN || row.LiveBytes <= 0 {
+		return ""
+	}
+	stays := func(m *messages.VolumeMember) bool { return !h.leaving[m.Node] }
+	sound := func(m *messages.VolumeMember) bool { return stays(m) && hasRecords(m) && !m.Damaged }
+	switch {
+	case !h.allows(formOf(row)):
+		return fmt.Sprintf("its scheme %v survives fewer lost hosts than its tier promises", scheme)
+	case h.staying < scheme.Fragments():
+		return fmt.Sprintf("its scheme %v needs %d hosts, and %d remain", scheme, scheme.Fragments(), h.staying)
+	case row.Tolerates(sound) < 0 && slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged):
+		return "too few of its fragments are intact"
+	}
+	return ""
+}
+
+// hasRecords reports whether a member of a coded volume has received all committed records.
+func hasRecords(m *messages.VolumeMember) bool {
+	return m.Verified || m.Damaged || m.Job == 0 && !m.Absent
+}
