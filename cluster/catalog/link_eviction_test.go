@@ -61,3 +61,22 @@ func TestEvict_ItsTombstoneStaysUntilAWalkHasNotNeededIt(t *testing.T) {
 	b.mustDo(b.expire(48 * time.Hour))
 	assert.Zero(t, b.ix.count("e/"))
 }
+
+func TestEvict_APublishInPlaceDoesNotDeleteTheFileInTheOtherCluster(t *testing.T) {
+	for _, remedy := range []func(*rig){
+		func(b *rig) { b.mustDo(b.put("/m/f", 10)) },
+		func(b *rig) {
+			area := b.staging("/m/")
+			b.mustDo(b.put(area+"w", 10))
+			b.mustDo(publishFrom(area, "/m/", "staged"))
+		},
+	} {
+		_, b, _ := evictedAtB(t, true)
+		b.mustDo(b.put("/m/deleted", 10))
+		b.mustDo(deleteFile("/m/deleted", nil))
+		b.mustDo(b.put("/m/w", 10))
+		b.refusesFor("file_evicted", publishFrom("", "/m/", "one"))
+		remedy(b)
+		b.mustDo(publishFrom("", "/m/", "one"))
+	}
+}

@@ -168,3 +168,17 @@ func TestStaging_ThatIsSealedEndsWithItsPublish(t *testing.T) {
 	require.True(t, r.inSteps(cmd).Created)
 	assert.Equal(t, model.ReasonStagingEnded, r.inBudget(r.put(area+"late", 1)).Details["reason"])
 }
+
+func TestStaging_ADiscardIsUnfinishedWhileUploadsAreLeft(t *testing.T) {
+	r := largeRig(t)
+	area := r.inBudget(changeRelease(messages.ChangeRelease_STAGE, llm, "")).Details["path"]
+	r.load(3000, func(i int) *messages.Command {
+		return beginUpload(partOf(fmt.Sprint(i), ""), fmt.Sprintf("%s%0900d", area, i))
+	})
+	require.NotZero(t, r.inBudget(discard(area)).Id)
+	for steps := 0; r.inBudget(discard(area)).Id != 0; steps++ {
+		require.Less(t, steps, 10)
+	}
+	bytes, files := r.used()
+	assert.Zero(t, bytes+files)
+}

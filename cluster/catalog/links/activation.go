@@ -67,6 +67,8 @@ func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
 		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
 			releases.AddNeeded(a, quota.Charged(f.Row))
 		})
+	case a.Pass == messages.ActivationRow_COUNT:
+		return c.rejectEvicted(l, dir)
 	case a.Pass == messages.ActivationRow_RESCUE && a.Loser != "":
 		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
 			c.keepLoser(e, a, dir+"@"+a.Release.Name+"/"+f.Path, f.Row)

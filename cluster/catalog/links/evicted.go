@@ -2,6 +2,8 @@ package links
 
 import (
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/link"
 	"tiercel/messages"
 )
@@ -40,4 +42,16 @@ func (c *State) deletedEntry(l *End, path string) *messages.LinkEntry {
 // walk renews those for which it has.
 func (l *End) preventsRefetch(tombstone *messages.FileRow) bool {
 	return tombstone.ModifiedUnixMs != 0 && !link.WalkedSince(l.Row.Report.GetWalk(), tombstone.ModifiedUnixMs)
+}
+
+// rejectEvicted returns the pass that rejects a publish in place if a file of the directory is evicted. The release
+// would lack that file, and so delete it in the other cluster.
+func (c *State) rejectEvicted(l *End, dir string) releases.Pass {
+	visit := func(f *messages.ListedFile) *messages.CommandResult {
+		if state := c.linkEntry(l, dir+f.Path); !state.Present() && (state.Evicted || state.Lost) {
+			return refusal.New("file_evicted", "path", state.Path)
+		}
+		return nil
+	}
+	return releases.Pass{Dir: dir, Keys: l.tombstoneKey(dir), Visit: visit}
 }

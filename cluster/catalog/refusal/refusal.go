@@ -99,6 +99,9 @@ var refusals = map[Reason]refusal{
 	"file_unreadable": {model.CodeConflict,
 		"{path} is lost, or on a volume without an intact copy, so its release cannot become the current one; " +
 			"'tiercel replication files' lists such files; store them again and publish"},
+	"file_evicted": {model.CodeConflict,
+		"{path} was evicted from this site, so a publish in place would delete it in the linked site; store it " +
+			"again, or publish from a staging directory"},
 	"directory_busy": {model.CodeOverloaded,
 		"the release {release} of {directory} is being published or activated; try again when that has finished"},
 	"directory_changed": {model.CodeConflict,

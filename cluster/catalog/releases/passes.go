@@ -24,7 +24,8 @@ import (
 //	received          CHECK  COUNT               WRITE  PRUNE
 //	found by a walk                              WRITE  PRUNE
 //
-// A link adds SURVEY, RESCUE and FORGET. It also needs WRITE and PRUNE after a publish in place, to stamp the files.
+// A link adds SURVEY, RESCUE and FORGET. In a publish in place, it also uses COUNT to search for evicted files, and
+// WRITE and PRUNE to stamp the files.
 //
 // Only a staging area is sealed. If CHECK and COPY find the same versions, the source had exactly these files between
 // the two. Otherwise the activation fails. From CLEAR on it cannot fail.
@@ -62,7 +63,7 @@ func skipsPass(a *activation) bool {
 	recordOnly := a.Kind == messages.ActivationRow_RECEIVED && a.Stamp == nil
 	switch a.Pass {
 	case messages.ActivationRow_COUNT:
-		return recordOnly || InPlace(a)
+		return recordOnly || InPlace(a) && a.Kind != messages.ActivationRow_LINKED
 	case messages.ActivationRow_WRITE:
 		return recordOnly
 	case messages.ActivationRow_PRUNE:
@@ -92,7 +93,9 @@ func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
 			return c.compareFile(a, f, pause)
 		}}
 	case messages.ActivationRow_COUNT:
-		return over(a.Request.Directory, c.countFile)
+		if !InPlace(a) {
+			return over(a.Request.Directory, c.countFile)
+		}
 	case messages.ActivationRow_COPY:
 		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
 			return c.copyFile(e, a, f)

@@ -84,14 +84,14 @@ func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 // filesPerStep is the number of files that EndStaging removes between two checks of the budget.
 const filesPerStep = 20
 
-// discardStaging ends an area, unless it is being published.
+// discardStaging ends an area, unless it is being published. The result's id is 1 while files or uploads are left.
 func (c *State) discardStaging(e core.Entry, tenant, area string) *messages.CommandResult {
 	if c.Staging(tenant, area).GetState() == messages.StagingRow_SEALED {
 		return c.CheckStagingOpen(tenant, area)
 	}
 	res := &messages.CommandResult{Version: e.Index}
 	c.EndStaging(e, tenant, area)
-	if c.Has(namespace.FileKey(tenant, area)) {
+	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
 		res.Id = 1
 	}
 	return res

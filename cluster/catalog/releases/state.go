@@ -17,7 +17,7 @@ type State struct {
 type Linker interface {
 	// AdmitActivation sets the kind of a client's activation, or rejects it in the target of a link.
 	AdmitActivation(*activation) *messages.CommandResult
-	// LinkPass returns the pass SURVEY, RESCUE or FORGET.
+	// LinkPass returns the pass SURVEY, RESCUE or FORGET, or COUNT of a publish in place.
 	LinkPass(core.Entry, *activation) Pass
 	// PlanPath is called by the checks for each path of the directory. It reports whether the path will change.
 	PlanPath(*activation, *PlannedFile) bool
