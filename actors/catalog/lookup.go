@@ -141,7 +141,11 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 // findExtents returns one page of the extents stored in the given volumes.
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
 	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
-	reply.Found, reply.Next = c.cat.LiveRecords(m.Volumes, m.After, min(int(m.Rows), maxFindRows))
+	find := c.cat.LiveRecords
+	if m.ToConvert {
+		find = c.cat.MarkedRecords
+	}
+	reply.Found, reply.Next = find(m.Volumes, m.After, min(int(m.Rows), maxFindRows))
 	return reply
 }
 
@@ -180,6 +184,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
 		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()), Expiry: c.cat.Expiry(),
 		Evictable: c.cat.Evictable(), VolumeTotals: c.cat.VolumeTotals(nodes), Changes: changes,
+		Reviewing: c.cat.Reviewing(),
 	}
 }
 

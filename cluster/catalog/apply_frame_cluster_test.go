@@ -35,10 +35,29 @@ func (f *frame) anyEntry() {
 	for volume := range referenced {
 		f.may(volumeKey(volume), "live_bytes live_records content_bytes encrypted emptied_at committed_end gaps")
 	}
+	f.reviews()
 	if f.cmd.GetExpire() != nil || f.cmd.GetMasterStarted() != nil { // they carry a reading of the master's clock
 		f.mayBelow("t/", clockReading)
 		f.mayBelow("h/", "spans.+")
 		f.mayBelow("l/", linkDates)
+	}
+}
+
+// reviews allows the search for records to convert. Only Expire marks them. Verify checks the sums of the volumes.
+func (f *frame) reviews() {
+	setsScheme := f.cmd.GetSetEncoding().GetRule().GetErasure() != 0
+	f.mayIf(setsScheme, "c", "erasure_used")
+	if !setsScheme && !f.cluster().GetErasureUsed() {
+		return
+	}
+	f.mayBelow("V/", "*")
+	f.mayBelow("v/", "convert_bytes")
+	f.mayBelow("X/", "-")
+	if f.cmd.GetExpire() != nil {
+		f.mayBelow("X/", "*")
+	}
+	if f.cmd.GetSetEncoding() != nil || f.cmd.GetSetTier() != nil || f.cmd.GetSetSettings() != nil {
+		f.mayBelow("z/", "+ value")
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/license"
+	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -35,6 +37,9 @@ func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages
 	row.Settings.Version = e.Index
 	c.state.RecordEvent(e, messages.EventRow_SETTINGS_CHANGED,
 		&core.Event{OldSettings: c.state.ClusterRow.Settings, NewSettings: row.Settings})
+	if row.Settings.ErasureMinBytes != c.state.ClusterRow.Settings.GetErasureMinBytes() {
+		c.state.ReviewAll()
+	}
 	if row.Settings.UploadExpirySeconds != c.state.ClusterRow.Settings.GetUploadExpirySeconds() {
 		c.state.Reschedule(table.PrefixMultipart)
 		c.state.Reschedule(table.PrefixFile)
@@ -103,6 +108,12 @@ func (c *Catalog) setTier(e core.Entry, set *messages.SetTier) *messages.Command
 	slices.SortStableFunc(row.Tiers, func(a, b *messages.TierRow) int { return int(a.Tier) - int(b.Tier) })
 	if !validTiers(row.Tiers) {
 		return refusal.BadField("prefixes and suffixes")
+	}
+	copies := func(r *messages.ClusterRow) int {
+		return tier.Wanted(r.Tiers, model.Tier(t.Tier), int(r.ReplicationFactor))
+	}
+	if copies(row) != copies(c.state.ClusterRow) {
+		c.state.ReviewAll()
 	}
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_TIER_CHANGED, &core.Event{Number: uint64(t.Tier)})

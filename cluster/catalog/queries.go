@@ -62,9 +62,11 @@ type Queries interface {
 	List(tenant string, prefix string, delimiter string, after string, limit int) (files []*messages.ListedFile,
 		prefixes []string, next string)
 	LiveRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string)
+	MarkedRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string)
 	Miscounted() []*messages.UsageDifference
 	Raises(tenant string, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64)
 	RemovedAt() uint64
+	Reviewing() bool
 	RulesVersion(tenant string) uint64
 	Stat(tenant string, path string) (*messages.FileRow, bool)
 	Survey(rows int) (done bool, ok bool)

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/events"
 	"tiercel/cluster/model"
@@ -72,6 +73,12 @@ func (a *audit) row(key, value string) {
 		a.chargeRow(key, rest, value)
 	case table.PrefixReference:
 		a.referenceRow(key)
+	case table.PrefixOwner:
+		a.tally.add(pairOwner, key, -1)
+	case table.PrefixConvert:
+		a.convertRow(key, value)
+	case table.PrefixVolume:
+		a.volumeRow(key, value)
 	case table.PrefixDeadline:
 		a.tally.add(pairDeadline, key, -1)
 	case table.PrefixSchedule:
@@ -174,6 +181,7 @@ func (a *audit) content(key string, row *messages.FileRow) {
 	}
 	if row.Manifest != 0 {
 		a.owners(row.Manifest, row.ManifestExtents, row.SizeBytes, 1)
+		a.tally.add(pairOwner, namespace.OwnerKey(row.Manifest, key), 1)
 		if len(row.Extents) > 0 || row.ManifestExtents <= core.MaxInlineExtents {
 			a.problem("file %q has a manifest of %d extents and %d inline", key, row.ManifestExtents, len(row.Extents))
 		}
@@ -275,4 +283,26 @@ func (a *audit) eventRow(key, value string) {
 		a.problem("row %q holds event %d after %d others, and the newest is %d", key, row.Id, a.events, newest)
 	}
 	a.events++
+}
+
+// marked counts bytes of a volume that should have another scheme.
+func (a *audit) marked(volume uint64, scheme uint32, bytes int64) {
+	a.tally.add(pairMarked, fmt.Sprintf("%d (to convert to %q)", volume, model.Scheme(scheme)), bytes)
+}
+
+func (a *audit) volumeRow(key, value string) {
+	row := &messages.VolumeRow{}
+	a.decode(key, value, row)
+	for scheme, bytes := range row.ConvertBytes { // sums: the order does not matter
+		a.marked(row.Id, scheme, bytes)
+	}
+}
+
+func (a *audit) convertRow(key, value string) {
+	r, okKey := storage.ParseKeyIn(table.PrefixConvert, key)
+	scheme, okValue := table.ParseHex(value, 4)
+	if !okKey || !okValue || !a.c.state.Has(r.Key("")) {
+		a.problem("convert row %q holds %q, or its record is not live", key, value)
+	}
+	a.marked(r.Volume, uint32(scheme), -int64(r.Bytes))
 }

@@ -13,6 +13,8 @@ type pairing struct{ missing, surplus string }
 var (
 	pairReference = &pairing{"%q has no reference row (%d missing)", "no row calls for the reference row %q (%d)"}
 	pairDeadline  = &pairing{"the deadline %q has no row (%d missing)", "no schedule has the deadline row %q (%d)"}
+	pairOwner     = &pairing{"the owner row %q is missing (%d)", "no row calls for the owner row %q (%d)"}
+	pairMarked    = &pairing{"volume %s counts %d bytes too many", "volume %s counts %d bytes too few"}
 	pairCharge    = &pairing{
 		"the shared charge %q counts %d rows too few", "the shared charge %q counts %d rows too many",
 	}

@@ -157,9 +157,12 @@ func (c *State) scanRows(budget int) {
 		}
 		x.Scanned = scan
 		prefix := strings.TrimPrefix(scan, table.PrefixScan)
-		key, _ := c.Seek(next)
-		for ; budget > 0 && strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
-			c.Schedule(key)
+		key, value := c.Seek(next)
+		for ; budget > 0 && strings.HasPrefix(key, prefix); key, value = c.Seek(key + "\x00") {
+			if !strings.HasPrefix(key, table.PrefixPart) { // it ends with its upload
+				c.Schedule(key)
+			}
+			c.QueueRow(key, value)
 			if budget--; c.Exhausted() {
 				budget = 0
 			}

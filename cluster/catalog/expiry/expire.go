@@ -58,7 +58,7 @@ func (c *State) expiryBusy() bool {
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.Clock
 	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy() ||
-		c.Has(table.PrefixEndedParts)
+		c.Has(table.PrefixEndedParts) || c.ReviewsQueued()
 }
 
 // Expire does a bounded part of each kind of work that is due.
@@ -70,6 +70,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 	c.ExpirePins()
 	c.expireLinkRows(e)
 	c.SweepParts()
+	c.Review()
 	c.reportRemovals(e)
 	res := &messages.CommandResult{Version: e.Index}
 	if c.expiryBusy() {

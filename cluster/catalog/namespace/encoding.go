@@ -42,6 +42,9 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 		table.Encodings.Put(c, set.Tenant, next)
 	}
 	c.NoteEdit(e, set.Tenant)
+	if p := set.Rule.Prefix; encoding.For(old, p).GetErasure() != encoding.For(next.Rules, p).GetErasure() {
+		c.reviewPrefix(set.Tenant, p)
+	}
 	c.RecordEvent(e, messages.EventRow_ENCODING_CHANGED, &core.Event{Subject: set.Tenant})
 	return result
 }

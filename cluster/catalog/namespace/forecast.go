@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -70,6 +71,12 @@ func (f Forecast) Move(path string, current, row *messages.FileRow) table.Work {
 	}
 	// Each reference to a record of another file than the moved one causes a search for other owners.
 	search := table.Work{Rows: 2, Bytes: 2*keyOverhead + len(f.tenant) + model.MaxStoredPathBytes}
+	if f.c.ClusterRow.GetErasureUsed() { // if there are none, the mark is removed
+		search = search.Plus(f.keys("", 1))
+	}
+	if row != nil && current.GetManifest() != 0 { // the count of its owners
+		w = w.Plus(f.keys("", 2))
+	}
 	if row != nil || gone != current {
 		w = w.Plus(search.Times(len(gone.GetExtents())))
 	}
@@ -89,8 +96,19 @@ func (f Forecast) write(path string, row *messages.FileRow) table.Work {
 		return table.Work{}
 	}
 	w := f.row(path, row).Plus(f.keys(path, len(row.Extents)+f.derivedRows))
-	if row.Manifest != 0 { // the count of its owners
-		w = w.Plus(f.keys("", 2))
+	if row.Manifest != 0 { // the owner row
+		w = w.Plus(f.keys(path, 1))
+		if f.c.ClusterRow.GetErasureUsed() { // the review
+			w = w.Plus(f.keys("", 1))
+		}
+		if len(f.c.Versioning[f.tenant]) > 0 { // the count of its owners
+			w = w.Plus(f.keys("", 2))
+		}
+	}
+	for _, e := range row.Extents {
+		if f.c.codable(storage.RecordAt(e)) { // the review
+			w = w.Plus(f.keys("", 1))
+		}
 	}
 	return w
 }

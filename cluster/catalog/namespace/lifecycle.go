@@ -57,7 +57,7 @@ func (c *State) SetKeep(tenant, prefix string, seconds *uint64) {
 	c.StoreRules(tenant, prefix, rules)
 }
 
-// Reschedule makes Expire schedule all file rows with a key prefix again.
+// Reschedule makes Expire schedule all rows with a key prefix again, and review their records.
 func (c *State) Reschedule(prefix string) {
 	if !c.Has(prefix) {
 		return

@@ -91,10 +91,17 @@ func (c *State) Account(key, before, after string) {
 		}
 	}
 	for _, r := range was {
-		if !hasRecord(is, r) && c.Remove(r.Key(key)) && !c.staysLive(r.Record) && !c.Has(r.Key("")) {
+		if hasRecord(is, r) || !c.Remove(r.Key(key)) || c.staysLive(r.Record) {
+			continue
+		}
+		if !c.Has(r.Key("")) {
 			c.AddLive(r, -1)
+		} else if c.codable(r.Record) { // the other references may agree now
+			c.queue(r.Record)
 		}
 	}
+	c.changeOwner(key, c.manifestIn(before, was), c.manifestIn(after, is))
+	c.queueAdded(key, was, is)
 }
 
 func hasRecord(records []storage.LiveRecord, r storage.LiveRecord) bool {
@@ -118,23 +125,40 @@ func (c *State) addReference(r storage.LiveRecord, owner string) {
 // LiveRecords returns the live records of some volumes, each once, in the order of the volumes and their offsets. One
 // call reads about `rows` rows. next is the `after` of the following call, or "" at the end.
 func (c *State) LiveRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string) {
-	if r, _, ok := storage.ParseReference(after); ok {
+	return c.recordsOf(table.PrefixReference, volumes, after, rows)
+}
+
+// MarkedRecords is LiveRecords for the records that should have another scheme.
+func (c *State) MarkedRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string) {
+	return c.recordsOf(table.PrefixConvert, volumes, after, rows)
+}
+
+// recordsOf is LiveRecords for the records that have a row in the table with a prefix.
+func (c *State) recordsOf(
+	prefix string, volumes []uint64, after string, rows int,
+) (found []*messages.NamedExtent, next string) {
+	if r, ok := storage.ParseKeyIn(prefix, after); ok {
 		volumes = volumes[max(0, slices.Index(volumes, r.Volume)):]
 	} else {
 		after = ""
 	}
 	for _, id := range volumes {
-		after = max(after, storage.Record{Volume: id}.Key(""))
+		after = max(after, storage.Record{Volume: id}.KeyIn(prefix))
 		for c.Halted == nil {
 			key, _ := c.Seek(after)
-			r, owner, ok := storage.ParseReference(key)
+			r, ok := storage.ParseKeyIn(prefix, key)
 			if !ok || r.Volume != id {
 				break
 			}
 			if len(found) >= max(rows, 1) {
-				return found, r.Key("")
+				return found, r.KeyIn(prefix)
 			}
-			found, after = append(found, c.describe(r, owner)), r.Key("\xff")
+			if prefix != table.PrefixReference {
+				key, _ = c.First(r.Key(""))
+			}
+			named := c.describe(r, strings.TrimPrefix(key, r.Key("")))
+			named.Erasure = uint32(c.Wanted(r))
+			found, after = append(found, named), r.KeyIn(prefix)+"\xff"
 		}
 		after = ""
 	}
@@ -184,7 +208,7 @@ const maxRowsPerMove = 256
 func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 	from := storage.RecordAt(move.GetFrom())
 	v := c.VolumeByID[from.Volume]
-	if v == nil || v.Row.State != messages.VolumeState_RETIRING {
+	if v == nil || v.Row.State != messages.VolumeState_RETIRING && !c.changesScheme(move) {
 		return refusal.New("not_retiring", "volume", refusal.Decimal(from.Volume))
 	}
 	if _, refused := c.CheckExtents([]*messages.Extent{move.To}, v.Row.Tier); refused != nil {
@@ -210,4 +234,10 @@ func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 		c.SetRow(owner, row)
 	}
 	return &messages.CommandResult{Tier: v.Row.Tier, Id: 1}
+}
+
+// changesScheme reports whether a move from a known volume leads to a volume with another scheme.
+func (c *State) changesScheme(move *messages.MoveRecord) bool {
+	to := c.VolumeByID[move.GetTo().GetVolume()]
+	return to != nil && to.Row.Scheme() != c.schemeOf(storage.RecordAt(move.From))
 }

@@ -1,7 +1,6 @@
 package namespace
 
 import (
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -32,7 +31,7 @@ func OwnerKey(manifest uint64, owner string) string {
 }
 
 // manifestIn returns the manifest of an encoded file or part row that has these records inline, or 0.
-func (c *State) manifestIn(value string, inline []storage.Record) (manifest uint64) {
+func (c *State) manifestIn(value string, inline []storage.LiveRecord) (manifest uint64) {
 	if len(inline) == 0 {
 		c.Scratch = append(c.Scratch[:0], value...)
 		table.EachField(c.Scratch, func(number protowire.Number, varint uint64, _ []byte) {
@@ -56,26 +55,22 @@ func (c *State) changeOwner(key string, was, is uint64) {
 	}
 }
 
-// queueChanges queues the records to which a row has begun or ceased to refer, if that may change their scheme.
-func (c *State) queueChanges(key string, was, is []storage.Record) {
-	// A growing manifest is reviewed when it gets its owner.
-	growing := strings.HasPrefix(key, table.PrefixManifest) && len(is) > len(was)
-	for _, r := range is {
-		if !growing && !slices.Contains(was, r) {
-			c.queueFor(key, r)
-		}
+// queueAdded queues the records to which a row has begun to refer. A growing manifest waits until it has an owner.
+func (c *State) queueAdded(key string, was, is []storage.LiveRecord) {
+	if strings.HasPrefix(key, table.PrefixManifest) && len(is) > len(was) {
+		return
 	}
-	for _, r := range was {
-		if !slices.Contains(is, r) && !c.staysLive(r) && c.codable(r) && c.Has(r.Key("")) {
-			c.queue(r)
+	for _, r := range is {
+		if !hasRecord(was, r) {
+			c.queueFor(key, r.Record)
 		}
 	}
 }
 
-// codable reports whether a record is coded or marked, or may be large enough for that.
+// codable reports whether a record is coded, or may be large enough for that.
 func (c *State) codable(r storage.Record) bool {
-	row := c.VolumeByID[r.Volume].Row
-	return row.Scheme().Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes() || c.marked(r)
+	return c.ClusterRow.GetErasureUsed() && c.Halted == nil &&
+		(c.schemeOf(r).Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes())
 }
 
 // queueFor queues a record of a row, unless that is a file row whose rule the record follows.
@@ -84,7 +79,8 @@ func (c *State) queueFor(key string, r storage.Record) {
 		return
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
-		if asked, _ := c.askedBy(key); c.allowed(r, asked) == c.schemeOf(r) && !c.marked(r) {
+		asked, _ := c.askedBy(key)
+		if c.allowed(r, asked) == c.schemeOf(r) && len(c.VolumeByID[r.Volume].Row.ConvertBytes) == 0 {
 			return
 		}
 	}
@@ -95,7 +91,7 @@ func (c *State) schemeOf(r storage.Record) model.Scheme { return c.VolumeByID[r.
 
 func (c *State) marked(r storage.Record) bool { return c.Wanted(r) != c.schemeOf(r) }
 
-func (c *State) queue(r storage.Record) { c.Set(table.PrefixReview+r.Key(""), "") }
+func (c *State) queue(r storage.Record) { c.Set(r.KeyIn(recordReviews), "") }
 
 func (c *State) queueManifest(id uint64) {
 	if c.ClusterRow.GetErasureUsed() && id != 0 {
@@ -110,7 +106,11 @@ func (c *State) QueueRow(key, value string) {
 	}
 	records := c.recordsIn(key, value, nil)
 	for _, r := range records {
-		c.queueFor(key, r)
+		if c.marked(r.Record) { // it may have become too small
+			c.queue(r.Record)
+		} else {
+			c.queueFor(key, r.Record)
+		}
 	}
 	c.queueManifest(c.manifestIn(value, records))
 }
@@ -153,7 +153,7 @@ func (c *State) Review() {
 			continue
 		}
 		c.Remove(key)
-		if r, _, ok := storage.ParseReference(key[len(table.PrefixReview):]); ok {
+		if r, ok := storage.ParseKeyIn(recordReviews, key); ok {
 			c.reviewRecord(r)
 		}
 	}

@@ -83,6 +83,9 @@ func (c *State) AddLive(r LiveRecord, sign int64) {
 		c.Halt(model.CodeCorrupt, "volume %d does not count the record at %d", r.Volume, r.Offset)
 		return
 	}
+	if sign < 0 {
+		c.SetWanted(r.Record, v.Row.Scheme())
+	}
 	r.AddTo(v.Row, sign)
 	c.noteCommitted(v.Row, r.Record)
 	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {

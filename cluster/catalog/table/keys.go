@@ -36,6 +36,9 @@ const (
 	PrefixDeadline     = "d/"
 	PrefixSchedule     = "k/"
 	PrefixShare        = "M/"
+	PrefixOwner        = "O/"
+	PrefixReview       = "V/"
+	PrefixConvert      = "X/"
 	PrefixCharge       = "G/" // followed by the id and the tenant
 	PrefixScan         = "z/"
 	PrefixEvent        = "y/"
