@@ -133,6 +133,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings = settings.Defaults()
 		opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare = disk.fullShare, disk.fullShare
 		opt.Settings.MergeBelowBytes, opt.Settings.ScrubBytesPerSecond = 8<<10, 0
+		opt.Settings.ErasureMinBytes = erasureMinBytes
 		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
 	}

@@ -157,6 +157,7 @@ func (s *randomSite) workers() {
 func (s *randomSite) settings() *messages.Settings {
 	return setSettings(0, func(m *messages.Settings) {
 		m.QuotaCountsCopies, m.UploadExpirySeconds, m.BackupKeepSeconds = s.oneIn(2), 30*s.some(3), 30
+		m.ErasureMinBytes = s.index % 20
 	}).GetSetSettings().Settings
 }
 

@@ -188,7 +188,9 @@ func (s *randomSite) rules() {
 			Tenant: s.tenant, Prefix: prefix, Below: s.oneIn(3), Rules: s.lifecycleRules(prefix)[s.some(4)/3:],
 		})
 		s.send(&messages.SetEncoding{
-			Tenant: s.tenant, Rule: &messages.EncodingRule{Prefix: prefix, Compress: s.oneIn(2)}, Remove: s.oneIn(3),
+			Tenant: s.tenant, Rule: &messages.EncodingRule{
+				Prefix: prefix, Compress: s.oneIn(2), Erasure: uint32(s.index%2) * uint32(model.SchemeOf(2, 2)),
+			}, Remove: s.oneIn(3),
 		})
 	case 6:
 		s.send(&messages.Evict{Needs: []*messages.Evict_Need{{Node: s.node(), Bytes: 1 + s.some(400)}}})

@@ -93,7 +93,7 @@ func TestCopy_OfALargeFileAddsNoRowsForItsExtents(t *testing.T) {
 	rows := r.ix.Len()
 	r.mustDo(r.copyOf("/parts/a", "/parts/b"))
 	r.mustDo(r.copyOf("/parts/a", "/kept"))
-	assert.Equal(t, rows+3, r.ix.Len())
+	assert.Equal(t, rows+5, r.ix.Len(), "two file rows, their owner rows, and the share row")
 	kept := r.c.Version("default", "/kept", 0)
 	r.mustDo(deleteFile("/parts/a", nil))
 	r.mustDo(deleteFile("/parts/b", nil))

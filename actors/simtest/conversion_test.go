@@ -1,0 +1,116 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// storedAs reports whether all records of clients have a scheme.
+func (s *story) storedAs(scheme model.Scheme) bool {
+	c := s.masterCatalog()
+	return c != nil && !slices.ContainsFunc(allExtents(c), func(n *messages.NamedExtent) bool {
+		row, _ := c.Volume(n.Extent.Volume)
+		return n.Tenant == clientTenant && row.Scheme() != scheme
+	})
+}
+
+func (p *probe) awaitScheme(scheme model.Scheme, within time.Duration) {
+	p.t.Helper()
+	for end := p.story.world.Elapsed() + within; !p.story.storedAs(scheme); p.story.world.Run(time.Second / 4) {
+		if p.story.world.Elapsed() > end {
+			c := p.story.masterCatalog()
+			p.t.Fatalf("not stored as %q: %s; %v", scheme, describeVolumes(c), c.Jobs())
+		}
+	}
+	require.Equal(p.t, "value 0", p.value("/models/0"))
+	require.Empty(p.t, p.story.bad)
+}
+
+func TestStory_ConversionFollowsRulesAndHostsAcrossAFailover(t *testing.T) {
+	narrow, wide := model.SchemeOf(2, 2), model.SchemeOf(3, 2)
+	p := newCodedProbe(t, 4321, 5, "/models/", model.Replicated)
+	for i := range 6 {
+		p.large(fmt.Sprint("/models/", i), fmt.Sprint("value ", i), 4000)
+	}
+	p.setScheme("/models/", narrow)
+	p.awaitScheme(narrow, 8*time.Second)
+
+	old := p.story.master()
+	p.host = p.story.other(old)
+	p.setScheme("/models/", wide)
+	old.turnOff(true)
+	var job *messages.JobRow
+	require.True(t, p.story.world.RunUntil(func() bool {
+		if p.story.masterCatalog() != nil {
+			jobs := p.jobs(messages.JobKind_CONVERSION)
+			job = jobs[len(jobs)-1]
+		}
+		return len(job.GetBlockers()) > 0 && strings.Contains(job.Blockers[0], "needs 5 hosts, and 4 take")
+	}, 30*time.Second))
+	require.Zero(t, p.large("/models/late", "late", 4000).Volumes[0].Erasure)
+	change := func(to messages.JobState) {
+		m := &messages.ChangeJob{Header: p.header(), Id: job.Id, To: to}
+		require.Nil(t, ask[*messages.ListJobsReply](p, gatewayPath, m).Error)
+	}
+	change(messages.JobState_PAUSED)
+	old.turnOn()
+	p.story.world.Run(15 * time.Second)
+	require.False(t, p.story.storedAs(wide), "a paused job converts")
+	change(messages.JobState_RUNNING)
+	p.awaitScheme(wide, 15*time.Second)
+
+	drain := func(cancel bool) {
+		m := &messages.DrainWorker{Header: p.header(), Node: string(old.name), Cancel: cancel}
+		require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, m).Error)
+	}
+	drain(false)
+	p.awaitScheme(model.Replicated, 30*time.Second)
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.holds(old)) == 0 }, time.Minute))
+	drain(true)
+	p.awaitScheme(wide, 15*time.Second)
+	p.setScheme("/models/", model.Replicated)
+	p.awaitScheme(model.Replicated, 8*time.Second)
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return !slices.ContainsFunc(p.jobs(messages.JobKind_CONVERSION), (*messages.JobRow).Active)
+	}, 10*time.Second))
+}
+
+func TestSpace_FullDisksAreConvertedAndThenCompactedWithAHostDown(t *testing.T) {
+	scheme := model.SchemeOf(2, 2)
+	w := newSpaceWorld(t, spaceParams{seed: 4322, nodes: 4, disk: fullAtReserve, dirs: plainDirs()})
+	paths := w.fill("/models/")
+	w.a.must(func(n *siteNode) error {
+		_, err := n.edge.SetEncoding(n.ctx, &messages.SetEncoding{
+			Tenant: clientTenant, Rule: &messages.EncodingRule{Prefix: "/models/", Erasure: uint32(scheme)},
+		})
+		return err
+	})
+	w.eventually(2*time.Minute, func() string {
+		if c := w.a.newestCatalog(); !w.a.storedAs(scheme) {
+			return fmt.Sprint("not converted: ", describeVolumes(c), c.Jobs())
+		}
+		return w.a.excess(w.disk)
+	})
+	more := w.fill("/models/")
+	require.Greater(t, len(more), len(paths)/4)
+
+	down := w.a.story.other(w.a.master())
+	w.a.troubled = true
+	down.turnOff(true)
+	for i, path := range slices.Concat(paths, more) {
+		if i%4 != 0 {
+			w.must(w.remove(path))
+		}
+	}
+	w.eventually(time.Minute, func() string { return problemOf(w.do(w.put("/models/again", 4*fillerBytes))) })
+	down.turnOn()
+	w.settle()
+}
