@@ -243,7 +243,10 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 		want = t.current(file.Path)
 	}
 	want.SizeBytes, want.Crc32C, want.Tier, want.TierAsked = file.SizeBytes, file.Crc32C, file.Tier, file.TierAsked
-	want.ContentType = file.ContentType
+	want.ContentType, want.Encryption = file.ContentType, file.Encryption
+	if content.GetVersion() != 0 { // it shares the records of that row
+		want.Encryption = content.Encryption
+	}
 	want.Extents, want.Manifest, want.ManifestExtents = content.GetExtents(), content.GetManifest(), 0
 	want.SharedCharge = 0
 	if model.StagingOf(file.Path) != "" && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {

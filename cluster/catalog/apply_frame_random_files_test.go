@@ -54,6 +54,7 @@ func (s *randomSite) attributes(name string) *messages.FileAttributes {
 		Meta: map[string]string{"owner": strings.Repeat("o", oneOf(s, 1, 1, 1500)), model.MetaTags: decimal(s.index)},
 	}
 	file.Public, file.ReplayOf, file.Fingerprint = s.oneIn(2), s.some(3), s.index
+	file.Encryption = map[uint64]*messages.Encryption{0: sseKMS, 3: sseKMS, 5: sseKMS, 7: sseC(1)}[s.index%23]
 	hash := sha256.Sum256([]byte(file.ContentType))
 	file.Digests = &messages.Digests{
 		Md5: hash[:16], Parts: 2, ChecksumAlgorithm: "crc32", Checksum: decimal(s.index), Crc64: "AA==",

@@ -118,6 +118,7 @@ func (s *randomSite) multipart() {
 	}
 	change(messages.ChangeMultipart_BEGIN)
 	part := s.attributes("/label")
+	part.Encryption = file.Encryption
 	for _, name := range []string{"1", "12", "2"}[s.some(3):] {
 		part.Tier, part.Part = file.Tier, &messages.MultipartRef{Bucket: ref.Bucket, Name: ref.Name, Part: name}
 		m.Parts = append(m.Parts, &messages.ComposePart{Name: name, Version: s.write(part).Version})

@@ -78,7 +78,7 @@ func (r Rules) Plan(f File) (p Plan) {
 		return Plan{RemoveAt: lock.RemoveAt(f.Row.Lock, unlessNever(a.KeepSeconds))}
 	}
 	p.RemoveAt = unlessNever(a.ExpireSeconds)
-	if a.Tier != 0 && a.Tier != f.Row.Tier {
+	if a.Tier != 0 && a.Tier != f.Row.Tier && !f.Row.NeedsCustomerKey() { // a move reads the content
 		p.MoveAt, p.Tier = at(a.MoveSeconds), a.Tier
 	}
 	if p.Tier > f.Row.Tier { // it would lose copies

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/sse"
 	"tiercel/httpapi/s3/storageclass"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
@@ -40,11 +41,12 @@ type attributes struct {
 	meta        model.Meta
 	lock        model.Lock
 	public      bool
+	encryption  model.Encryption
 }
 
 // attributes reads and validates the attributes of a new object, from headers or from the fields of a form.
 func (r *request) attributes() (a *attributes, err error) {
-	a = &attributes{contentType: cmp.Or(r.field("content-type"), defaultType)}
+	a = &attributes{contentType: cmp.Or(r.field("content-type"), defaultType), encryption: r.sse.ForObject()}
 	if a.path, err = pathOf(r.bucket, r.key); err != nil {
 		return nil, err
 	}
@@ -76,6 +78,7 @@ func (a *attributes) request() (*model.PutRequest, error) {
 	meta, err := a.meta.Encode()
 	return &model.PutRequest{
 		Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta, Lock: a.lock, Public: a.public,
+		Encryption: a.encryption,
 	}, err
 }
 
@@ -93,21 +96,24 @@ func (r *request) addRedirect(a *attributes) error {
 	return nil
 }
 
-// checkFields rejects the headers that ask for a feature that does not exist here.
-func (r *request) checkFields() error {
-	const encryption = "x-amz-server-side-encryption"
+// checkFields reads the headers about encryption, and rejects those that ask for a feature that does not exist here.
+func (r *request) checkFields() (err error) {
+	encrypts := false
 	for _, f := range r.amz {
-		switch {
-		case f.Name == "x-amz-write-offset-bytes" || f.Name == "x-amz-rename-source":
+		if f.Name == "x-amz-write-offset-bytes" || f.Name == "x-amz-rename-source" {
 			return s3err.Unsupported("the header %s is not supported; nothing was changed", f.Name)
-		case !strings.Contains(f.Name, "server-side-encryption") || strings.HasPrefix(f.Name, userPrefix):
-		case reads(r.method) || r.field(encryption)+r.field(encryption+"-customer-algorithm") == "":
-			return s3err.InvalidArgument(f.Name, "", "objects are not encrypted here; leave %s out", f.Name)
-		default:
-			return s3err.Unsupported("objects are not encrypted here; leave %s out, and encrypt the disks", f.Name)
 		}
+		encrypts = encrypts || sse.IsField(f.Name)
 	}
-	return nil
+	if encrypts {
+		r.sse, err = sse.Parse(r.field, reads(r.method), r.http.IsTLS() || r.http.RemoteIP().IsLoopback())
+	}
+	return err
+}
+
+// describeEncryption sets the headers that say how an object, an upload or a part is encrypted.
+func (r *request) describeEncryption(row *messages.FileRow) {
+	r.sse.Describe(row.Encryption.Request(), r.setHeader)
 }
 
 // plainEncoding leaves out aws-chunked, which is how the content travels and not how it is stored.

@@ -188,6 +188,9 @@ func (r *request) deleteBucket() error {
 	if err = r.writeBucket(nil, nil); isNotFound(err) {
 		return errNoBucket(r.bucket)
 	}
+	if err == nil { // last, so that a failure leaves no bucket without its encryption
+		err = r.forgetEncryption()
+	}
 	return r.noContent(err)
 }
 

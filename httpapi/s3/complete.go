@@ -54,7 +54,7 @@ func (r *request) completeUpload() error {
 	}
 	c.upload = r.upload(r.uploadID())
 	row, err := c.upload.Complete(r.ctx,
-		multipart.Completion{Path: c.target, ID: r.uploadID(), Choose: c.choose, Verify: c.verifyETag})
+		multipart.Completion{Path: c.target, ID: r.uploadID(), Choose: c.choose, Verify: c.verifyRepeat})
 	lost := multipart.LostPart(err)
 	if i := slices.IndexFunc(c.named, func(p namedPart) bool { return *p.PartNumber == lost }); lost != 0 && i >= 0 {
 		return c.errPart(&c.named[i])
@@ -62,6 +62,7 @@ func (r *request) completeUpload() error {
 	if err != nil {
 		return r.uploadError(err)
 	}
+	r.describeEncryption(row)
 	r.setHeader(headerVersion, versionHeader(row))
 	return r.reply("CompleteMultipartUploadResult", struct {
 		Location, Bucket, Key, ETag string
@@ -102,16 +103,19 @@ func (r *request) readCompletion() (c *completion, err error) {
 	return c, err
 }
 
-func (c *completion) verifyETag(made *messages.ListedFile) error {
+func (c *completion) verifyRepeat(made *messages.ListedFile) error {
 	if !bytes.Equal(made.Row.Digests.GetMd5(), c.md5) || partCount(made.Row) != len(c.named) {
 		return multipart.ErrNoUpload
 	}
-	return nil
+	return c.sse.CheckUpload(made.Row.Encryption.Request())
 }
 
 // choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
 func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 	upload := c.upload.Row.File
+	if err := c.sse.CheckUpload(upload.Encryption.Request()); err != nil {
+		return nil, err
+	}
 	if upload.Public { // the bucket's settings may have changed since the upload began
 		if err := c.record.allowsPublicACL(); err != nil {
 			return nil, err

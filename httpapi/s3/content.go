@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
+	"tiercel/httpapi/s3/sse"
 )
 
 const fieldBodyHash = "x-amz-content-sha256"
@@ -134,6 +135,9 @@ func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 	req.MemoryOwner = c.owner
 	if req.Body, req.Size, req.Late = c, c.size, c.late; c.sentMD5 == "" {
 		req.Digest = c.md5 // the store computes it while it writes to disk
+	}
+	if req.Encryption.CustomerKey != nil {
+		req.Late = func() model.Digests { return sse.Conceal(req.Encryption, c.late()) }
 	}
 	return req, nil
 }

@@ -30,7 +30,8 @@ type copying struct {
 	shares                     bool               // the copy may refer to the records of its source
 }
 
-// copyObject stores the content of one object as another. A copy onto itself changes only the attributes.
+// copyObject stores the content of one object as another. A copy onto itself changes only the attributes, unless
+// it also changes the encryption.
 func (r *request) copyObject() (err error) {
 	c := &copying{request: r, shares: true}
 	if c.replacesMeta, err = r.replaces("metadata"); err != nil {
@@ -58,6 +59,7 @@ func (r *request) copyObject() (err error) {
 	}
 	r.setHeader(headerVersion, versionHeader(row))
 	r.setHeader("x-amz-copy-source-version-id", versionHeader(r.source.row))
+	r.describeEncryption(row)
 	stored := storedSum(row)
 	return r.reply("CopyObjectResult", copyResult{etagOf(row), timestamp(modified(row)), stored, stored.kind()})
 }
@@ -74,7 +76,7 @@ func (r *request) replaces(what string) (bool, error) {
 
 // sourceRow returns the row of the source of a copy, if it meets the conditions of the request.
 func (r *request) sourceRow() (*messages.FileRow, error) {
-	row, err := r.existing(r.source)
+	row, err := r.readable(r.source)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +101,13 @@ func (c *copying) copy() (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.source.path == a.path && uint32(a.tier) == row.TierAsked && sameSum {
+	inPlace := c.source.path == a.path && uint32(a.tier) == row.TierAsked && sameSum
+	if inPlace {
+		if inPlace, err = c.keepsEncryption(row); err != nil {
+			return nil, err
+		}
+	}
+	if inPlace {
 		switch same := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""; {
 		case same && c.source.version == "" && c.field(fieldStorageClass) == "":
 			return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
@@ -118,6 +126,15 @@ func (c *copying) copy() (*messages.FileRow, error) {
 	return c.copyContent(row, algorithm, req)
 }
 
+// keepsEncryption reports whether a copy of a row onto itself needs no new encryption, by its request or by its rule.
+func (c *copying) keepsEncryption(row *messages.FileRow) (bool, error) {
+	if c.wanted.encryption.Mode != model.NotEncrypted || row.NeedsCustomerKey() {
+		return false, nil
+	}
+	rule, err := c.encodingRule(c.wanted.path)
+	return !rule.GetEncrypt() || row.Encryption != nil && row.Encryption.KeyName == rule.KeyName, err
+}
+
 // merge returns the attributes of the copy of a row. A redirect and an ACL are never copied.
 func (c *copying) merge(row *messages.FileRow) *attributes {
 	a, old := *c.wanted, model.DecodeMeta(row.Meta)
@@ -134,7 +151,7 @@ func (c *copying) merge(row *messages.FileRow) *attributes {
 }
 
 // copyContent stores req with the content of a row. A copy counts as stored in one piece, so its sums are computed
-// unless the source was stored like that, with the same algorithm.
+// unless the source was stored like that, with the same algorithm, and neither has a customer's key.
 func (c *copying) copyContent(
 	row *messages.FileRow, algorithm checksum.Algorithm, req *model.PutRequest,
 ) (*messages.FileRow, error) {
@@ -143,13 +160,15 @@ func (c *copying) copyContent(
 		return nil, err
 	}
 	defer body.Close()
-	if req.Size, req.Checksum, req.Body = int64(row.SizeBytes), &row.Crc32C, body; c.shares {
+	req.Size, req.Checksum, req.Body, req.Inherited = int64(row.SizeBytes), &row.Crc32C, body, row.Encryption.Request()
+	keyed := row.NeedsCustomerKey() || req.Encryption.CustomerKey != nil
+	if c.shares && !keyed {
 		req.CopyOf = &model.Source{Path: c.source.path, VersionID: row.VersionID()}
 	}
 	if c.source.path == req.Path && c.source.version == "" { // it must not undo a write that came in between
 		req.Source, req.SourceVersion = req.Path, row.Version
 	}
-	if row.Digests.ETag() != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
+	if !keyed && row.Digests.ETag() != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
 		req.Digests = row.Digests.Request()
 		return c.put(req)
 	}
@@ -168,7 +187,7 @@ func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*message
 		File: &messages.FileAttributes{
 			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
 			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Lock: messages.LockOf(req.Lock),
-			Digests: row.Digests, Public: req.Public,
+			Digests: row.Digests, Public: req.Public, Encryption: row.Encryption,
 		},
 	})
 }
@@ -183,7 +202,7 @@ func (c *copying) restore(row *messages.FileRow) (*messages.FileRow, error) {
 	}
 	return &messages.FileRow{
 		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C,
-		Digests: row.Digests,
+		Digests: row.Digests, Encryption: row.Encryption,
 	}, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"tiercel/httpapi/s3/policy"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
 )
 
 // fact returns the value that a key of a condition has for a request about an object.
@@ -33,6 +35,8 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 		value, err = r.aclFact()
 	case policy.KeyStorageClass:
 		value = r.field(fieldStorageClass)
+	case policy.KeyEncryption, policy.KeyEncryptionKey, policy.KeyCustomerAlgorithm:
+		value, err = r.encryptionFact(strings.TrimPrefix(key, "s3:"))
 	case policy.KeyMetadataDirective:
 		return r.field("x-amz-metadata-directive"), copies && r.field("x-amz-metadata-directive") != "", nil
 	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
@@ -107,4 +111,34 @@ func (r *request) aclFact() (string, error) {
 		return "private", err
 	}
 	return publicRead, nil
+}
+
+// encryptionFact returns a header about encryption. Parts and completions have that of their upload.
+func (r *request) encryptionFact(field string) (value string, _ error) {
+	if !strings.HasSuffix(r.op.route, "?uploadId") {
+		return r.field(field), nil
+	}
+	row, err := r.uploadedFile()
+	r.sse.Describe(row.GetEncryption().Request(), func(name, text string) {
+		if name == field {
+			value = text
+		}
+	})
+	return value, err
+}
+
+// uploadedFile returns the attributes of the request's upload, or the object that it has become, or nil.
+func (r *request) uploadedFile() (*messages.FileRow, error) {
+	u, err := r.findUpload()
+	if err == nil {
+		return u.Row.File, nil
+	}
+	if s3err.Code(err) != "NoSuchUpload" {
+		return nil, err
+	}
+	row, err := r.stat(r.object)
+	if isNotFound(err) || err == nil && (r.uploadID() == "" || metaUpload.In(row.Meta) != r.uploadID()) {
+		return nil, nil
+	}
+	return row, err
 }

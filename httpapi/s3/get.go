@@ -32,7 +32,7 @@ func (r *request) getObject() error {
 	if err != nil {
 		return err
 	}
-	row, err := r.existing(r.object)
+	row, err := r.readable(r.object)
 	if err != nil {
 		return err
 	}
@@ -142,6 +142,7 @@ func (r *request) describe(row *messages.FileRow) {
 	}
 	r.setHeader(headerVersion, cmp.Or(versionHeader(row), r.version))
 	r.describeLock(row)
+	r.describeEncryption(row)
 	r.setHeader(fieldRedirect, metaRedirect.In(row.Meta))
 	if all := metaTags.In(row.Meta); all != "" {
 		head.Set("x-amz-tagging-count", strconv.Itoa(len(storedTags(all))))
@@ -182,7 +183,7 @@ func (r *request) getAttributes() error {
 	if slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(attributeNames, name) }) {
 		return s3err.InvalidArgument(field, r.field(field), "Invalid attribute name specified.")
 	}
-	row, err := r.existing(r.object)
+	row, err := r.readable(r.object)
 	if markerIn(r.err) != "" {
 		return s3err.NoSuchKey
 	} else if err != nil {

@@ -96,10 +96,31 @@ func (r *request) addAnnounced(meta *model.Meta) error {
 	return nil
 }
 
+// fixEncryption gives a new upload the encryption of its rule, unless it asks for one, and checks the key.
+func (r *request) fixEncryption(a *attributes) error {
+	switch a.encryption.Mode {
+	case model.WithCustomerKey:
+		return nil
+	case model.NotEncrypted:
+		rule, err := r.encodingRule(a.path)
+		if err != nil || !rule.GetEncrypt() {
+			return err
+		}
+		a.encryption = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
+		if rule.KeyName == "" {
+			a.encryption.Mode = model.WithDefaultKey
+		}
+	}
+	return r.Store.CheckKey(r.ctx, r.Tenant, a.encryption.KeyName)
+}
+
 func (r *request) createUpload() error {
 	a, err := r.attributes()
 	if err == nil {
 		err = r.addAnnounced(&a.meta)
+	}
+	if err == nil {
+		err = r.fixEncryption(a)
 	}
 	if err != nil {
 		return err
@@ -135,6 +156,7 @@ func (r *request) createUpload() error {
 	algorithm, kind := announced(u.Row.File)
 	r.setHeader(sumPrefix+"algorithm", algorithm.Upper())
 	r.setHeader(sumPrefix+"type", kind)
+	r.describeEncryption(u.Row.File)
 	return r.reply("InitiateMultipartUploadResult", struct{ Bucket, Key, UploadId string }{r.bucket, r.key, id})
 }
 
@@ -180,12 +202,22 @@ func (r *request) putPart(u *multipart.Upload, number int, c *content) (*message
 	if c.begin(wanted); wanted == "" && c.sent.algorithm != checksum.Default {
 		c.extra = checksum.Default.New()
 	}
-	req, err := c.into(&model.PutRequest{})
+	e := u.Row.File.Encryption.Request()
+	key, err := r.sse.Key(e)
+	if err := cmp.Or(r.sse.CheckUpload(e), err); err != nil {
+		return nil, err
+	}
+	e.CustomerKey = key
+	req, err := c.into(&model.PutRequest{Encryption: e})
 	if err != nil {
 		return nil, err
 	}
 	row, err := u.PutPart(r.ctx, multipart.PartName(int32(number)), req)
-	return row, r.uploadError(c.failure(err))
+	if err != nil {
+		return nil, r.uploadError(c.failure(err))
+	}
+	r.describeEncryption(row)
+	return row, nil
 }
 
 // partSum returns the checksum of a part, if its client sent or announced one.

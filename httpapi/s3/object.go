@@ -41,6 +41,23 @@ func (r *request) existing(o *object) (*messages.FileRow, error) {
 	return row, r.versionError(o, err)
 }
 
+// readable is existing for a request that reads the object. It checks the customer's key, and adds it to r.ctx.
+func (r *request) readable(o *object) (*messages.FileRow, error) {
+	row, err := r.existing(o)
+	if err != nil {
+		return nil, err
+	}
+	keyFor := r.sse.Key
+	if o == r.source {
+		keyFor = r.sse.SourceKey
+	}
+	key, err := keyFor(row.Encryption.Request())
+	if err == nil && key != nil {
+		r.ctx = model.ReadingWith(r.ctx, key)
+	}
+	return row, err
+}
+
 // statPath returns the row of a version of a file; "" is the current one. Without a master it returns no_master.
 func (r *request) statPath(path, version string) (*messages.FileRow, error) {
 	id, err := parseVersion(version)

@@ -163,6 +163,9 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 		"GetBucketLifecycleConfiguration": "GetLifecycleConfiguration",
 		"PutBucketLifecycleConfiguration": "PutLifecycleConfiguration",
 		"DeleteBucketLifecycle":           "PutLifecycleConfiguration",
+		"GetBucketEncryption":             "GetEncryptionConfiguration",
+		"PutBucketEncryption":             "PutEncryptionConfiguration",
+		"DeleteBucketEncryption":          "PutEncryptionConfiguration",
 		"GetPublicAccessBlock":            "GetBucketPublicAccessBlock",
 		"PutPublicAccessBlock":            "PutBucketPublicAccessBlock",
 		"DeletePublicAccessBlock":         "PutBucketPublicAccessBlock",
@@ -185,7 +188,8 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 
 // The tests above also take from the table which operations need a key. This one has the list of the documentation.
 func TestOperations_ThatAlwaysNeedAKey(t *testing.T) {
-	needsKey := regexp.MustCompile("Copy|DeleteObjects|Create|ListBuckets|Policy|Ownership|PublicAccess|PutObjectLock")
+	needsKey := regexp.MustCompile("Copy|DeleteObjects|Create|ListBuckets|Policy|Ownership|PublicAccess|" +
+		"PutObjectLock|(Put|Delete)BucketEncryption")
 	eachOperation(t, func(s *site, op *operation) {
 		if needsKey.MatchString(op.name) {
 			s.setPolicy(everywhere("Allow", "*", "s3:*"))

@@ -47,6 +47,7 @@ func (r *request) storeObject() (*messages.FileRow, error) {
 	}
 	stored := storedSum(row)
 	r.setSum(stored, stored.kind())
+	r.describeEncryption(row)
 	r.setHeader("ETag", etagOf(row))
 	r.setHeader(headerVersion, versionHeader(row))
 	r.setHeader("x-amz-object-size", strconv.FormatUint(row.SizeBytes, 10))

@@ -16,6 +16,7 @@ import (
 	"tiercel/httpapi/s3/form"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
+	"tiercel/httpapi/s3/sse"
 )
 
 const (
@@ -48,8 +49,9 @@ type request struct {
 	record          *record           // of the bucket, or nil if there is none
 	recordKnown     bool
 
-	content  *content // of a body that is streamed
-	document []byte   // a body that is not
+	sse      sse.Request // set by checkFields
+	content  *content    // of a body that is streamed
+	document []byte      // a body that is not
 
 	space struct { // for the fields above, so that an ordinary request needs no allocation for them
 		object     object

@@ -78,17 +78,6 @@ func TestOnlyTheContentOfAnObjectMayBeLarge(t *testing.T) {
 	}
 }
 
-func TestEncryptionIsRejectedHoweverItIsAskedFor(t *testing.T) {
-	s, header := newSite(t), "X-Amz-Server-Side-Encryption"
-	s.want("NotImplemented", "writer", "PUT /pail/a", "", header+": AES256")
-	s.want("NotImplemented", "writer", "POST /pail/a?uploads&"+header+"=AES256", "")
-	s.want("InvalidArgument", "writer", "PUT /pail/a", "", header+"-Customer-Key: a")
-	s.want("InvalidArgument", "writer", "GET /pail/open/a", "", header+": AES256")
-	body, form := signedForm(map[string]string{"key": "a", "x-amz-server-side-encryption-aws-kms-key-id": "a"})
-	s.want("InvalidArgument", "", "POST /pail", body, form)
-	assert.NotContains(t, s.store.rows, "default/pail/a")
-}
-
 func TestABodyThatDoesNotMatchItsChecksumIsNotStored(t *testing.T) {
 	s := newSite(t)
 	for _, body := range []string{"", "content"} {

@@ -31,6 +31,11 @@ type Store interface {
 	// Lifecycle returns the lifecycle rules whose prefix begins with this one.
 	Lifecycle(ctx context.Context, tenant, prefix string) ([]*messages.LifecycleRule, error)
 	SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error)
+	// EncodingRules returns the current encoding rules of a tenant.
+	EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error)
+	SetEncoding(ctx context.Context, set *messages.SetEncoding) (existed bool, err error)
+	// CheckKey returns an error unless a tenant can encrypt with a key. "" is the default key.
+	CheckKey(ctx context.Context, tenant, name string) error
 	// Content reads the version that row describes from a byte on.
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64) (io.ReadCloser, error)
 	// Extents returns all extents of the version that row describes.

@@ -4,14 +4,18 @@ import (
 	"encoding/xml"
 	"net/http"
 	"slices"
+	"strings"
 
+	"tiercel/cluster/encoding"
 	"tiercel/httpapi/s3/cors"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
+	"tiercel/httpapi/s3/sse"
+	"tiercel/messages"
 )
 
-// This file has the settings that control access to a bucket: policy, public access block, ownership and CORS.
+// This file has the settings that protect a bucket: policy, public access block, ownership, CORS and encryption.
 
 func (r *request) getPolicy() error {
 	text, err := r.setting((*bucketRow).GetPolicy, "NoSuchBucketPolicy", "The bucket policy does not exist.")
@@ -173,4 +177,69 @@ func (r *request) putCORS() error {
 		return err
 	}
 	return r.changeSettings(func(b *bucketRow) { b.Cors = string(rules.XML()) }, nil)
+}
+
+// encodingRule returns the encoding rule that applies to a path, or nil.
+func (r *request) encodingRule(path string) (*messages.EncodingRule, error) {
+	rules, err := r.Store.EncodingRules(r.ctx, r.Tenant)
+	return encoding.For(rules, path), err
+}
+
+// getEncryption shows the rule that applies to the bucket's directory, however it was set.
+func (r *request) getEncryption() error {
+	rule, err := r.encodingRule("/" + r.bucket + "/")
+	if err != nil {
+		return err
+	}
+	if !rule.GetEncrypt() {
+		return r.errNotConfigured("ServerSideEncryptionConfigurationNotFoundError",
+			"The server side encryption configuration was not found")
+	}
+	return r.reply(sse.Root, sse.ConfigurationOf(rule.KeyName))
+}
+
+func (r *request) putEncryption() error {
+	var in sse.Configuration
+	if err := r.decode(sse.Root, &in); err != nil {
+		return err
+	}
+	keyName, err := in.KeyName()
+	if err != nil {
+		return err
+	}
+	if _, err := r.readRecord(r.bucket); err != nil { // a cached record may be that of a deleted bucket
+		return err
+	}
+	rules, err := r.Store.EncodingRules(r.ctx, r.Tenant)
+	if err != nil {
+		return err
+	}
+	for _, rule := range rules {
+		if rest, within := strings.CutPrefix(rule.Prefix, "/"+r.bucket+"/"); within && rest != "" && !rule.Encrypt {
+			return s3err.InvalidRequest("the encoding rule of %s would leave its objects unencrypted; "+
+				"first add --encrypt to it with 'tiercel encoding set'", rule.Prefix)
+		}
+	}
+	return r.setEncryption(true, keyName)
+}
+
+func (r *request) deleteEncryption() error { return r.noContent(r.setEncryption(false, "")) }
+
+// setEncryption changes the encryption in the bucket's encoding rule. Without encrypt, the next shorter rule decides.
+func (r *request) setEncryption(encrypt bool, keyName string) error {
+	_, err := r.Store.SetEncoding(r.ctx, &messages.SetEncoding{
+		Tenant: r.Tenant, OnlyEncryption: true,
+		Rule: &messages.EncodingRule{Prefix: "/" + r.bucket + "/", Encrypt: encrypt, KeyName: keyName},
+	})
+	return err
+}
+
+// forgetEncryption removes the rule of a deleted bucket if PutBucketEncryption has created it. An operator's rule is
+// about the directory, and also applies to the next bucket of that name.
+func (r *request) forgetEncryption() error {
+	rule, err := r.encodingRule("/" + r.bucket + "/")
+	if err != nil || !rule.GetInherits() {
+		return err
+	}
+	return r.setEncryption(false, "")
 }

@@ -50,6 +50,7 @@ type site struct {
 	server  *Server
 	keys    namedKeys
 	front   *front // of the last request
+	from    net.IP // of the client
 	refused []string
 	audited chan Bypass
 }
@@ -65,7 +66,7 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store, audited: make(chan Bypass, 100)}
+	s := &site{t: t, store: store, from: net.IPv4(10, 1, 2, 3), audited: make(chan Bypass, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
@@ -153,7 +154,7 @@ func (s *site) send(req *http.Request) (response *fasthttp.Response, code string
 	ctx := &fasthttp.RequestCtx{}
 	conn, _ := net.Pipe()
 	ctx.Init2(conn, nil, false)
-	ctx.SetRemoteAddr(&net.TCPAddr{IP: net.IPv4(10, 1, 2, 3)})
+	ctx.SetRemoteAddr(&net.TCPAddr{IP: s.from})
 	ctx.Request.Header.SetMethod(req.Method)
 	ctx.Request.Header.SetHost(req.Host)
 	ctx.Request.Header.SetRequestURI(cmp.Or(req.RequestURI, req.URL.RequestURI()))

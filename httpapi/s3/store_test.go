@@ -23,6 +23,7 @@ type rowStore struct {
 	rows          map[string]*messages.FileRow
 	buckets       map[string]*bucketRow     // by tenant/name
 	rules         []*messages.LifecycleRule // of all tenants
+	encodings     []*messages.EncodingRule  // of all tenants
 	released      []string                  // directories with releases, and staging areas
 	writes, lists uint64
 	change        *messages.ChangeVersion   // the last one
@@ -53,7 +54,7 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 	row := &messages.FileRow{
 		Version: s.writes, Meta: map[string]string{}, ModifiedUnixMs: int64(s.writes) * 1000, SizeBytes: uint64(size),
 		TierAsked: uint32(req.Tier), ContentType: req.ContentType, Public: req.Public,
-		Digests: messages.DigestsOf(req.Digests),
+		Digests: messages.DigestsOf(req.Digests), Encryption: messages.StoredEncryption(req.Encryption),
 	}
 	maps.Copy(row.Meta, req.Meta)
 	if req.Late != nil {
@@ -77,7 +78,10 @@ func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64,
 }
 
 // Content returns zeros.
-func (s *rowStore) Content(_ context.Context, _, _ string, _ *messages.FileRow, _, n uint64) (io.ReadCloser, error) {
+func (s *rowStore) Content(ctx context.Context, _, _ string, f *messages.FileRow, _, n uint64) (io.ReadCloser, error) {
+	if f.NeedsCustomerKey() && model.CustomerKeyOf(ctx) == nil {
+		return nil, model.Errorf(model.CodeInternal, "read", "no key")
+	}
 	s.open++
 	return &pinnedContent{Reader: bytes.NewReader(make([]byte, n)), close: func() { s.open-- }}, nil
 }

@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -30,4 +31,10 @@ func (c *Client) PartExtents(
 	ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
 ) ([]*messages.Extent, error) {
 	return c.extents(ctx, tenant, part.Label(), part, row)
+}
+
+// CheckKey returns an error unless a tenant can encrypt with a key of the keyring. "" is the default key.
+func (c *Client) CheckKey(ctx context.Context, tenant, name string) error {
+	_, err := c.keyFor(ctx, tenant, model.Encryption{Mode: model.WithNamedKey, KeyName: name})
+	return err
 }

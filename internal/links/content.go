@@ -68,6 +68,9 @@ type reading struct {
 
 // fill reads the content of a piece. row is the present file at its path, or nil.
 func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages.FileRow) (err error) {
+	if row.NeedsCustomerKey() {
+		return conflict("it is encrypted with a customer's key (SSE-C), which a link does not have")
+	}
 	if p.Part {
 		if p.Open {
 			p.Length = 0

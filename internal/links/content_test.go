@@ -117,3 +117,10 @@ func TestOpenFiles_ReleaseTheDuplicatePinOfTwoConcurrentParts(t *testing.T) {
 	assert.NotZero(t, second.lease)
 	assert.Len(t, open.files, 1)
 }
+
+func TestTransfer_HoldsAFileWithACustomersKey(t *testing.T) {
+	s, file := newPinSource(), threeParts(7)
+	file.Encryption = &messages.Encryption{Mode: uint32(model.WithCustomerKey)}
+	require.ErrorContains(t, s.readPart(t.Context(), file, file, 0), "SSE-C")
+	assert.Empty(t, s.pins)
+}

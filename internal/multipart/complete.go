@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strconv"
 
 	"tiercel/cluster/model"
@@ -82,25 +83,51 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 	return u.Join(ctx, file, chosen)
 }
 
-// Join replaces parts by one file, which may be a larger part. If a part has lost its content, Join deletes it, so that
-// a client which resumes sends it again, and returns an error that LostPart reads.
+// Join replaces parts by one file, which may be a larger part. If parts have lost their content or lack the file's
+// encryption, Join deletes them, so that a client which resumes sends them again. LostPart reads that error.
 func (u *Upload) Join(ctx context.Context, file *messages.FileAttributes, parts Parts) (*messages.FileRow, error) {
-	file.Tenant = u.Tenant
+	file.Tenant, file.Encryption = u.Tenant, parts.encryption()
 	file.SizeBytes, file.Crc32C = parts.Sum()
+	const outdated = "was stored under an earlier encryption rule"
+	differs := func(p *messages.ListedFile) bool { return !p.Row.Encryption.Satisfies(file.Encryption) }
+	if err := u.discard(ctx, parts, outdated, differs); err != nil {
+		return nil, err
+	}
 	result, err := u.compose(ctx, &messages.ComposeFile{File: file, Upload: u.Ref(""), Parts: parts.Named()})
-	if model.ReasonOf(err) == "upload_lost" {
-		lost := messages.FromError(err).Details["part"]
-		for i, part := range parts {
-			if part.Path == lost {
-				return nil, cmp.Or[error](u.Remove(ctx, parts[i:i+1]), model.Errorf(model.CodeConflict,
-					"complete upload", "the part %s was lost, and must be sent again", lost).With(detailLost, lost))
-			}
-		}
+	switch model.ReasonOf(err) {
+	case "upload_lost":
+		lost := func(p *messages.ListedFile) bool { return p.Path == messages.FromError(err).Details["part"] }
+		err = cmp.Or(u.discard(ctx, parts, "was lost", lost), err)
+	case model.ReasonEncryptionRequired:
+		plain := func(p *messages.ListedFile) bool { return p.Row.Encryption == nil }
+		err = cmp.Or(u.discard(ctx, parts, outdated, plain), err)
 	}
 	if err != nil {
 		return nil, orNoUpload(err)
 	}
 	return rowOf(file, result), nil
+}
+
+// encryption returns that of the newest part. Parts differ only if their upload began without encryption, and its rule
+// has changed since.
+func (parts Parts) encryption() *messages.Encryption {
+	var newest *messages.FileRow
+	for _, p := range parts {
+		if p.Row.Version >= newest.GetVersion() {
+			newest = p.Row
+		}
+	}
+	return newest.GetEncryption()
+}
+
+// discard deletes the bad parts, and returns an error that names the first. It returns nil if no part is bad.
+func (u *Upload) discard(ctx context.Context, parts Parts, why string, bad func(*messages.ListedFile) bool) error {
+	parts = slices.DeleteFunc(slices.Clone(parts), func(p *messages.ListedFile) bool { return !bad(p) })
+	if len(parts) == 0 {
+		return nil
+	}
+	return cmp.Or[error](u.Remove(ctx, parts), model.Errorf(model.CodeConflict, "complete upload",
+		"the part %s %s, and must be sent again", parts[0].Path, why).With(detailLost, parts[0].Path))
 }
 
 // compose logs a ComposeFile, after the steps that assemble parts with many extents. It returns ErrReplaced if another
@@ -126,7 +153,7 @@ func (u *Upload) compose(ctx context.Context, m *messages.ComposeFile) (*message
 	return result, err
 }
 
-// LostPart returns the number of the part that made a completion fail because its content is lost, or 0.
+// LostPart returns the number of the part that made a completion fail and must be sent again, or 0.
 func LostPart(err error) int32 {
 	number, _ := strconv.ParseInt(messages.FromError(err).GetDetails()[detailLost], 10, 32) // 0 without one
 	return int32(number)

@@ -18,8 +18,10 @@ import (
 // store has files by path. Its Compose refuses the first `races` commands, as if a part had been replaced.
 type store struct {
 	multiparttest.Uploads
-	files map[string]*messages.FileRow
-	races int
+	files    map[string]*messages.FileRow
+	races    int
+	puts     uint64
+	requires bool // encryption
 }
 
 func (s *store) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
@@ -36,12 +38,19 @@ func (s *store) List(_ context.Context, req *messages.List) (*messages.ListReply
 }
 
 func (s *store) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	return s.PutPart(req, &messages.FileRow{SizeBytes: uint64(req.Size)})
+	s.puts++
+	return s.PutPart(req, &messages.FileRow{
+		Version: s.puts, SizeBytes: uint64(req.Size), Encryption: messages.StoredEncryption(req.Encryption),
+	})
 }
 
 func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	if s.races--; s.races >= 0 {
 		return nil, ErrReplaced
+	}
+	if s.requires && m.File.Encryption == nil {
+		return nil, model.Errorf(model.CodeConflict, "compose", "no").
+			With(model.DetailReason, model.ReasonEncryptionRequired)
 	}
 	if err := s.EndUpload("", m.Upload); err != nil {
 		return nil, err
@@ -117,4 +126,23 @@ func TestPutPart_StoresNothingAfterAnAbort(t *testing.T) {
 	_, err := u.PutPart(t.Context(), PartName(3), &model.PutRequest{})
 	assert.Equal(t, ErrNoUpload, err)
 	assert.Empty(t, s.files)
+}
+
+func TestComplete_AsksAgainForThePartsFromBeforeAnEncryptionRule(t *testing.T) {
+	for _, stale := range []int32{1, 2} {
+		s, u, c := begun(0)
+		s.requires = true
+		c.Choose = func(_ *messages.FileAttributes, stored Parts) (Parts, error) { return stored, nil }
+		encrypted := &model.PutRequest{Size: 1, Encryption: model.Encryption{Mode: model.WithDefaultKey}}
+		if stale == 2 {
+			_, _ = u.PutPart(t.Context(), PartName(1), encrypted)
+		}
+		_, err := u.Complete(t.Context(), c)
+		assert.Equal(t, stale, LostPart(err))
+		_, _ = u.PutPart(t.Context(), PartName(stale), encrypted)
+		row, err := u.Complete(t.Context(), c)
+		require.NoError(t, err)
+		assert.EqualValues(t, stale, row.SizeBytes, "only encrypted parts are left")
+		assert.Equal(t, encrypted.Encryption, row.Encryption.Request())
+	}
 }

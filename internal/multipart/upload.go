@@ -67,6 +67,7 @@ func Attributes(req *model.PutRequest) *messages.FileAttributes {
 	return &messages.FileAttributes{
 		Path: req.Path, Tier: uint32(cmp.Or(req.Tier, req.Placed)), TierAsked: uint32(req.Tier),
 		ContentType: req.ContentType, Meta: req.Meta, Public: req.Public,
+		Encryption: messages.StoredEncryption(req.Encryption),
 	}
 }
 
@@ -75,7 +76,7 @@ func FileOf(row *messages.MultipartRow) *messages.FileAttributes {
 	f := row.File
 	return &messages.FileAttributes{
 		Path: row.Path, Tier: f.Tier, TierAsked: f.TierAsked, ContentType: f.ContentType, Meta: f.Meta,
-		Public: f.Public,
+		Public: f.Public, Encryption: f.Encryption,
 	}
 }
 
@@ -133,6 +134,10 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 	req.Tenant, req.Path = u.Tenant, u.Ref(name).Label()
 	req.Part = &model.Part{Bucket: u.Bucket, Upload: u.Name, UploadID: u.Row.File.Version, Name: name}
 	req.Placed, req.Tier = model.Tier(u.Row.File.Tier), model.Tier(u.Row.File.TierAsked)
+	req.FinalPath = u.Row.Path
+	if req.Encryption.Mode == model.NotEncrypted {
+		req.Encryption = u.Row.File.Encryption.Request()
+	}
 	reply, err := u.Store.Put(ctx, req)
 	return reply.GetRow(), orNoUpload(cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put")))
 }

@@ -77,7 +77,7 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	}
 	row := c.NewRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
-	row.SharedCharge = charge
+	row.SharedCharge, row.Encryption = charge, source.Encryption
 	c.Share(row)
 	return c.ReplaceFile(e, file, FileKey(file.Tenant, file.Path), old, row)
 }

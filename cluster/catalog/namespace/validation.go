@@ -60,10 +60,28 @@ func BadAttribute(file *messages.FileAttributes, idempotencyKey string) (field, 
 		return "idempotency_key", fmt.Sprintf(text, model.MaxIdempotencyKeyBytes)
 	case !file.Digests.Valid():
 		return "digests", "well-formed"
+	case !validEncryption(file.Encryption):
+		return "encryption", "well-formed"
 	case !ValidMeta(file.Meta):
 		return "meta", fmt.Sprintf(text+" in at most %d named entries", model.MaxMetaBytes, model.MaxMetaEntries)
 	}
 	return "", ""
+}
+
+// maxVerifierBytes has room for the salt and the MAC of a customer's key.
+const maxVerifierBytes = 64
+
+// validEncryption reports whether e, which may be nil, has only the fields of its mode.
+func validEncryption(e *messages.Encryption) bool {
+	switch model.EncryptionMode(e.GetMode()) {
+	case model.WithDefaultKey:
+		return e.KeyName == "" && len(e.Verifier) == 0
+	case model.WithNamedKey:
+		return core.ValidName(e.KeyName) && len(e.Verifier) == 0
+	case model.WithCustomerKey:
+		return e.KeyName == "" && len(e.Verifier) <= maxVerifierBytes
+	}
+	return e == nil
 }
 
 func ValidMeta(meta map[string]string) bool {

@@ -102,6 +102,9 @@ var refusals = map[Reason]refusal{
 	"file_evicted": {model.CodeConflict,
 		"{path} was evicted from this site, so a publish in place would delete it in the linked site; store it " +
 			"again, or publish from a staging directory"},
+	"customer_key": {model.CodeConflict,
+		"{path} is encrypted with a customer's key (SSE-C), which the readers of a release cannot send; " +
+			"store it without that key and publish"},
 	"directory_busy": {model.CodeOverloaded,
 		"the release {release} of {directory} is being published or activated; try again when that has finished"},
 	"directory_changed": {model.CodeConflict,
@@ -179,6 +182,8 @@ var refusals = map[Reason]refusal{
 		"the upload has {extents} extents; what was sent does not continue or repeat them"},
 	"upload_incomplete": {model.CodeConflict,
 		"the upload holds {extents} extents with {held_bytes} bytes, not what the commit names"},
+	"other_encryption": {model.CodeInvalidArgument,
+		"the upload began with another encryption; use that one, or begin a new upload"},
 	"upload_lost": {model.CodeUnavailable,
 		"a part of the upload was lost with volume {volume}; send the file again"},
 	"quota": {model.CodeQuotaExceeded,

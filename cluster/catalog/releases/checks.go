@@ -33,6 +33,8 @@ func (c *State) checkFile(
 		return refusal.New("long_path", "path", path)
 	case model.StagingOf(m.Directory+f.Path) != "":
 		return refusal.New("bad_path")
+	case f.Row.NeedsCustomerKey():
+		return refusal.New("customer_key", "path", path)
 	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0:
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))

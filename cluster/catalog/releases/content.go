@@ -127,7 +127,7 @@ func (c *State) SharedCopy(e core.Entry, source *messages.FileRow) *messages.Fil
 		ModifiedUnixMs: source.ModifiedUnixMs, ContentType: source.ContentType, Meta: source.Meta,
 		Extents: source.Extents, Manifest: source.Manifest, ManifestExtents: source.ManifestExtents,
 		LinkStamp: source.LinkStamp, SharedCharge: source.SharedCharge, Digests: source.Digests,
-		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(source.Meta)),
+		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(source.Meta)), Encryption: source.Encryption,
 	}
 	c.Renew(row, e.Index)
 	c.Share(row)

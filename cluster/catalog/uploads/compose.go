@@ -37,6 +37,9 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	if refused != nil {
 		return refused
 	}
+	if refused := u.checkEncryption(file); refused != nil {
+		return refused
+	}
 	if file.Part != nil {
 		return c.joinParts(e, u, m)
 	}
@@ -84,6 +87,7 @@ func (c *State) changeAttributes(e core.Entry, file *messages.FileAttributes, ve
 	}
 	row := c.NewRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = old.Extents, old.Manifest, old.ManifestExtents
+	row.Encryption = old.Encryption
 	c.Share(row)
 	return c.ReplaceFile(e, file, key, old, row)
 }
@@ -97,12 +101,12 @@ type step struct {
 // nextStep checks and reads the next extents of the chosen parts. It changes nothing. It continues the upload's
 // assembly if that is of the same parts, and no content was lost since it began.
 func (c *State) nextStep(
-	e core.Entry, u *multipart, tier uint32, parts []*messages.ComposePart,
+	e core.Entry, u *multipart, file *messages.FileAttributes, parts []*messages.ComposePart,
 ) (s step, refused *messages.CommandResult) {
 	if len(parts) == 0 || len(parts) > model.MaxComposeParts {
 		return s, refusal.TooLarge("parts", model.MaxComposeParts)
 	}
-	digest := sha256.New()
+	tier, digest := file.GetTier(), sha256.New()
 	for i, p := range parts {
 		if i > 0 && p.GetName() <= parts[i-1].GetName() {
 			return s, refusal.BadField("parts")
@@ -130,6 +134,8 @@ func (c *State) nextStep(
 		switch {
 		case len(extents) > 0 && row.Tier != tier:
 			return s, refusal.BadField("tier")
+		case !row.Encryption.Satisfies(file.GetEncryption()):
+			return s, refusal.New("other_encryption")
 		case c.LostSince(0, extents, 0) != 0:
 			return s, refusal.New("upload_lost", "volume", "of part "+p.Name, "part", p.Name)
 		case s.Extents > core.MaxUploadExtents:
@@ -143,7 +149,7 @@ func (c *State) nextStep(
 
 // lastStep is nextStep for a step that must result in the described file.
 func (c *State) lastStep(e core.Entry, u *multipart, m *messages.ComposeFile) (step, *messages.CommandResult) {
-	s, refused := c.nextStep(e, u, m.File.Tier, m.Parts)
+	s, refused := c.nextStep(e, u, m.File, m.Parts)
 	switch {
 	case refused != nil:
 	case int(s.NextPart) < len(m.Parts):

@@ -25,6 +25,16 @@ func (u *multipart) partName(part string) string {
 	return namespace.PartsOf(u.name, u.File.Version) + part
 }
 
+// checkEncryption rejects a part or a file that lacks the encryption with which its upload began. An upload without one
+// follows its rule, which never has a customer's key.
+func (u *multipart) checkEncryption(file *messages.FileAttributes) *messages.CommandResult {
+	if !file.Encryption.Satisfies(u.File.Encryption) ||
+		file.Encryption.Request().Mode == model.WithCustomerKey && !u.File.NeedsCustomerKey() {
+		return refusal.New("other_encryption")
+	}
+	return nil
+}
+
 func (c *State) findMultipart(tenant string, ref *messages.MultipartRef) (*multipart, *messages.CommandResult) {
 	row := c.Multipart(tenant, ref)
 	if row == nil {
@@ -60,7 +70,7 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 		c.removeParts(u, m.Parts)
 		c.saveMultipart(u)
 	case messages.ChangeMultipart_ASSEMBLE:
-		s, refused := c.nextStep(e, u, m.File.GetTier(), m.Parts)
+		s, refused := c.nextStep(e, u, m.File, m.Parts)
 		if refused != nil {
 			return refused
 		}

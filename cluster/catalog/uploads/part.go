@@ -53,6 +53,7 @@ func (c *State) admitWrite(
 	old := table.Parts.Get(c, u.partName(file.Part.Part))
 	store = func(row *messages.FileRow) *messages.CommandResult { return c.storePart(u, file.Part.Part, row) }
 	return store, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file),
+		u.checkEncryption(file),
 		c.CheckStagingOpen(u.tenant, u.Path), c.CheckQuota(file.Tenant, c.ChargeFor(file).Minus(quota.Charged(old))))
 }
 

@@ -21,6 +21,9 @@ const (
 	KeyCopySource        = "s3:x-amz-copy-source"
 	KeyMetadataDirective = "s3:x-amz-metadata-directive"
 	KeyStorageClass      = "s3:x-amz-storage-class"
+	KeyEncryption        = "s3:x-amz-server-side-encryption"
+	KeyEncryptionKey     = KeyEncryption + "-aws-kms-key-id"
+	KeyCustomerAlgorithm = KeyEncryption + "-customer-algorithm"
 	KeyVersionID         = "s3:versionid"
 	KeyExistingTag       = "s3:existingobjecttag/" // followed by the name of a tag, in its own case
 	KeyRequestTag        = "s3:requestobjecttag/"  // likewise
@@ -36,6 +39,7 @@ var keys = map[string][]pattern{
 	KeySourceIP: nil, KeySecureTransport: nil, KeyReferer: nil, KeyUserAgent: nil,
 	KeyPrefix: listActions, KeyDelimiter: listActions, KeyMaxKeys: listActions,
 	KeyCopySource: putActions, KeyMetadataDirective: putActions, KeyStorageClass: putActions,
+	KeyEncryption: putActions, KeyEncryptionKey: putActions, KeyCustomerAlgorithm: putActions,
 	KeyACL:         compileActions("s3:PutObject", "s3:Put*Acl", "s3:CreateBucket"),
 	KeyVersionID:   compileActions("s3:*ObjectVersion*"),
 	KeyExistingTag: compileActions("s3:GetObject*", "s3:PutObject*Acl", "s3:*Object*Tagging"),

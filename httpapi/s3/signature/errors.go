@@ -1,6 +1,7 @@
 package signature
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"time"
@@ -48,6 +49,9 @@ func mismatch(access, provided string, stringToSign []byte) *s3err.Error {
 }
 
 func withText(e *s3err.Error, name string, text []byte) *s3err.Error {
+	if bytes.Contains(bytes.ToLower(text), []byte("-encryption-customer-key")) {
+		return e // clients log errors, and the text has a key
+	}
 	text = text[:min(len(text), 2<<10)] // a response holds no more of a detail
 	return e.With(name, string(text)).With(name+"Bytes", fmt.Sprintf("% x", text))
 }
