@@ -25,6 +25,7 @@ const usage = `usage: bench <command> [flags]
   master     what thousands of simulated workers cost the master
   link       two linked clusters: lag, throughput, cost for clients
   network    large files on limited links, compared with plain TCP (needs root)
+  encoding   erasure coding, compression and encryption, compared with MinIO (needs root)
   releases   the time to publish a release, and to load a model compared with curl
 
 bench <command> -h lists the flags.
@@ -78,6 +79,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return linkCommand(ctx, w, rest)
 	case "network":
 		return networkCommand(ctx, w, rest)
+	case "encoding":
+		return encodingCommand(ctx, w, rest)
 	case "releases":
 		return releasesCommand(ctx, w, rest)
 	case "echo": // the baseline's child

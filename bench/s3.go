@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/md5"
@@ -157,8 +158,9 @@ func quotient(a, b []float64) string {
 // s3Signer signs the requests of one connection with the key of a node without tokens (AWS Signature Version 4).
 // Paths must need no escaping, and queries must be sorted. A presigned request must have no query.
 type s3Signer struct {
-	payload bool // sign the SHA-256 of each body, too
-	presign bool // put the signature into the query
+	payload bool   // sign the SHA-256 of each body, too
+	presign bool   // put the signature into the query
+	secret  string // of another server
 	scope   string
 	mac     hash.Hash // has the key that is derived for scope
 	second  int64     // Unix time of now
@@ -178,7 +180,8 @@ func appendAll(b []byte, texts ...string) []byte {
 // renew derives the key and the texts that depend on the time.
 func (s *s3Signer) renew(at time.Time) {
 	s.second, s.now = at.Unix(), at.UTC().Format("20060102T150405Z")
-	s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request", hmac.New(sha256.New, []byte("AWS4tiercel"))
+	s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request",
+		hmac.New(sha256.New, []byte("AWS4"+cmp.Or(s.secret, "tiercel")))
 	for step := range strings.SplitSeq(s.scope, "/") {
 		s.mac.Write([]byte(step))
 		s.mac = hmac.New(sha256.New, s.mac.Sum(nil))
