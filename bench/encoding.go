@@ -70,7 +70,7 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 	b.random, b.weights = loadgen.Random(int(size)), b.weights[:size]
 	const coded = `"erasure":"4+2"`
 	const all = coded + `,"compress":true,"encrypt":true`
-	fmt.Fprintf(w, "%s; files of %s, clients: %d; medians of %d rounds\n", machine(), &size, b.clients, b.rounds)
+	fmt.Fprintf(w, "%sfiles of %s, clients: %d; medians of %d rounds\n", machine(), &size, b.clients, b.rounds)
 	err = b.table(0, []*form{
 		{name: "MinIO 4+2", port: minioPort, content: b.random},
 		{name: "replicas, S3", port: s3Port, content: b.random},

@@ -21,7 +21,8 @@ func (h *host) readFragment(f model.Fragment, e *messages.Extent) (erasure.Piece
 	}
 	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
 	piece, err := h.data.Volumes.ReadFragment(model.VolumeID(e.Volume), at, f.Index, 0,
-		f.Scheme.MemberBytes(e.BodyBytes))
+		f.Scheme.MemberBytes(e.BodyBytes), nil)
+
 	if len(piece.Damaged) > 0 {
 		err = model.Errorf(model.CodeCorrupt, "read", "blocks %v are damaged", piece.Damaged)
 	}

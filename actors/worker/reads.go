@@ -62,9 +62,10 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		})
 		return
 	}
+	remote := ctx.Sender().GetAddress() != ctx.Self().Address
 	w.read(ctx, m.Header, func() proto.Message {
 		e := m.Extent
-		piece, err := readPiece(volumes, m)
+		piece, err := readPiece(volumes, m, remote)
 		var name volume.Record
 		if err == nil && m.WithName {
 			name, err = volumes.Header(model.VolumeID(e.GetVolume()), e.GetOffset())
@@ -77,18 +78,22 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 	})
 }
 
-func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, err error) {
+func readPiece(volumes *volume.Store, m *messages.ReadExtent, remote bool) (p erasure.Piece, err error) {
 	e, id := m.Extent, model.VolumeID(m.Extent.GetVolume())
 	at := volume.Placed{Offset: e.GetOffset(), RecordBytes: e.GetRecordBytes(), HeaderCRC: e.GetHeaderCrc32C()}
+	var buf []byte
+	if remote && m.To-m.From <= model.MaxBodyBytes { // the transport releases it
+		buf = runtime.PooledPayload(int(m.To - m.From))
+	}
 	switch {
 	case m.Fragment != nil && m.Aside:
 		return volumes.ReadFragmentAside(id, at, int(*m.Fragment), m.From, m.To)
 	case m.Fragment != nil:
-		return volumes.ReadFragment(id, at, int(*m.Fragment), m.From, m.To)
+		return volumes.ReadFragment(id, at, int(*m.Fragment), m.From, m.To, buf)
 	case m.Aside:
 		p.Data, err = volumes.ReadAside(id, at.Offset, at.RecordBytes, at.HeaderCRC, m.From, m.To)
 	default:
-		p.Data, err = volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, m.From, m.To, nil)
+		p.Data, err = volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, m.From, m.To, buf)
 	}
 	return p, err
 }

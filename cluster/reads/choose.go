@@ -56,6 +56,7 @@ type Holder struct {
 	Estimate
 	Distance Distance
 	Standing Standing
+	Spare    bool          // it has parity, which costs decoding, so it is asked only if no equal holder has room
 	InFlight int64         // cost of the unanswered requests
 	Quiet    time.Duration // for how long it has had requests in flight and answered none
 	Skipped  int           // requests that went to other holders since its last one
@@ -105,11 +106,18 @@ func Choose(holders []Holder, cost int64) int {
 		if !eligible(h) || h.Expected(cost) > 2*lowest+2*time.Millisecond || h.InFlight+cost > h.Window() {
 			continue
 		}
-		if best < 0 || cmp.Or(cmp.Compare(h.InFlight, holders[best].InFlight), holders[best].Skipped-h.Skipped) < 0 {
+		if best < 0 || h.before(holders[best]) {
 			best = i
 		}
 	}
 	return best
+}
+
+func (h Holder) before(other Holder) bool {
+	if h.Spare != other.Spare {
+		return other.Spare
+	}
+	return cmp.Or(cmp.Compare(h.InFlight, other.InFlight), other.Skipped-h.Skipped) < 0
 }
 
 // outpaced reports whether a farther holder is so much faster than h that it is worth the detour.

@@ -20,10 +20,13 @@ import (
 var errFragment = errors.New("this copy has another fragment of it")
 
 // ReadFragment returns the bytes [from, to) of a coded record's fragment, which must be whole blocks. It lists damaged
-// blocks in the piece. Otherwise it fails like ReadBody, or with unavailable if this copy has another fragment.
-func (v *Store) ReadFragment(id model.VolumeID, at Placed, fragment int, from, to uint64) (p erasure.Piece, _ error) {
+// blocks in the piece. Otherwise it fails like ReadBody, or with unavailable if this copy has another fragment. It
+// uses buf if that is large enough.
+func (v *Store) ReadFragment(
+	id model.VolumeID, at Placed, fragment int, from, to uint64, buf []byte,
+) (p erasure.Piece, _ error) {
 	err := v.read(id, at, from, to, func(r bodyReader) (err error) {
-		p, err = r.readFragment(fragment)
+		p, err = r.readFragment(fragment, buf)
 		return err
 	})
 	if state, _ := v.State(id); len(p.Damaged) > 0 && at.Offset+at.RecordBytes <= state.End {
@@ -38,13 +41,13 @@ func (v *Store) ReadFragmentAside(
 	id model.VolumeID, at Placed, fragment int, from, to uint64,
 ) (p erasure.Piece, _ error) {
 	err := v.readAside(id, at, from, to, func(r bodyReader) (err error) {
-		p, err = r.readFragment(fragment)
+		p, err = r.readFragment(fragment, nil)
 		return err
 	})
 	return p, err
 }
 
-func (r *bodyReader) readFragment(fragment int) (erasure.Piece, error) {
+func (r *bodyReader) readFragment(fragment int, buf []byte) (erasure.Piece, error) {
 	head := make([]byte, min(r.recordBytes, maxHeaderBytes))
 	if err := vfs.ReadFull(r.file, head, r.offset); err != nil {
 		return erasure.Piece{}, err
@@ -58,7 +61,7 @@ func (r *bodyReader) readFragment(fragment int) (erasure.Piece, error) {
 	case r.to > h.memberBytes() || r.from%recordBlock != 0 || r.to%recordBlock != 0 && r.to != h.memberBytes():
 		return erasure.Piece{}, errRange
 	}
-	p := erasure.Piece{Data: make([]byte, r.to-r.from), Checksums: h.checksums()}
+	p := erasure.Piece{Data: slices.Grow(buf[:0], r.to-r.from)[:r.to-r.from], Checksums: h.checksums()}
 	bodyAt := r.offset + int64(h.bytes())
 	err = vfs.ReadFull(r.file, p.Data, bodyAt+int64(r.from))
 	if err != nil && !errors.Is(err, syscall.EIO) {

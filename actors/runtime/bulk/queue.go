@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/messages"
 )
 
@@ -30,6 +31,7 @@ type message struct {
 	since  time.Time
 	first  *messages.BulkFrame // nil once it was sent
 	parts  [][]byte            // unsent payload
+	owned  runtime.Payload     // see PushOwned
 	left   int                 // bytes in parts
 	frames uint64              // the lane's count of frames after the last one of this message
 }

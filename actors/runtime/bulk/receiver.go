@@ -1,6 +1,9 @@
 package bulk
 
 import (
+	"bytes"
+	"io"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
@@ -17,6 +20,14 @@ type Receiver struct {
 // Receive handles a frame. It keeps the frame, but copies its payload. It returns the message that the frame completes,
 // and the acknowledgement to send; either may be nil. After an error (corrupt), the connection must be closed.
 func (r *Receiver) Receive(f *messages.BulkFrame) (complete *messages.BulkFrame, ack *messages.BulkAck, err error) {
+	payload := f.Envelope.Joined()
+	return r.ReceiveFrom(f, bytes.NewReader(payload), len(payload))
+}
+
+// ReceiveFrom is Receive for a frame whose payload is the next bytes of a connection. It also returns its errors.
+func (r *Receiver) ReceiveFrom(
+	f *messages.BulkFrame, payload io.Reader, size int,
+) (complete *messages.BulkFrame, ack *messages.BulkAck, err error) {
 	const op = "receive a frame"
 	if r.frames++; f.Ping != nil {
 		ack = &messages.BulkAck{Frames: r.frames}
@@ -24,13 +35,13 @@ func (r *Receiver) Receive(f *messages.BulkFrame) (complete *messages.BulkFrame,
 			delete(r.partial, number)
 		}
 	}
-	if f.Envelope == nil {
+	if f.Envelope == nil && size == 0 {
 		return nil, ack, nil
 	}
-	data, parts := f.Envelope.Payload, f.Envelope.Parts
-	m, missing := r.partial[f.Message], uint64(f.Envelope.PayloadBytes())+f.RemainingBytes
+	m, missing := r.partial[f.Message], uint64(size)+f.RemainingBytes
 	switch {
-	case max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || m != nil && m.RemainingBytes != missing:
+	case f.Envelope == nil, max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || m != nil &&
+		m.RemainingBytes != missing:
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "message %d has an invalid length", f.Message)
 	case m == nil && f.RemainingBytes > 0 && len(r.partial) >= maxPartial*len(frameCost):
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "more than %d messages are incomplete", len(r.partial))
@@ -38,9 +49,10 @@ func (r *Receiver) Receive(f *messages.BulkFrame) (complete *messages.BulkFrame,
 		m = f
 		m.Envelope.Payload, m.Envelope.Parts = runtime.NewPayload(m.Envelope, int(missing)), nil
 	}
-	m.Envelope.Payload = append(m.Envelope.Payload, data...)
-	for _, part := range parts {
-		m.Envelope.Payload = append(m.Envelope.Payload, part...)
+	have := len(m.Envelope.Payload)
+	m.Envelope.Payload = m.Envelope.Payload[:have+size]
+	if _, err := io.ReadFull(payload, m.Envelope.Payload[have:]); err != nil {
+		return nil, nil, err
 	}
 	if m.RemainingBytes = f.RemainingBytes; m.RemainingBytes == 0 {
 		delete(r.partial, f.Message)

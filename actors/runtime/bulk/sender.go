@@ -45,6 +45,7 @@ type lane struct {
 	acked   uint64     // frames that the peer has acknowledged
 	silence int        // ticks since the last acknowledgement
 	ping    *messages.BulkPing
+	spent   []runtime.Payload
 }
 
 func (l *lane) busy() bool { return l.queued > 0 || l.acked < l.frames || l.ping != nil }
@@ -71,11 +72,16 @@ func NewSender(frameBytes int) *Sender { return &Sender{frameBytes: frameBytes} 
 // Push queues a message, which is a frame with a complete Envelope from runtime.SealBulk, and takes ownership of the
 // frame. It returns the message's lane, and false if that is full.
 func (s *Sender) Push(f *messages.BulkFrame, now time.Time) (Lane, bool) {
+	return s.PushOwned(f, nil, now)
+}
+
+// PushOwned is Push for a message that has the only reference to some memory. See TakeSpent.
+func (s *Sender) PushOwned(f *messages.BulkFrame, owned runtime.Payload, now time.Time) (Lane, bool) {
 	e := f.Envelope
 	s.messages++
 	m := &message{
 		request: request{actor: f.SenderPath, id: e.Request}, number: s.messages, since: now, first: f,
-		parts: slices.Clone(e.Parts), left: e.PayloadBytes(),
+		parts: slices.Clone(e.Parts), left: e.PayloadBytes(), owned: owned,
 	}
 	if f.SenderPath == "" {
 		m.actor, m.reply = f.Target, true
@@ -110,8 +116,17 @@ func (s *Sender) Next(on Lane) *messages.BulkFrame {
 	s.stats.SentBytes += uint64(bytes)
 	if m != nil && m.left == 0 {
 		m.frames, l.sent, l.queued = l.frames, append(l.sent, m), l.queued-messageOverhead
+		if m.owned != nil {
+			l.spent, m.owned = append(l.spent, m.owned), nil
+		}
 	}
 	return f
+}
+
+// TakeSpent returns the owned memory that is free once all frames from Next are written.
+func (s *Sender) TakeSpent(on Lane) (spent []runtime.Payload) {
+	spent, s.lanes[on].spent = s.lanes[on].spent, nil
+	return spent
 }
 
 // Acknowledged handles an acknowledgement. It returns the local requests that have made progress.

@@ -3,30 +3,30 @@ package live
 import (
 	"cmp"
 	"context"
+	"errors"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/bulk"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
 // bulks are the peers of the bulk transport, by address.
 type bulks struct {
-	mu     sync.Mutex
-	byAddr map[string]*bulkPeer
-	ended  bool
-	paused atomic.Int32 // lanes that wait for a back-off to end
-	wg     sync.WaitGroup
+	mu       sync.Mutex
+	byAddr   map[string]*bulkPeer
+	ended    bool
+	accepted sync.Map     // its keys are the net.Conn of the peers' lanes
+	paused   atomic.Int32 // lanes that wait for a back-off to end
+	wg       sync.WaitGroup
 }
 
 // bulkPeer runs a bulk.Sender.
@@ -41,7 +41,7 @@ type bulkPeer struct {
 	ticking bool
 }
 
-// SendBulk implements runtime.Host.
+// SendBulk implements runtime.Host. It releases the body of a ReadExtentReply once that is sent.
 func (n *Node) SendBulk(to, sender *actor.PID, msg proto.Message) {
 	p := n.bulkPeer(to.Address)
 	if p == nil {
@@ -53,8 +53,9 @@ func (n *Node) SendBulk(to, sender *actor.PID, msg proto.Message) {
 		runtime.Refuse(n, to, err)
 		return
 	}
+	read, _ := msg.(*messages.ReadExtentReply)
 	p.mu.Lock()
-	on, queued := p.sender.Push(bulk.Message(to, sender, envelope), time.Now())
+	on, queued := p.sender.PushOwned(bulk.Message(to, sender, envelope), read.GetBody(), time.Now())
 	p.keepTicking()
 	p.mu.Unlock()
 	if signal(p.lanes[on].wake); !queued {
@@ -171,38 +172,60 @@ func (n *Node) stopBulk() {
 	for _, p := range b.byAddr {
 		p.cancel()
 	}
+	for raw := range b.accepted.Range {
+		_ = raw.(net.Conn).Close() // it may have ended already
+	}
 	b.mu.Unlock()
 	b.wg.Wait()
 }
 
-// carry implements grpc.StreamHandler for the bulk lanes, the only service other than protoactor's.
-func (n *Node) carry(_ any, stream grpc.ServerStream) error {
-	if method, _ := grpc.MethodFromServerStream(stream); method != bulkMethod {
-		return status.Error(codes.Unimplemented, "not offered")
+// acceptLane serves the lane of a peer in the background, until it fails or the node stops. conn is raw, or TLS on it.
+func (n *Node) acceptLane(raw, conn net.Conn) {
+	b := &n.bulks
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ended {
+		_ = raw.Close() // nothing was sent
+		return
 	}
-	from := cmp.Or(metadata.ValueFromIncomingContext(stream.Context(), addressHeader)...)
-	var receiver bulk.Receiver
-	var in inFrame
-	for {
-		if err := stream.RecvMsg(&in); err != nil {
-			return err
+	b.accepted.Store(raw, nil)
+	b.wg.Go(func() {
+		if err := n.carry(raw, newWire(conn)); model.CodeOf(err) == model.CodeCorrupt ||
+			model.ReasonOf(err) == model.ReasonFormat {
+			n.countDrop(&n.counters.RefusedFrames, raw.RemoteAddr().String(), err.Error())
 		}
-		ping := in.frame.Ping
-		complete, ack, err := receiver.Receive(in.frame)
-		if err != nil {
-			n.countDrop(&n.counters.RefusedFrames, from, err.Error())
-			return status.Error(codes.InvalidArgument, err.Error())
-		}
-		if complete != nil {
-			n.deliverBulk(complete)
-		}
-		if ack != nil && !n.silent.Load() {
-			n.onPing(from, ping)
-			if err := stream.SendMsg(ack); err != nil {
-				return err
-			}
-		}
+		b.accepted.Delete(raw)
+		_ = raw.Close() // the peer notices by itself what was lost
+	})
+}
+
+func (n *Node) carry(raw net.Conn, w *wire) error {
+	<-n.started
+	handshake := time.AfterFunc(handshakeTimeout, func() { _ = raw.Close() })
+	from, err := w.greet(n.Address())
+	handshake.Stop()
+	for receiver := (&bulk.Receiver{}); err == nil; {
+		err = n.receiveFrame(from, w, receiver)
 	}
+	return err
+}
+
+func (n *Node) receiveFrame(from string, w *wire, receiver *bulk.Receiver) error {
+	f := &messages.BulkFrame{}
+	bytes, err := w.read(f)
+	if err != nil {
+		return err
+	}
+	ping := f.Ping
+	complete, ack, err := receiver.ReceiveFrom(f, w.r, bytes)
+	if complete != nil {
+		n.deliverBulk(complete)
+	}
+	if ack == nil || n.silent.Load() {
+		return err
+	}
+	n.onPing(from, ping)
+	return errors.Join(w.add(ack, nil), w.flush())
 }
 
 func (n *Node) onPing(from string, ping *messages.BulkPing) {

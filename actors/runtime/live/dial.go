@@ -17,19 +17,18 @@ import (
 	"tiercel/cluster/model"
 )
 
-// dialOptions returns the options of protoactor's connections to peers.
-func (n *Node) dialOptions() []grpc.DialOption {
-	return append(n.plainDialOptions(), grpc.WithStreamInterceptor(n.dial), grpc.WithResolvers(pinned{}))
+func (n *Node) credentials() credentials.TransportCredentials {
+	if n.config.TLS != nil {
+		return currentTLS{n.config.TLS}
+	}
+	return insecure.NewCredentials()
 }
 
-// plainDialOptions returns the dial options without the interceptor that protoactor needs.
-func (n *Node) plainDialOptions() []grpc.DialOption {
-	var secret credentials.TransportCredentials = insecure.NewCredentials()
-	if n.config.TLS != nil {
-		secret = currentTLS{n.config.TLS}
-	}
+// dialOptions returns the options of protoactor's connections to peers.
+func (n *Node) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(secret),
+		grpc.WithTransportCredentials(n.credentials()), grpc.WithStreamInterceptor(n.dial),
+		grpc.WithResolvers(pinned{}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{

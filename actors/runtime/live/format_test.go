@@ -26,11 +26,10 @@ func ofFormat(t *testing.T, format string) context.Context {
 func TestFormat_AStreamOfAnotherOneIsRejected(t *testing.T) {
 	_, conn := hostile(t, start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"}))
 	for _, format := range []string{"", strconv.Itoa(model.Format - 1), strconv.Itoa(model.Format + 1)} {
-		for _, method := range []string{"/remote.Remoting/Receive", "/tiercel.v1.Bulk/Carry"} {
-			stream, err := conn.NewStream(ofFormat(t, format), &grpc.StreamDesc{ClientStreams: true}, method)
-			require.NoError(t, err)
-			require.NoError(t, stream.CloseSend())
-			assert.ErrorContains(t, stream.RecvMsg(&messages.BulkFrame{}), "upgrade.md", "%s %q", method, format)
-		}
+		const method = "/remote.Remoting/Receive"
+		stream, err := conn.NewStream(ofFormat(t, format), &grpc.StreamDesc{ClientStreams: true}, method)
+		require.NoError(t, err)
+		require.NoError(t, stream.CloseSend())
+		assert.ErrorContains(t, stream.RecvMsg(&messages.BulkFrame{}), "upgrade.md", "%q", format)
 	}
 }

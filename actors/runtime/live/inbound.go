@@ -9,7 +9,6 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -63,6 +62,9 @@ func lastOf(text string) string {
 	return text
 }
 
+// windowBytes is the window of HTTP/2 flow control. A fixed one saves the pings that would measure it.
+const windowBytes = 16 << 20
+
 func (n *Node) serverOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxFrameBytes),
@@ -74,19 +76,11 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 			MinTime: keepaliveInterval / 2, PermitWithoutStream: true,
 		}),
 		grpc.UnaryInterceptor(refuseUnary),
-		grpc.ForceServerCodecV2(newBulkCodec()),
-		grpc.UnknownServiceHandler(n.carry),
-		grpc.ReadBufferSize(bulkUnsentBytes),
-		grpc.InitialWindowSize(bulkWindowBytes),
-		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
+		grpc.InitialWindowSize(windowBytes),
+		grpc.InitialConnWindowSize(2 * windowBytes),
 		grpc.StreamInterceptor(n.accept),
 	}
-	secret := insecure.NewCredentials()
-	if n.config.TLS != nil {
-		secret = currentTLS{n.config.TLS}
-	}
-	secret = &strayHTTP{TransportCredentials: secret, use: n.config.HTTP, wrap: n.config.WrapAccepted}
-	return append(options, grpc.Creds(secret))
+	return append(options, grpc.Creds(&demux{TransportCredentials: n.credentials(), node: n}))
 }
 
 // refuseUnary implements grpc.UnaryServerInterceptor: protoactor answers its

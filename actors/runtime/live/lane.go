@@ -9,24 +9,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
-
+	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/bulk"
 	"tiercel/messages"
 )
 
-// A bulk lane is a gRPC stream on its own connection, so that content never delays heartbeats and log messages. It uses
-// the same port as control messages, with the same TLS settings and limits.
+// A bulk lane has its own connection, so that content never delays heartbeats and log messages. It uses the same port
+// as control messages, with the same TLS settings.
+//
+// Frames that are being written or are in the socket can be neither overtaken nor cancelled, so both are limited.
 const (
-	bulkMethod = "/tiercel.v1.Bulk/Carry"
-	// addressHeader has the address of the node that opens a lane.
-	addressHeader = "tiercel-address"
-	// bulkWindowBytes is the window of HTTP/2 flow control. It fills 5 Gbit/s at a round trip of 20 ms.
-	bulkWindowBytes = 16 << 20
-	// bulkUnsentBytes limits gRPC's write buffer, and the unsent bytes in the socket. Frames in these buffers can be
-	// neither overtaken nor cancelled.
+	bulkWriteBytes  = 3 * bulk.FrameBytes
+	bulkWriteFrames = 256
 	bulkUnsentBytes = 128 << 10
 )
 
@@ -40,6 +34,9 @@ type bulkLane struct {
 	back  chan struct{}           // signals that the peer is back, which ends a back-off
 	sever context.CancelCauseFunc // ends the connection; guarded by mu
 	up    atomic.Bool             // there is a connection, as far as is known
+
+	frames []*messages.BulkFrame // of the next write
+	spent  []runtime.Payload     // memory that is free after it
 }
 
 // run sends frames until the node stops, and reconnects after a failure.
@@ -56,7 +53,7 @@ func (l *bulkLane) run(ctx context.Context) {
 		l.mu.Unlock()
 		for range lost {
 			l.node.countDrop(&l.node.counters.UnreachablePeers, l.address,
-				"its bulk connection broke: "+status.Convert(err).Message())
+				"its bulk connection broke: "+err.Error())
 		}
 		l.up.Store(false)
 		if time.Since(began) > longestRetry {
@@ -77,51 +74,51 @@ func (l *bulkLane) run(ctx context.Context) {
 
 // connected waits for a frame, opens a connection, and sends frames until it fails.
 func (l *bulkLane) connected(ctx context.Context) error {
-	f := l.next(ctx)
-	if f == nil {
+	if !l.next(ctx) {
 		return ctx.Err()
 	}
-	// The name is looked up for each connection, as for control messages. gRPC's own resolver also waits for TXT
-	// records.
-	conn, err := grpc.NewClient("passthrough:///"+l.address, append(l.node.plainDialOptions(),
-		grpc.WithContextDialer(dialBulk), grpc.WithWriteBufferSize(bulkUnsentBytes),
-		grpc.WithInitialWindowSize(bulkWindowBytes))...)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }() // it is not used any more
 	var reader sync.WaitGroup
 	defer reader.Wait() // an acknowledgement must not reach the next connection
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	l.update(func() { l.sever = cancel })
-	stream, err := conn.NewStream(metadata.AppendToOutgoingContext(withFormat(ctx), addressHeader, l.node.Address()),
-		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, bulkMethod, grpc.ForceCodecV2(newBulkCodec()))
+	w, err := l.dial(ctx)
 	if err != nil {
-		return err
-	}
-	if err := checkServerFormat(stream, l.address); err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	l.up.Store(true)
-	reader.Go(func() { cancel(l.readAcks(stream)) })
-	for ; f != nil; f = l.next(ctx) {
-		if err = stream.SendMsg(f); err != nil {
-			break
+	reader.Go(func() { cancel(l.readAcks(w)) })
+	for {
+		if err = w.writeFrames(l.frames); err != nil || !l.next(ctx) {
+			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
-	return cmp.Or(context.Cause(ctx), err)
 }
 
-func dialBulk(ctx context.Context, address string) (net.Conn, error) {
-	return (&net.Dialer{Control: limitUnsent}).DialContext(ctx, "tcp", address)
+// dial opens a connection, which ends with ctx. The name is looked up each time, as for control messages.
+func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
+	dialer := net.Dialer{Timeout: connectTimeout, Control: limitUnsent, KeepAliveConfig: net.KeepAliveConfig{
+		Enable: true, Idle: keepaliveInterval, Interval: time.Second, Count: int(keepaliveTimeout / time.Second),
+	}}
+	raw, err := dialer.DialContext(ctx, "tcp", l.address)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = raw.Close() }) // it is not used any more
+	conn, _, err := l.node.credentials().ClientHandshake(ctx, l.address, raw)
+	if err != nil {
+		return nil, err
+	}
+	w := newWire(conn)
+	_, err = w.greet(l.node.Address())
+	return w, err
 }
 
-// readAcks handles acknowledgements until the stream ends.
-func (l *bulkLane) readAcks(stream grpc.ClientStream) error {
+// readAcks handles acknowledgements until the connection ends.
+func (l *bulkLane) readAcks(w *wire) error {
 	for {
 		var ack messages.BulkAck
-		if err := stream.RecvMsg(&ack); err != nil {
+		if _, err := w.read(&ack); err != nil {
 			return err
 		}
 		l.mu.Lock()
@@ -131,19 +128,34 @@ func (l *bulkLane) readAcks(stream grpc.ClientStream) error {
 	}
 }
 
-// next waits for a frame. It returns nil when ctx ends.
-func (l *bulkLane) next(ctx context.Context) *messages.BulkFrame {
-	for {
-		l.mu.Lock()
-		f := l.sender.Next(l.on)
-		l.mu.Unlock()
-		if f != nil {
-			return f
-		}
+// next ends the previous write, and waits for the frames of the next one. It returns false when ctx ends.
+func (l *bulkLane) next(ctx context.Context) bool {
+	for _, memory := range l.spent {
+		memory.Release()
+	}
+	clear(l.frames)
+	for l.frames = l.frames[:0]; !l.take(); {
 		select {
 		case <-l.wake:
 		case <-ctx.Done():
-			return nil
+			return false
 		}
 	}
+	return true
+}
+
+func (l *bulkLane) take() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for bytes := 0; bytes < bulkWriteBytes && len(l.frames) < bulkWriteFrames; {
+		f := l.sender.Next(l.on)
+		if f == nil {
+			break
+		}
+		if l.frames = append(l.frames, f); f.Envelope != nil {
+			bytes += f.Envelope.PayloadBytes()
+		}
+	}
+	l.spent = l.sender.TakeSpent(l.on)
+	return len(l.frames) > 0
 }

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -62,12 +63,7 @@ func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 				_, err = stream.Recv()
 			}
 			assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
-			bulk, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, "/tiercel.v1.Bulk/Carry")
-			if err == nil {
-				_ = bulk.SendMsg(&messages.BulkFrame{Target: "sink", Envelope: envelope})
-				err = bulk.RecvMsg(&messages.BulkFrame{})
-			}
-			assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
+			onLane(t, n, c.secret, model.Format, nil)
 			assert.Zero(t, received.words.Load())
 		})
 	}

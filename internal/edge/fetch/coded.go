@@ -37,8 +37,8 @@ func (s *Source) newRead(from, to uint64) *erasure.Read {
 	return erasure.NewRead(s.Scheme, s.Extent.BodyBytes, holders, from, to)
 }
 
-// dispatchCoded sends as many requests as a coded piece needs, each to the best holder that is left. Parity is as good
-// as data, because decoding costs less than waiting. It returns false if the piece must wait for room in a window.
+// dispatchCoded sends as many requests as a coded piece needs, each to the best holder that is left. It returns
+// false if the piece must wait for room in a window.
 func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
 	for i, h := range p.src.Holders {
 		if err := p.failed[h.Node]; err != nil && !p.read.Asked(i) {

@@ -115,7 +115,7 @@ func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 		peer := l.peer(h.Node)
 		v := reads.Holder{
 			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
-			Skipped: peer.skipped,
+			Skipped: peer.skipped, Spare: int(h.Fragment) >= p.src.Scheme.Data(),
 		}
 		if peer.inFlight > 0 {
 			v.Quiet = now.Sub(peer.active)

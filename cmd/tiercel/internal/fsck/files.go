@@ -225,7 +225,8 @@ func (r *reader) record(row *messages.VolumeRow, e *messages.Extent) (crc uint32
 func (r *reader) fragment(row *messages.VolumeRow, e *messages.Extent) error {
 	id := model.VolumeID(e.Volume)
 	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
-	p, err := r.c.volumes.ReadFragment(id, at, r.c.states[id].Fragment.Index, 0, row.Scheme().MemberBytes(e.BodyBytes))
+	p, err := r.c.volumes.ReadFragment(id, at, r.c.states[id].Fragment.Index, 0, row.Scheme().MemberBytes(e.BodyBytes),
+		nil)
 	if len(p.Damaged) > 0 {
 		return fmt.Errorf(
 			"its fragment at byte %d of volume %d is damaged; a running cluster rebuilds it from %d others",

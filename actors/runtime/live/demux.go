@@ -12,12 +12,11 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// strayHTTP answers HTTP/1 requests on the RPC port with the correct URL. Otherwise such a client would get a few bytes
-// of HTTP/2 and retry.
-type strayHTTP struct {
+// demux takes from gRPC the connections to the RPC port that are not its own. It passes bulk lanes to the node, and
+// answers HTTP/1 requests with the correct URL. Otherwise such a client would get a few bytes of HTTP/2 and retry.
+type demux struct {
 	credentials.TransportCredentials
-	use  string                  // URL for clients; empty: not known
-	wrap func(net.Conn) net.Conn // Config.WrapAccepted
+	node *Node
 }
 
 // Limits on the time and the bytes spent draining a stray client's request.
@@ -29,23 +28,32 @@ const (
 var errStray = errors.New("the connection is of a client, not of a node")
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (s *strayHTTP) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn := raw
-	if s.wrap != nil {
-		conn = s.wrap(raw)
+	if s.node.config.WrapAccepted != nil {
+		conn = s.node.config.WrapAccepted(raw)
 	}
-	peeked := &peekedConn{Conn: conn, r: bufio.NewReaderSize(conn, 4<<10)}
+	peeked := peek(conn)
 	// A node always sends at least four bytes first, with or without TLS.
 	if begin, err := peeked.r.Peek(4); err == nil && strayMethods[string(begin)] {
 		s.answer(raw)
 		return nil, nil, errStray
 	}
-	return s.TransportCredentials.ServerHandshake(peeked)
+	secured, info, err := s.TransportCredentials.ServerHandshake(peeked)
+	if err != nil {
+		return nil, nil, err
+	}
+	peeked = peek(secured)
+	if begin, err := peeked.r.Peek(len(laneMagic)); err == nil && string(begin) == laneMagic {
+		s.node.acceptLane(conn, peeked)
+		return nil, nil, credentials.ErrConnDispatched
+	}
+	return peeked, info, nil
 }
 
 // Clone implements credentials.TransportCredentials.
-func (s *strayHTTP) Clone() credentials.TransportCredentials {
-	return &strayHTTP{TransportCredentials: s.TransportCredentials.Clone(), use: s.use, wrap: s.wrap}
+func (s *demux) Clone() credentials.TransportCredentials {
+	return &demux{TransportCredentials: s.TransportCredentials.Clone(), node: s.node}
 }
 
 // strayMethods are the first four bytes of the requests that clients send.
@@ -53,10 +61,10 @@ var strayMethods = map[string]bool{
 	"GET ": true, "HEAD": true, "PUT ": true, "POST": true, "DELE": true, "OPTI": true, "PATC": true,
 }
 
-func (s *strayHTTP) answer(raw net.Conn) {
+func (s *demux) answer(raw net.Conn) {
 	message := "this is the port for nodes (--rpc); use that for clients (--http)"
-	if s.use != "" {
-		message = "this is the port for nodes; use " + s.use
+	if s.node.config.HTTP != "" {
+		message = "this is the port for nodes; use " + s.node.config.HTTP
 	}
 	body, err := json.Marshal(map[string]any{
 		"error": map[string]string{"code": "invalid_argument", "message": message},
@@ -78,6 +86,10 @@ func (s *strayHTTP) answer(raw net.Conn) {
 type peekedConn struct {
 	net.Conn
 	r *bufio.Reader
+}
+
+func peek(conn net.Conn) *peekedConn {
+	return &peekedConn{Conn: conn, r: bufio.NewReaderSize(conn, 4<<10)}
 }
 
 // Read implements net.Conn.

@@ -1,0 +1,128 @@
+package live
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/bulk"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// The protocol of a bulk lane. Each end first sends the line "BULK <format> <its address>". Then one end sends frames,
+// and the other acknowledgements. Each is the length of a protobuf message (4 bytes, little-endian), the length of a
+// payload (4 bytes), the message and the payload. So content passes between its buffer and the socket without a copy.
+const (
+	laneMagic   = "BULK"
+	prefixBytes = 8
+	// wireBufferBytes is the buffer for small reads, and for small writes under TLS.
+	wireBufferBytes = 16 << 10
+)
+
+var errFrame error = model.Errorf(model.CodeCorrupt, "receive a frame", "it is malformed")
+
+// wire is one end of a lane's connection. One goroutine may read while another writes.
+type wire struct {
+	r    *bufio.Reader
+	head []byte // of the last frame that was read
+
+	conn     net.Conn
+	buffered *bufio.Writer // nil: conn writes many buffers with one system call
+	heads    []byte
+	out      net.Buffers
+}
+
+func newWire(conn net.Conn) *wire {
+	w := &wire{r: bufio.NewReaderSize(conn, wireBufferBytes), conn: conn}
+	if _, plain := conn.(*net.TCPConn); !plain {
+		w.buffered = bufio.NewWriterSize(conn, wireBufferBytes)
+	}
+	return w
+}
+
+// greet exchanges the first lines, and returns the peer's address. It fails if the peer has another format.
+func (w *wire) greet(own string) (peer string, err error) {
+	if _, err := fmt.Fprintln(w.conn, laneMagic, model.Format, own); err != nil {
+		return "", err
+	}
+	line, err := w.r.ReadSlice('\n')
+	if err != nil {
+		return "", err
+	}
+	fields := strings.Fields(string(line))
+	if len(fields) != 3 || fields[0] != laneMagic {
+		return "", errFrame
+	}
+	return fields[2], model.CheckFormat("connect to a peer", "the node at "+fields[2], fields[1])
+}
+
+// add queues a message and its payload for flush.
+func (w *wire) add(m proto.Message, payload [][]byte) (err error) {
+	start, size := len(w.heads), 0
+	if w.heads, err = (proto.MarshalOptions{}).MarshalAppend(append(w.heads, make([]byte, prefixBytes)...),
+		m); err != nil {
+		return err
+	}
+	for _, part := range payload {
+		size += len(part)
+	}
+	head := w.heads[start:]
+	binary.LittleEndian.PutUint32(head, uint32(len(head)-prefixBytes))
+	binary.LittleEndian.PutUint32(head[4:], uint32(size))
+	w.out = append(append(w.out, head), payload...)
+	return nil
+}
+
+// flush writes what was queued. Afterwards it refers to no payload.
+func (w *wire) flush() (err error) {
+	if rest := w.out; w.buffered == nil {
+		_, err = rest.WriteTo(w.conn)
+	} else if _, err = rest.WriteTo(w.buffered); err == nil {
+		err = w.buffered.Flush()
+	}
+	clear(w.out)
+	w.out, w.heads = w.out[:0], w.heads[:0]
+	return err
+}
+
+// writeFrames writes frames, and takes their payloads out of them.
+func (w *wire) writeFrames(frames []*messages.BulkFrame) error {
+	for _, f := range frames {
+		payload := f.Envelope.GetParts()
+		if payload != nil {
+			f.Envelope.Parts = nil
+		}
+		if err := w.add(f, payload); err != nil {
+			return err
+		}
+	}
+	return w.flush()
+}
+
+// read reads a message. The caller must then read its payload from w.r.
+func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
+	prefix, err := w.r.Peek(prefixBytes)
+	if err != nil {
+		return 0, err
+	}
+	head, payload := binary.LittleEndian.Uint32(prefix), binary.LittleEndian.Uint32(prefix[4:])
+	if head > runtime.MaxBulkBytes || payload > bulk.FrameBytes {
+		return 0, errFrame
+	}
+	w.head = slices.Grow(w.head[:0], prefixBytes+int(head))[:prefixBytes+head]
+	if _, err := io.ReadFull(w.r, w.head); err != nil {
+		return 0, err
+	}
+	if proto.Unmarshal(w.head[prefixBytes:], m) != nil {
+		return 0, errFrame
+	}
+	return int(payload), nil
+}
