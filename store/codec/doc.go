@@ -11,5 +11,5 @@
 // Everything before the blocks is the preamble. The key of a record is HKDF-SHA256 of the given key and the salt.
 // Blocks use AES-256-GCM, with their number as nonce and the preamble as additional data.
 //
-// A body has no checksums of its own: the caller reads it from a verified record.
+// A body has no checksums, because the caller reads it from a verified record.
 package codec
