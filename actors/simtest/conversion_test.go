@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/volume"
 )
 
 // storedAs reports whether all records of clients have a scheme.
@@ -113,4 +114,31 @@ func TestSpace_FullDisksAreConvertedAndThenCompactedWithAHostDown(t *testing.T) 
 	w.eventually(time.Minute, func() string { return problemOf(w.do(w.put("/models/again", 4*fillerBytes))) })
 	down.turnOn()
 	w.settle()
+}
+
+func TestStory_TheOtherRecordsLeaveACodedVolumeWithOneBeyondRepair(t *testing.T) {
+	p := newCodedProbe(t, 4323, 4, "/models/", model.SchemeOf(2, 2))
+	p.host = p.story.master()
+	row, volumeOf := p.large("/models/lost", "lost", 8000).Volumes[0], func(path string) uint64 {
+		return p.story.masterCatalog().Version(clientTenant, path, 0).Extents[0].Volume
+	}
+	for p.large("/models/0", "value 0", 1000).Volumes[0].Id != row.Id {
+		require.Less(t, p.story.world.Elapsed(), time.Minute)
+	}
+	for _, m := range row.Members[1:] {
+		name := fmt.Sprintf("volumes/t1/%d.vol", row.Id)
+		require.NoError(t, p.story.hostOf(m.Node).node.FS().Damage(name, volume.DataStart+1500))
+	}
+	p.story.crashAll(false) // seals the volume
+	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
+	p.waitReady()
+	p.story.world.Run(5 * time.Second)
+	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
+	moved := p.story.world.RunUntil(func() bool {
+		return p.story.masterCatalog() != nil && volumeOf("/models/0") != row.Id
+	}, time.Minute)
+	now, _ := p.story.masterCatalog().Volume(row.Id)
+	require.True(t, moved, "%v", now)
+	require.Equal(t, row.Id, volumeOf("/models/lost"))
+	require.Equal(t, "value 0", p.value("/models/0"))
 }

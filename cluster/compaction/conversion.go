@@ -106,10 +106,14 @@ func (s *Space) ConversionReport() *messages.ConversionReport {
 	if s.Rest != nil {
 		left = backlog{s.Rest.backlog.volumes, maps.Clone(s.Rest.backlog.bytes)}
 	}
+	r := &messages.ConversionReport{}
 	for _, row := range s.Rows {
 		left.count(row, 1)
+		if len(row.ConvertBytes) > 0 && (Damaged(row) || len(s.sources(row)) == 0) {
+			r.Blockers = []string{"some volumes are offline or damaged; 'tiercel replication files' lists their files"}
+		}
 	}
-	r := &messages.ConversionReport{RemainingVolumes: uint64(left.volumes)}
+	r.RemainingVolumes = uint64(left.volumes)
 	for _, to := range slices.SortedFunc(maps.Keys(left.bytes), compareForms) {
 		r.RemainingBytes += uint64(left.bytes[to])
 		why := s.conversionObstacle(to)

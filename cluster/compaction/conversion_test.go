@@ -13,7 +13,8 @@ import (
 
 var fourTwo = model.SchemeOf(4, 2)
 
-// onHosts returns the space of one host per letter: up, offline, in maintenance, decommissioned, draining, or full.
+// onHosts returns the space of one host per letter: up, offline, in maintenance, decommissioned (x), draining, full or
+// slow.
 func onHosts(states string, copies uint32, rows ...*messages.VolumeRow) *compaction.Space {
 	s := &compaction.Space{
 		Rows: append(rows, volume(99, open, 0, 0)), Workers: map[string]*messages.WorkerView{},
@@ -34,6 +35,9 @@ func onHosts(states string, copies uint32, rows ...*messages.VolumeRow) *compact
 			disk.FreeBytes, disk.WritableBytes = 1<<20, 0
 		}
 		s.Workers[node] = &messages.WorkerView{Reached: state != 'o' && state != 'x', Report: disk}
+		if state == 's' {
+			s.Workers[node].Slow = "its disk is slow"
+		}
 		nodes, workers = append(nodes, node), append(workers, w)
 	}
 	s.SetWorkers(cluster, nodes, workers)
@@ -96,6 +100,15 @@ func TestRetirements_OfCodedVolumes(t *testing.T) {
 	assert.Empty(t, s.Retirements(s.Movable()), "volumes of different schemes are merged")
 }
 
+func TestRetirements_CodedVolumesThatWaitDelayNoOthers(t *testing.T) {
+	rows := []*messages.VolumeRow{spread(1, model.Replicated, 1000, 100)}
+	for i := range uint64(compaction.MaxRetiring) {
+		rows = append(rows, with(spread(2+i, fourTwo, 1000, 100), away))
+	}
+	s := onHosts("uuuuuu", 3, rows...)
+	assert.Len(t, s.Retirements(s.Movable()), 1)
+}
+
 func TestAccepts_NoFallbackAndNoLossOfRedundancy(t *testing.T) {
 	row := with(spread(1, fourTwo, 100, 100), away)
 	s := onHosts("uuuuuf", 3, row)
@@ -117,6 +130,8 @@ func TestConversions_NeedHostsAndRoom(t *testing.T) {
 	}{
 		{"uuuuuu", 0, fourTwo, 10, true, 2, "[]"},
 		{"ouuuuu", 0, fourTwo, 1000, false, 0, "needs 6 hosts, and 5"},
+		{"suuuuu", 0, fourTwo, 1000, false, 0, "slow"},
+		{"ooouuu", fourTwo, 0, 1000, false, 0, "offline"},
 		{"oouuuu", fourTwo, 0, 1000, false, 2, "[]"},
 		{"ffffff", 0, fourTwo, 1000, false, 1, "room"},
 		{"ffffff", 0, fourTwo, 10, false, 0, "room"},

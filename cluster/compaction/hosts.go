@@ -19,12 +19,15 @@ type hosts struct {
 	// Numbers of hosts, each a part of the one before: with a worker that is not leaving, with one that takes new
 	// volumes now, and with one that has room for more. They are capped at model.MaxFragments.
 	staying, online, roomy int
+	// fast counts the online hosts whose disk and link are not slow. Only those get new coded volumes.
+	fast int
 }
 
 // SetWorkers takes the rows of the cluster and its workers. Workers and Settings must be current.
 func (s *Space) SetWorkers(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) {
 	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	leaving, staying, online, roomy := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
+	fast := map[string]bool{}
 	for i, node := range nodes {
 		row := rows[i]
 		s.Offline[node] = !s.Workers[node].GetReached()
@@ -45,9 +48,10 @@ func (s *Space) SetWorkers(cluster *messages.ClusterRow, nodes []string, rows []
 			s.Workers[node].GetReport().GetFailing() == ""
 		count(staying, true)
 		count(online, writable)
+		count(fast, writable && s.Workers[node].GetSlow() == "" && s.Workers[node].GetSlowLink() == nil)
 		count(roomy, writable && !s.crowded(node))
 	}
-	s.hosts = hosts{cluster, leaving, len(staying), len(online), len(roomy)}
+	s.hosts = hosts{cluster, leaving, len(staying), len(online), len(roomy), len(fast)}
 }
 
 // crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
@@ -93,6 +97,8 @@ func (h *hosts) obstacle(f form) string {
 		return "that scheme survives fewer lost hosts than the tier promises"
 	case h.online < h.members(f):
 		return fmt.Sprintf("that needs %d hosts, and %d take writes", h.members(f), h.online)
+	case f.scheme.Coded() && h.fast < h.members(f):
+		return fmt.Sprintf("that needs %d hosts, and only %d are not slow", h.members(f), h.fast)
 	}
 	return ""
 }

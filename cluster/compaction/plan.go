@@ -77,10 +77,10 @@ type planner struct {
 	choices    []Choice
 }
 
-// slot is what the limits apply to, so that a slow worker or a tier without room delays no other.
+// slot is what the limits apply to, so that a slow worker, or a tier or scheme without a target, delays no other.
 type slot struct {
 	node    string
-	tier    uint32
+	form    form
 	damaged bool
 }
 
@@ -93,7 +93,7 @@ func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 		p.retiring += int(sign)
 	}
 	for _, m := range row.Members {
-		s := slot{m.Node, row.Tier, Damaged(row)}
+		s := slot{m.Node, formOf(row), Damaged(row)}
 		p.loads[s] = load{p.loads[s].volumes + sign, p.loads[s].bytes + sign*row.LiveBytes}
 	}
 }
@@ -101,7 +101,7 @@ func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 // fits reports whether one more volume may retire within the limits.
 func (p *planner) fits(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		l := p.loads[slot{m.Node, row.Tier, Damaged(row)}]
+		l := p.loads[slot{m.Node, formOf(row), Damaged(row)}]
 		if Damaged(row) {
 			return l.volumes >= MaxSalvage
 		}
