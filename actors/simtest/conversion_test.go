@@ -125,14 +125,14 @@ func TestStory_TheOtherRecordsLeaveACodedVolumeWithOneBeyondRepair(t *testing.T)
 	for p.large("/models/0", "value 0", 1000).Volumes[0].Id != row.Id {
 		require.Less(t, p.story.world.Elapsed(), time.Minute)
 	}
-	for _, m := range row.Members[1:] {
-		name := fmt.Sprintf("volumes/t1/%d.vol", row.Id)
-		require.NoError(t, p.story.hostOf(m.Node).node.FS().Damage(name, volume.DataStart+1500))
-	}
 	p.story.crashAll(false) // seals the volume
 	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
 	p.waitReady()
 	p.story.world.Run(5 * time.Second)
+	for _, m := range row.Members[1:] {
+		name := fmt.Sprintf("volumes/t1/%d.vol", row.Id)
+		require.NoError(t, p.story.hostOf(m.Node).node.FS().Damage(name, volume.DataStart+1500))
+	}
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
 	moved := p.story.world.RunUntil(func() bool {
 		return p.story.masterCatalog() != nil && volumeOf("/models/0") != row.Id
