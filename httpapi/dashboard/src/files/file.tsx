@@ -46,8 +46,10 @@ export function FilePage(file: FileRef) {
                 of={{
                   Size: <Noted note={plural(r.size_bytes, "byte")}>{bytes(r.size_bytes)}</Noted>,
                   Tier: tierName(r.tier.asked),
-                  ...(!r.encoding?.erasure && {"Durable copies": readable(file) && `${r.tier.copies_durable} of ${r.tier.copies_wanted}`}),
-...encodingFacts(r.encoding),
+                  ...(!r.encoding?.erasure && {
+                    "Durable copies": readable(file) && `${r.tier.copies_durable} of ${r.tier.copies_wanted}`,
+                  }),
+                  ...encodingFacts(r.encoding),
                   Modified: time(r.modified_at),
                   CRC32C: <span class="id">{r.checksum_crc32c}</span>,
                 }}

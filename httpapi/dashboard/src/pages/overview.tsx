@@ -25,7 +25,7 @@ export function Overview() {
               <Capacity status={status} />
               <Redundancy />
             </div>
-{status.encoding && <Schemes of={status.encoding} />}
+            {status.encoding && <Schemes of={status.encoding} />}
           </>
         )}
       </Loaded>

@@ -71,7 +71,7 @@ function Explained() {
                   Size: bytes(e.current.size_bytes),
                   Version: e.current.version,
                   Tier: <Noted note={e.current.tier_reason}>{tierName(e.current.tier)}</Noted>,
-...encodingFacts(e.current.encoding),
+                  ...encodingFacts(e.current.encoding),
                 }}
               />
               <Volumes label="Volumes of the file" volumes={e.current.volumes} />
@@ -81,8 +81,10 @@ function Explained() {
             <Facts
               of={{
                 Tier: <Noted note={e.tier_reason}>{tierName(e.tier)}</Noted>,
-                ...(e.rule && {"Stored as": <Noted note={e.fallback}>{storedAs(e.erasure, e.rule.compress, e.rule.encrypt)}</Noted>}),
-...(!e.erasure && {Copies: `${e.copies}, at least ${e.min_copies}`}),
+                ...(e.rule && {
+                  "Stored as": <Noted note={e.fallback}>{storedAs(e.erasure, e.rule.compress, e.rule.encrypt)}</Noted>,
+                }),
+                ...(!e.erasure && { Copies: `${e.copies}, at least ${e.min_copies}` }),
                 "Choice, primary first": e.choice.length
                   ? e.choice.map((id) => (
                       <div>
@@ -127,7 +129,11 @@ function Scores({ of: { workers, weights, erasure } }: { of: Explanation }) {
           ["Outcome", (w) => <Badge state={w.chosen ? "chosen" : w.refusal ? "refused" : "eligible"} />],
           [
             "Reason",
-            (w) => <Noted note={w.detail}>{w.refusal ? words(w.refusal) : w.place && `${erasure ? "Fragment" : "Copy"} ${w.place}`}</Noted>,
+            (w) => (
+              <Noted note={w.detail}>
+                {w.refusal ? words(w.refusal) : w.place && `${erasure ? "Fragment" : "Copy"} ${w.place}`}
+              </Noted>
+            ),
             "prose",
           ],
         ]}
