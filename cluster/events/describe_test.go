@@ -10,7 +10,10 @@ import (
 )
 
 func TestDescribe_EveryKindHasWords(t *testing.T) {
-	for kind := 1; kind < len(messages.EventRow_Kind_name); kind++ {
+	for kind := range messages.EventRow_Kind_name {
+		if kind == 0 {
+			continue
+		}
 		d := Describe(&messages.EventRow{Kind: messages.EventRow_Kind(kind), WorkerState: messages.WorkerState_LEFT})
 		assert.NotContains(t, []string{d.Kind, d.Severity, d.Text}, "", "kind %d", kind)
 		assert.NotContains(t, d.Text, "{")
