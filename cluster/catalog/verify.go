@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -84,7 +83,7 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 	wrong := ""
 	for i, e := range extents {
 		held += e.ContentBytes()
-		a.reference(key, storage.RecordAt(e), extents[:i])
+		a.reference(key, e, extents[:i])
 		if wrong == "" {
 			wrong = wrongExtent(a.c.state.VolumeByID[e.Volume], e)
 		}
@@ -96,19 +95,21 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 }
 
 // reference counts a reference of a row to a record. earlier are the row's extents before it.
-func (a *audit) reference(key string, r storage.Record, earlier []*messages.Extent) {
+func (a *audit) reference(key string, extent *messages.Extent, earlier []*messages.Extent) {
+	r := storage.RecordAt(extent)
 	if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return storage.RecordAt(e) == r }) {
-		a.tally.add(pairReference, r.Key(key), 1)
+		reference := r.Key(key)
+		a.tally.add(pairReference, reference, 1)
+		a.countContent(reference, extent)
 	}
 }
 
 // referenceRow counts a record with the first of its reference rows, which are adjacent.
 func (a *audit) referenceRow(key string) {
 	a.tally.add(pairReference, key, -1)
-	if r, owner, ok := storage.ParseReference(key); ok && r != a.record {
+	if r, _, ok := storage.ParseReference(key); ok && r != a.record {
 		a.record = r
 		a.countLive(r)
-		a.countContent(r, owner)
 	}
 }
 
@@ -117,21 +118,15 @@ func (a *audit) countLive(r storage.Record) {
 	a.records[r.Volume]++
 }
 
-// countContent counts the content of a record as its owner describes it. Other checks report a missing or bad owner.
-func (a *audit) countContent(r storage.Record, owner string) {
-	row := table.NewRow(owner)
-	holder, ok := row.(interface{ GetExtents() []*messages.Extent })
-	if value, _ := a.c.state.Value(owner); !ok || proto.Unmarshal([]byte(value), row) != nil {
+// countContent counts the content of a record if the reference is its first.
+func (a *audit) countContent(reference string, e *messages.Extent) {
+	if first, _ := a.c.state.Seek(storage.RecordAt(e).Key("")); first != reference {
 		return
 	}
-	for _, e := range holder.GetExtents() {
-		if storage.RecordAt(e) == r {
-			a.contents[r.Volume] = cmp.Or(a.contents[r.Volume], &messages.VolumeRow{})
-			live := storage.LiveRecord{ContentBytes: e.ContentBytes(), KeyID: e.Encoding.GetKey()}
-			live.AddTo(a.contents[r.Volume], 1)
-			return
-		}
+	if a.contents[e.Volume] == nil {
+		a.contents[e.Volume] = &messages.VolumeRow{}
 	}
+	storage.LiveRecord{ContentBytes: e.ContentBytes(), KeyID: e.Encoding.GetKey()}.AddTo(a.contents[e.Volume], 1)
 }
 
 // wrongExtent returns what is wrong with an extent, or "".
