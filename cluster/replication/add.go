@@ -124,7 +124,7 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 	if blocked = p.noHostFor(v); blocked != "" {
 		return "", "", blocked
 	}
-	all, lacks := p.candidates(allowed), len(holders) < v.wanted
+	all, lacks := p.candidates(v, allowed), len(holders) < v.wanted
 	holders = v.withOthers(holders)
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
@@ -159,7 +159,7 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 }
 
 // candidates returns the workers as they will be when all planned steps are done.
-func (p *planner) candidates(allowed func(*Worker) bool) []placement.Worker {
+func (p *planner) candidates(v *volume, allowed func(*Worker) bool) []placement.Worker {
 	out := make([]placement.Worker, 0, len(p.nodes))
 	for _, node := range p.nodes {
 		w := p.workers[node]
@@ -171,6 +171,9 @@ func (p *planner) candidates(allowed func(*Worker) bool) []placement.Worker {
 		c.Open += p.incoming[node] // copies that no report counts yet
 		if allowed != nil && !allowed(w) {
 			c.Suspect = "a copy there would not help"
+		}
+		if w.Unswept && v.coded() && v.row.Recovered { // a new member would replace its fragment, which may be longer
+			c.Suspect = "it has not reported its copies yet"
 		}
 		out = append(out, c)
 	}

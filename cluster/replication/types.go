@@ -16,6 +16,8 @@ type Worker struct {
 	// Outdated is true if the free space was reported before the newest change of the worker's copies. A rebalance
 	// waits for a newer report. Otherwise it would move too much, and then back again.
 	Outdated bool
+	// Unswept is true until this master has compared its copies with the catalog.
+	Unswept bool
 }
 
 // Copy names one member of one volume.
