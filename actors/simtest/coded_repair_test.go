@@ -104,6 +104,18 @@ func TestStory_FragmentsOnDecommissionedHostsReturnWithThem(t *testing.T) {
 	p.requireThere(paths)
 }
 
+func TestStory_ARecordWithTooFewFragmentsDoesNotStrandItsOpenVolume(t *testing.T) {
+	p := newCodedProbe(t, 4315, 4, "/models/", model.SchemeOf(2, 2))
+	paths, extents, hosts := p.putCoded("a")
+	bad := extents[0]
+	for _, h := range hosts[1:] {
+		require.NoError(t, h.node.FS().Damage(volumeFileOf(bad), int64(bad.Offset+bad.RecordBytes-1)))
+	}
+	p.story.crashAll(false)
+	p.untilVolume(bad.Volume, "salvage", func(row *messages.VolumeRow) bool { return row.LiveRecords == 1 })
+	p.requireThere(paths[1:])
+}
+
 // The members have 3, 1, 2 and 2 records, and join in this order. The third record cannot be completed.
 func TestStory_ARestoreFindsCodedRecordsAsTheirFragmentsArrive(t *testing.T) {
 	p := newCodedProbe(t, 4313, 4, "/models/", model.SchemeOf(2, 2))
@@ -123,6 +135,10 @@ func TestStory_ARestoreFindsCodedRecordsAsTheirFragmentsArrive(t *testing.T) {
 			func(row *messages.VolumeRow) bool { return row.MemberOn(string(h.name)).GetFenced() })
 		p.untilVolume(id, "scan", func(row *messages.VolumeRow) bool { return int(row.LiveRecords) == min(i, 2) })
 	}
+	// The last record waits for every worker. The restore has registered the id in the new directory, which a simulated
+	// host does not use.
+	require.Nil(t, ask[*messages.RemoveNodeReply](p, gatewayPath,
+		&messages.RemoveNode{Header: p.header(), Node: string(p.host.data.Dir.Identity().NodeID)}).Error)
 	p.scanned()
 	p.wholeAgain("after the scan")
 	assert.Len(t, p.lostAndFound(), 2)
@@ -151,6 +167,7 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 		}
 		r, err := client.Put(t.Context(), req)
 		require.NoError(t, err)
+		t.Log(path, r.Result, r.Row.Version) //DBG
 		require.True(t, r.Row.Extents[0].Encoding != nil || r.Volumes[0].Erasure != 0, path)
 	}
 	p.putMany("last", 5)
@@ -170,6 +187,10 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 	client = p.edgeOf(master)
 	done, err := recovery.Redo(t.Context(), client, master.node.FS())
 	require.NoError(t, err)
+	l, _ := client.List(t.Context(), &messages.List{Header: &messages.Header{}, Tenant: clientTenant}) //DBG
+	for _, f := range l.Files {                                                                        //DBG
+		t.Log(f.Path, f.Row.Version) //DBG
+	} //DBG
 	require.GreaterOrEqual(t, done[0].Created, len(paths))
 	for _, path := range paths {
 		s, err := client.Stat(t.Context(), clientTenant, path, true)

@@ -218,11 +218,15 @@ func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolume
 	})
 }
 
-// missing marks a copy as damaged if its worker has no file for it although it had taken appends.
+// missing marks a copy as damaged if its worker has no file for it although it had taken appends, or if it is a
+// fragment without a record that it had synced. Compaction then saves the other records.
 func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	member := row.MemberOn(m.Node)
-	if m.Error.Details[model.DetailReason] == model.ReasonAbsent && member.ReplicaGen == m.ReplicaGen &&
-		member.Job == 0 && !member.Verified && !member.Damaged {
+	switch {
+	case member.ReplicaGen != m.ReplicaGen || member.Job != 0 || member.Verified || member.Damaged:
+	case m.Error.Details[model.DetailReason] == model.ReasonAbsent:
 		j.markDamaged(ctx, row, member, "its file is gone")
+	case row.Scheme().Coded() && m.Intact && m.End < row.CommittedEnd:
+		j.markDamaged(ctx, row, member, "it has lost a committed record, which cannot be rebuilt now")
 	}
 }

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,7 +21,7 @@ type sweep struct {
 	after       uint64                            // compare only with a lookup whose number is higher
 	whole       bool                              // every page has come
 	next        time.Time                         // not asked before
-	finishedAt  time.Time                         // when the previous sweep finished
+	finishedAt  time.Time                         // when the first sweep of this worker finished
 }
 
 // sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
@@ -56,7 +57,10 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		switch {
 		case s.whole && r.lookup > s.after:
 			r.reconcileSweep(ctx, node, s)
-			*s = sweep{next: now.Add(time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick), finishedAt: now}
+			*s = sweep{
+				next:       now.Add(time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick),
+				finishedAt: cmp.Or(s.finishedAt, now),
+			}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:

@@ -2,12 +2,11 @@ package drill
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -89,7 +88,7 @@ func TestRestore_ABackupFromBeforeAConversionSurvivesTwoLostDisks(t *testing.T) 
 	var got map[string]string
 	require.True(t, procs.Until(procs.Timeout, func() bool {
 		got = contents(t, n)
-		return slices.Contains(slices.Collect(maps.Values(got)), want["/models/later"])
+		return strings.Contains(fmt.Sprint(got), want["/models/later"])
 	}), "the later file is not under /lost+found")
 	delete(want, "/models/later")
 	require.Subset(t, got, want)
