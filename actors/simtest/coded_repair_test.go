@@ -167,7 +167,6 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 		}
 		r, err := client.Put(t.Context(), req)
 		require.NoError(t, err)
-		t.Log(path, r.Result, r.Row.Version) //DBG
 		require.True(t, r.Row.Extents[0].Encoding != nil || r.Volumes[0].Erasure != 0, path)
 	}
 	p.putMany("last", 5)
@@ -187,10 +186,6 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 	client = p.edgeOf(master)
 	done, err := recovery.Redo(t.Context(), client, master.node.FS())
 	require.NoError(t, err)
-	l, _ := client.List(t.Context(), &messages.List{Header: &messages.Header{}, Tenant: clientTenant}) //DBG
-	for _, f := range l.Files {                                                                        //DBG
-		t.Log(f.Path, f.Row.Version) //DBG
-	} //DBG
 	require.GreaterOrEqual(t, done[0].Created, len(paths))
 	for _, path := range paths {
 		s, err := client.Stat(t.Context(), clientTenant, path, true)

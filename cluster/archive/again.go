@@ -34,7 +34,7 @@ const (
 // false, the file may never have been acknowledged, so it replaces nothing.
 func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 	switch untouched := now != nil && now.Version < g.Common; {
-	case kept.Version < min(g.Common, g.From): // Common may be greater than From
+	case kept.Version < min(g.Common, g.From) && !g.lostEarly(kept, now): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
 	case Identical(now, kept) && (!sure || !untouched || sameAttributes(now, kept)):
 		return Leave
@@ -44,6 +44,16 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 		return Create
 	}
 	return Aside
+}
+
+// Margin is how many entries before Gap.From may be lost, too. From is the index of a MasterStarted, and a new master
+// logs a few entries before that.
+const Margin = 8
+
+// lostEarly reports whether a version within the Margin is provably not in the cluster's log.
+func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
+	return kept.Version+Margin >= g.From && now.GetVersion() < kept.Version &&
+		(now != nil || g.RemovedAt < kept.Version)
 }
 
 // Missing returns the action for a current file that did not exist at the end of the lost part.

@@ -57,3 +57,12 @@ func TestGap_AFileStoredRightAfterTheLogsPartedIsStoredAgain(t *testing.T) {
 	assert.Equal(t, archive.Aside, gap.Store(&messages.FileRow{Version: 100}, nil, true))
 	assert.Equal(t, archive.Aside, gap.Store(&messages.FileRow{Version: 102}, nil, true))
 }
+
+func TestGap_ReplaysWritesThatTheFirstEntriesOfANewMasterReplaced(t *testing.T) {
+	gap, kept := archive.Gap{From: 47, Common: 47}, &messages.FileRow{Version: 44, SizeBytes: 1}
+	assert.Equal(t, archive.Create, gap.Store(kept, nil, true))
+	assert.Equal(t, archive.Replace, gap.Store(kept, &messages.FileRow{Version: 30}, true))
+	assert.Equal(t, archive.Leave, gap.Store(kept, &messages.FileRow{Version: 50}, true))
+	gap.RemovedAt = 50
+	assert.Equal(t, archive.Leave, gap.Store(kept, nil, true), "a client may have deleted it")
+}

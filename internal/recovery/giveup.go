@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -28,9 +29,6 @@ type GivenUp struct {
 	Reason string
 	Aside  string // where the log and its snapshots are now, below the data directory; "" if there were none
 }
-
-// margin is how many entries before the replaced ones are kept, too, because the exact first one may not be known.
-const margin = 8
 
 // Notice returns what happened, for operators. Normally they have nothing to do.
 func (g *GivenUp) Notice() string {
@@ -142,7 +140,7 @@ func (k *fileSaver) keepFrom(b *base) error {
 			k.part.Volumes = append(k.part.Volumes, v.Id)
 		}
 	}
-	if err := k.tenants(k.from - min(k.from, margin)); err != nil {
+	if err := k.tenants(k.from - min(k.from, archive.Margin)); err != nil {
 		return err
 	}
 	slices.Sort(k.part.Paths)
