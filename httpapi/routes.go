@@ -103,6 +103,7 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/rebalance", request.NeedManage, admin.StartRebalance, json},
 		{"GET", "/cluster/rebalance", request.NeedWatch, admin.ListRebalances, nil},
 		{"POST", "/cluster/scrub", request.NeedManage, admin.StartScrub, json},
+		{"POST", "/cluster/rewrite?cursor", request.NeedManage, admin.Rewrite, nil},
 		{"GET", "/cluster/jobs?kind&state", request.NeedWatch, admin.ListJobs, nil},
 		{"GET", "/cluster/jobs/{id}", request.NeedWatch, admin.ShowJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", request.NeedManage, admin.PauseJob, nil},

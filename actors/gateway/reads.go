@@ -124,7 +124,7 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 	switch {
 	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
 		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
-	case m.Of == messages.List_DUE_MOVES:
+	case m.Of == messages.List_DUE_MOVES, m.Of == messages.List_RECORDS:
 		return nil
 	}
 	if err := model.CheckTenant(m.Tenant); err != nil {

@@ -71,3 +71,15 @@ func TestAppend_OfCriticalDataWaitsUntilTheFollowerHasSynced(t *testing.T) {
 	require.True(t, answered)
 	assert.Equal(t, []string{workerNode, followerNode}, reply.Items[0].DurableOn)
 }
+
+func TestAppend_OfARewrittenRecordWaitsForTheFollowerInEveryTier(t *testing.T) {
+	r := newFollowerRig(t, model.TierImportant)
+	request := r.appending(1)
+	request.Items[0].SyncAll = true
+	r.send(volumeActor(1), request)
+	r.world.Run(100 * time.Millisecond)
+	r.acknowledge(1, r.end)
+	reply, answered := answerTo[*messages.AppendRecordsReply](r.rig, request.Header.Request)
+	require.True(t, answered)
+	assert.Equal(t, []string{workerNode, followerNode}, reply.Items[0].DurableOn)
+}

@@ -66,6 +66,7 @@ type batch struct {
 	fileBytes uint64 // of the records, with their headers
 	placed    []volume.Placed
 	end       uint64
+	syncAll   bool // an item must be synced on all members, whatever the tier
 	done      bool // the local write has finished
 	err       error
 }
@@ -215,6 +216,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 		records[i] = recordOf(v.pending[i].storedBy(0))
 	}
 	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records)}
+	b.syncAll = slices.ContainsFunc(b.items, func(p pendingAppend) bool { return p.item.SyncAll })
 	v.pending = append([]pendingAppend(nil), v.pending[n:]...)
 	v.pendingBytes -= bytes
 	ctx.Meters().VolumeBatch.Observe(float64(n))
@@ -222,7 +224,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	v.toDisk(ctx)
 	v.flight = append(v.flight, b)
 	v.replicate(ctx, b)
-	writer, sync := v.writer, v.tier.Synced()
+	writer, sync := v.writer, v.tier.Synced() || b.syncAll
 	ctx.Offload(func() any {
 		placed, err := writer.AppendBatch(records, sync)
 		return &appended{batch: b, placed: placed, end: writer.End(), err: err}
@@ -255,7 +257,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 func (v *Volume) replyToFinished(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
-		if !b.done || b.err == nil && v.waitsForAll() && v.replicatedEnd() < b.end {
+		if !b.done || b.err == nil && (v.waitsForAll() || b.syncAll) && v.replicatedEnd() < b.end {
 			return
 		}
 		v.flight = v.flight[1:]

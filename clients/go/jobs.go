@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"time"
 
 	"tiercel/httpapi/api"
 )
@@ -43,6 +44,15 @@ func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Start
 func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
 	return doJSON[Started](ctx, c, order{
 		op: "scrub", method: http.MethodPost, path: "/cluster/scrub", body: api.JobRequest{Limit: limit},
+	})
+}
+
+// Rewrite does one step of applying new keys and encoding rules to existing content. Begin with an empty cursor, and
+// repeat it with NextCursor until that is empty.
+func (c *Client) Rewrite(ctx context.Context, cursor string) (api.RewriteStep, error) {
+	return doJSON[api.RewriteStep](ctx, c, order{
+		op: "rewrite", method: http.MethodPost, path: "/cluster/rewrite", query: given("cursor", cursor),
+		repeatable: true, longer: time.Minute,
 	})
 }
 

@@ -183,14 +183,16 @@ func (f *frame) changeJob(id uint64, to messages.JobState) {
 }
 
 // moveRecord may change only the extents that refer to the record, in the files and manifests of any tenant.
-func (f *frame) moveRecord(m *messages.MoveRecord) {
+func (f *frame) moveRecord(m *messages.MoveRecord) { f.moveReferences(m.From, "") }
+
+func (f *frame) moveReferences(from *messages.Extent, moreFields string) {
 	f.mayBelow("d/", "*") // a stored row is scheduled again
 	f.mayBelow("k/", "*")
 	for name, change := range f.changes {
 		if row, ok := change.before.(interface{ GetExtents() []*messages.Extent }); ok {
 			for i, x := range row.GetExtents() {
-				f.mayIf(x.Volume == m.From.Volume && x.Offset == m.From.Offset, name,
-					elementFields("extents", i, "volume generation offset record_bytes header_crc32c"))
+				f.mayIf(x.Volume == from.Volume && x.Offset == from.Offset, name,
+					elementFields("extents", i, "volume generation offset record_bytes header_crc32c"+moreFields))
 			}
 		}
 	}

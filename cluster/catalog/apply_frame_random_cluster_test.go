@@ -89,7 +89,9 @@ func (s *randomSite) compact(v *messages.VolumeRow) {
 	}
 	records, _ := s.c.LiveRecords([]uint64{v.Id}, "", 8)
 	for _, r := range records {
-		s.send(&messages.MoveRecord{From: r.Extent, To: s.extent(s.openVolume(v.Tier), r.Extent.BodyBytes)})
+		to := s.extent(s.openVolume(v.Tier), r.Extent.BodyBytes)
+		to.Encoding = r.Extent.Encoding
+		s.send(&messages.MoveRecord{From: r.Extent, To: to})
 	}
 	s.send(&messages.DropVolume{Volume: v.Id, Generation: v.Generation})
 }
@@ -169,6 +171,7 @@ func (s *randomSite) operator() {
 		s.send(&messages.SetQuota{Tenant: s.tenant, LimitBytes: usage.GetUsedBytes() + oneOf[int64](s, 900, 1e6, 1e7)})
 	case 1:
 		s.send(&messages.RemoveQuota{Tenant: s.tenant})
+		s.rewrite()
 	case 2, 3:
 		s.send(&messages.SetFileLimit{
 			Tenant: s.tenant, Remove: s.oneIn(2), Files: usage.GetFiles() + oneOf[int64](s, 3, 1e3, 1e4),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -196,6 +197,19 @@ var frames = map[string]func(*frame){
 		}
 	}),
 	"move_record": frameFor((*frame).moveRecord),
+
+	// Rewrites.
+	"replace_record": frameFor(func(f *frame, m *messages.ReplaceRecord) {
+		f.moveReferences(m.From, " body_bytes encoding")
+	}),
+	"mark_encrypted": frameFor(func(f *frame, m *messages.MarkEncrypted) {
+		for name, change := range f.changes {
+			row, _ := change.before.(*messages.FileRow)
+			f.mayIf(row.GetVersion() == m.Version && strings.HasPrefix(name, m.Row), name, "encryption")
+		}
+		f.mayBelow("d/", "*") // a stored row is scheduled again
+		f.mayBelow("k/", "*")
+	}),
 
 	// Workers and jobs.
 	"register_worker": frameFor(func(f *frame, m *messages.RegisterWorker) {

@@ -34,6 +34,8 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetMoveDirectory, s.MoveDirectory),
 		on((*command).GetStageExtents, s.StageExtents),
 		on((*command).GetChangeKey, s.ChangeKey),
+		on((*command).GetReplaceRecord, anyEntry(s.ReplaceRecord)),
+		on((*command).GetMarkEncrypted, anyEntry(s.MarkEncrypted)),
 		on((*command).GetAbortUpload, s.AbortUpload),
 		on((*command).GetSetVersioning, s.SetVersioning),
 		on((*command).GetSetLifecycle, s.SetLifecycle),

@@ -20,6 +20,8 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		return c.state.BucketPage(m)
 	case m.Of == messages.List_UPLOADS:
 		return c.state.UploadPage(m)
+	case m.Of == messages.List_RECORDS:
+		return c.state.RecordsPage(m)
 	case m.Of == messages.List_PARTS:
 		return c.state.PartPage(m)
 	case m.Of >= messages.List_RELEASES:

@@ -80,7 +80,8 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 // ViewCanList reports whether a view can answer a List. The others depend on the state of volumes, of workers or of all
 // tenants.
 func ViewCanList(m *messages.List) bool {
-	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES && m.Encoding == nil
+	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES && m.Encoding == nil &&
+		m.Of != messages.List_RECORDS
 }
 
 // Page is Catalog.Page for a List that ViewCanList accepts.

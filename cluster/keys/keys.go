@@ -97,3 +97,34 @@ func AccountOf(status *messages.ClusterStatusReply) Account {
 	})
 	return Account{uses, bytes[0], bytes[model.CustomerKeyID]}
 }
+
+// Target is how a record should be encoded.
+type Target struct {
+	Key      *messages.KeyVersion // nil: not encrypted
+	Compress bool
+}
+
+// TargetOf returns how a rewrite encodes a record under a rule, which may be nil, and whether that may change the
+// record. An encrypted record keeps the name of its key. A rewrite never decrypts or decompresses.
+func TargetOf(versions []*messages.KeyVersion, rule *messages.EncodingRule, e *messages.Extent) (t Target, due bool) {
+	id, compressed := e.Encoding.Model().Key, e.BodyBytes < e.ContentBytes()
+	switch {
+	case id == model.CustomerKeyID || e.ContentBytes() == 0:
+		return t, false
+	case id != 0:
+		t.Key = cmp.Or(Active(versions, Find(versions, id).GetName()), Active(versions, ""),
+			&messages.KeyVersion{Id: uint64(id)})
+	case rule.GetEncrypt():
+		t.Key = Active(versions, rule.KeyName)
+	}
+	t.Compress = compressed || rule.GetCompress()
+	return t, t.Key.GetId() != uint64(id) || t.Compress != compressed
+}
+
+// EncryptionWith returns how clients see a file that a key encrypts.
+func EncryptionWith(name string) *messages.Encryption {
+	if name == "" || name == model.DefaultKeyName {
+		return &messages.Encryption{Mode: uint32(model.WithDefaultKey)}
+	}
+	return &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: name}
+}

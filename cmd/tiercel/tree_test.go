@@ -83,7 +83,7 @@ func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
 		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
 		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start",
-		"tiercel release"}
+		"tiercel release", "tiercel keyring"}
 	for _, c := range tree(t) {
 		path := c.CommandPath()
 		if !c.Runnable() || strings.HasPrefix(path, "tiercel completion") || slices.Contains(without, path) {

@@ -85,6 +85,9 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 			a.StormBrake.Reason = &reason
 		}
 	}
+	if r.VolumeTotals != nil {
+		a.Encryption = KeysOf(r)
+	}
 	setClusterState(a)
 	forgetMaster(a)
 	return a

@@ -39,3 +39,36 @@ type Backup struct {
 type BackupList struct {
 	Backups []Backup `json:"backups"`
 }
+
+// KeyAccount divides the live content by its encryption keys. Shared content counts once.
+type KeyAccount struct {
+	Keys             []KeyVersion `json:"keys"`
+	UnencryptedBytes int64        `json:"unencrypted_bytes"`
+	CustomerKeyBytes int64        `json:"customer_key_bytes"` // SSE-C
+}
+
+// KeyVersion is one version of an encryption key.
+type KeyVersion struct {
+	Name         string   `json:"name"`
+	Version      int64    `json:"version"`
+	Fingerprint  string   `json:"fingerprint"`
+	State        string   `json:"state"` // active, replaced, in_backups, retired, unknown
+	ContentBytes int64    `json:"content_bytes"`
+	BackupIDs    []uint64 `json:"backup_ids,omitempty"` // with in_backups
+}
+
+// RewriteStep is the result of one step of a rewrite.
+type RewriteStep struct {
+	Records      int64         `json:"records"`
+	ContentBytes int64         `json:"content_bytes"` // of these records
+	ReadBytes    int64         `json:"read_bytes"`
+	Skipped      []SkippedFile `json:"skipped"`
+	NextCursor   string        `json:"next_cursor,omitempty"` // absent after the last step
+}
+
+// SkippedFile is a file that a rewrite could not read.
+type SkippedFile struct {
+	Tenant string `json:"tenant"`
+	Path   string `json:"path"`
+	Reason string `json:"reason"`
+}

@@ -23,6 +23,8 @@ type ClusterStatus struct {
 	Unchecked bool      `json:"unchecked,omitempty"`
 	Warnings  []Warning `json:"warnings"` // the most severe first
 	Unknown   []string  `json:"unknown"`
+
+	Encryption *KeyAccount `json:"encryption,omitempty"` // absent: not known
 }
 
 // StatusMaster is the node that leads the cluster.

@@ -31,7 +31,7 @@ type Links interface {
 	Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error)
 }
 
-// Node is the life cycle of this node.
+// Node is the life cycle and the keyring of this node.
 type Node interface {
 	// ReadsAlone reports whether the node answers reads while there is no master.
 	ReadsAlone() bool
@@ -39,4 +39,7 @@ type Node interface {
 	Started(ctx context.Context) (ok bool, reason string)
 	// Init bootstraps a cluster from the nodes in --join, unless a cluster exists.
 	Init(ctx context.Context) (api.InitResult, error)
+	// Rewrite does one step of re-encoding existing content. The first step activates new keys, and the last one
+	// retires unused ones.
+	Rewrite(ctx context.Context, cursor string) (api.RewriteStep, error)
 }

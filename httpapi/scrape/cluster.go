@@ -81,6 +81,8 @@ var clusterFamilies = []metrics.Family[*figures]{
 		}),
 	metrics.One("tiercel_cluster_slow_links", "Hosts whose link is much slower than the others; up to 6.",
 		func(f *figures) int64 { return int64(len(f.reply.Network.GetSlowLinks())) }),
+	metrics.Many("tiercel_cluster_key_bytes", "key version",
+		"Live content by key; (none) and (customer) have version 0.", countKeys),
 	byDiskType("tiercel_cluster_capacity_bytes", "Size of the disks.",
 		func(d *api.DiskCapacity) int64 { return d.TotalBytes }),
 	byDiskType("tiercel_cluster_used_bytes", "Space that volumes take, all copies counted.",
@@ -169,6 +171,19 @@ func (f *figures) files() *api.StatusFiles {
 		return &api.StatusFiles{}
 	}
 	return f.status.Files
+}
+
+func countKeys(f *figures, emit metrics.Emit) {
+	account := admin.KeysOf(f.reply)
+	emit(float64(account.UnencryptedBytes), "(none)", "0")
+	emit(float64(account.CustomerKeyBytes), "(customer)", "0")
+	bytes := make(map[[2]string]int64) // unknown or retired versions can have the same labels
+	for _, k := range account.Keys {
+		bytes[[2]string{k.Name, strconv.FormatInt(k.Version, 10)}] += k.ContentBytes
+	}
+	for labels, n := range bytes {
+		emit(float64(n), labels[:]...)
+	}
 }
 
 func countJobs(f *figures, emit metrics.Emit) {

@@ -96,7 +96,11 @@ func (c *Client) SetEncoding(ctx context.Context, set *messages.SetEncoding) (ex
 
 // checkRule makes the checks of a rule that do not need the catalog.
 func (c *Client) checkRule(ctx context.Context, set *messages.SetEncoding) error {
-	return encoding.Check(set)
+	if err := encoding.Check(set); err != nil || set.Remove || !set.Rule.Encrypt {
+		return err
+	}
+	_, err := c.keyFor(ctx, set.Tenant, model.Encryption{Mode: model.WithNamedKey, KeyName: set.Rule.KeyName})
+	return err
 }
 
 // An estimate lists at most estimatePages pages of files, and reads one block for each of its samples.

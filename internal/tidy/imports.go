@@ -96,7 +96,7 @@ var layers = []layer{
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
-		"httpapi/hub", "cluster/pace", "cluster/encoding",
+		"httpapi/hub", "cluster/pace", "cluster/encoding", "cluster/keys",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{

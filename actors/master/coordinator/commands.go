@@ -102,7 +102,8 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile,
 		*messages.Command_MoveFile, *messages.Command_MoveDirectory, *messages.Command_ChangeRelease,
 		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
-		*messages.Command_Evict, *messages.Command_ChangeBucket, *messages.Command_ChangeMultipart:
+		*messages.Command_Evict, *messages.Command_ChangeBucket, *messages.Command_ChangeMultipart,
+		*messages.Command_ReplaceRecord, *messages.Command_MarkEncrypted:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
 	return false

@@ -28,7 +28,7 @@ func waitsFor(cmd *messages.Command) waits {
 	case *messages.Command_ComposeFile:
 		file = k.ComposeFile.GetFile()
 	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink,
-		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart,
+		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart, *messages.Command_ChangeKey,
 		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
 		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding:
 		return waitsIfHere

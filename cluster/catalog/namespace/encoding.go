@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -8,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/encoding"
+	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -70,6 +72,9 @@ func (c *State) encodingsAfter(set *messages.SetEncoding) (*messages.EncodingRul
 		if refused := c.checkRuleScheme(set.Rule.Prefix, scheme); refused != nil {
 			return nil, refused
 		}
+	}
+	if name := set.Rule.KeyName; set.Rule.Encrypt && !set.Remove && keys.Active(c.ClusterRow.GetKeys(), name) == nil {
+		return nil, refusal.New(model.ReasonNoKey, "key", cmp.Or(name, model.DefaultKeyName))
 	}
 	old := c.Encodings[set.Tenant]
 	next := encoding.After(old.GetRules(), set)

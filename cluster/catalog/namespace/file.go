@@ -42,6 +42,9 @@ func (c *State) RowOfPut(e core.Entry, put *messages.PutFile) (*messages.FileRow
 	if refused != nil {
 		return nil, refused
 	}
+	if refused := c.CheckEncryption(file, put.Extents); refused != nil {
+		return nil, refused
+	}
 	if held != file.SizeBytes {
 		return nil, refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
 			refusal.Decimal(held))
@@ -74,6 +77,9 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 		return refusal.New("source_changed", "current_version", refusal.Decimal(source.GetVersion()))
 	case len(put.Extents) > 0:
 		return refusal.BadField("extents")
+	}
+	if refused := c.CheckEncryption(file, c.extentsFrom(source, 0)); refused != nil {
+		return refused
 	}
 	row := c.NewRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents

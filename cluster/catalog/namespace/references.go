@@ -214,26 +214,34 @@ func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 	if _, refused := c.CheckExtents([]*messages.Extent{move.To}, v.Row.Tier); refused != nil {
 		return refused
 	}
+	return c.moveReferences(from, move.To, v.Row.Tier, false)
+}
+
+// moveReferences points some references to a record at another one, which must have the same body unless it is
+// recoded. The result's id is 1 if references are left.
+func (c *State) moveReferences(
+	from storage.Record, to *messages.Extent, tier uint32, recoded bool,
+) *messages.CommandResult {
 	for range maxRowsPerMove {
 		key, _ := c.Seek(from.Key(""))
 		r, owner, ok := storage.ParseReference(key)
 		if !ok || r != from {
-			return &messages.CommandResult{Tier: v.Row.Tier}
+			return &messages.CommandResult{Tier: tier}
 		}
 		row, extents := c.ownerAt(owner)
 		for i, e := range extents {
 			if storage.RecordAt(e) != from {
 				continue
 			}
-			if e.BodyBytes != move.To.BodyBytes || e.Encoding.Model() != move.To.Encoding.Model() {
+			if !recoded && (e.BodyBytes != to.BodyBytes || e.Encoding.Model() != to.Encoding.Model()) {
 				return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(e.BodyBytes),
-					"held_bytes", refusal.Decimal(move.To.BodyBytes))
+					"held_bytes", refusal.Decimal(to.BodyBytes))
 			}
-			extents[i] = move.To
+			extents[i] = to
 		}
 		c.SetRow(owner, row)
 	}
-	return &messages.CommandResult{Tier: v.Row.Tier, Id: 1}
+	return &messages.CommandResult{Tier: tier, Id: 1}
 }
 
 // changesScheme reports whether a move from a known volume leads to a volume with another scheme.

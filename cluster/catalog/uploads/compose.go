@@ -49,6 +49,10 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	if refused = cmp.Or(refused, c.CheckReplace(file, old, u.charged)); refused != nil {
 		return refused
 	}
+	// A link would send the same parts again without end.
+	if refused := c.CheckEncryption(file, s.added); refused != nil && file.LinkStamp == nil {
+		return refused
+	}
 	res := c.ReplaceFile(e, file, key, old, c.takeAssembly(u, s, c.NewRow(e, file)))
 	c.endMultipart(u)
 	return res

@@ -121,6 +121,9 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	if refused != nil {
 		return refused
 	}
+	if refused := c.CheckEncryption(file, c.Chunk(u.Id, 0)); refused != nil { // all its extents have one key
+		return refused
+	}
 	if volume := c.LostSince(u.Id, nil, u.Id); volume != 0 {
 		return refusal.New("upload_lost", "volume", refusal.Decimal(volume))
 	}

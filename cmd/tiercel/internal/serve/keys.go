@@ -11,6 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/cmd/tiercel/internal/watch"
+	"tiercel/httpapi/api"
 	"tiercel/internal/keyring"
 )
 
@@ -94,4 +95,25 @@ func (s *serving) followKeys() {
 			}
 		}
 	})
+}
+
+// Rewrite implements httpapi.Node.
+func (s *serving) Rewrite(ctx context.Context, cursor string) (step api.RewriteStep, err error) {
+	if cursor == "" {
+		if err := s.secrets.keys.ActivateAll(ctx); err != nil {
+			return step, err
+		}
+	}
+	done, err := s.client.Rewrite(ctx, cursor)
+	step = api.RewriteStep{
+		Records: done.Records, ContentBytes: done.ContentBytes, ReadBytes: done.ReadBytes, NextCursor: done.Next,
+		Skipped: []api.SkippedFile{},
+	}
+	for _, f := range done.Unreadable {
+		step.Skipped = append(step.Skipped, api.SkippedFile{Tenant: f.Tenant, Path: f.Path, Reason: f.Err.Error()})
+	}
+	if err == nil && done.Next == "" {
+		err = s.secrets.keys.RetireUnused(ctx)
+	}
+	return step, err
 }

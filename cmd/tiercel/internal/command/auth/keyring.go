@@ -30,7 +30,7 @@ The file is a YAML list with one entry for each version of a key. A secret is 32
 		Example: `  tiercel keyring create keyring.yaml
   tiercel server --keyring keyring.yaml
   tiercel keyring ls`,
-	}, createKeyringCommand(), rotateKeyringCommand(), listKeyringCommand())
+	}, createKeyringCommand(), rotateKeyringCommand(), listKeyringCommand(), rewriteCommand())
 }
 
 const keyringHeader = "# Encryption keys of Tiercel. Delete a line only if 'tiercel keyring ls' shows it as retired.\n"
@@ -147,6 +147,10 @@ func listKeyringCommand() *cli.Command {
 With FILE it checks and lists that keyring, and calls no server. It never shows a secret.`,
 		Example: "  tiercel keyring ls\n  tiercel keyring ls keyring.yaml",
 	}, func(c *cli.Call) error {
+		if len(c.Args) == 0 {
+			account, err := keyAccount(c)
+			return c.Show(account, err, func() { printKeyAccount(c, account) })
+		}
 		_, ring, err := readKeyring(c.Arg())
 		var list []shownVersion
 		for _, v := range ring {

@@ -152,7 +152,7 @@ func changeText(prefix string, old, rule api.EncodingRule) string {
 		text += "Existing large files are converted to " + cmp.Or(rule.Erasure, "replicas") + "; see 'tiercel jobs'.\n"
 	}
 	if rule.Compress && !old.Compress || rule.Encrypt && !old.Encrypt {
-		text += "Compression and encryption apply only to new files.\n"
+		text += "Compression and encryption apply only to new files, until 'tiercel keyring rewrite'.\n"
 	}
 	if old.Encrypt && !rule.Encrypt {
 		text += "warning: new files with this prefix are no longer encrypted\n"

@@ -86,6 +86,16 @@ func (s clusterStatus) table() string {
 			row("pinned", "%s by %s", cli.Bytes(pin.Bytes), pinHolder(pin))
 		}
 	}
+	if e := s.Encryption; e != nil && (len(e.Keys) > 0 || e.CustomerKeyBytes > 0) {
+		row("keys", "%s not encrypted, %s with customers' keys", cli.Bytes(e.UnencryptedBytes),
+			cli.Bytes(e.CustomerKeyBytes))
+		for _, k := range e.Keys {
+			if k.State != "retired" {
+				row("key", "%s version %d, %s: %s", cmp.Or(k.Name, k.Fingerprint), k.Version, k.State,
+					cli.Bytes(k.ContentBytes))
+			}
+		}
+	}
 	row("debt", "%s", s.debt())
 	if r := s.Archive; r != nil {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,

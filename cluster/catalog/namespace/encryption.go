@@ -1,0 +1,190 @@
+package namespace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/keys"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// CheckEncryption rejects the content of a new file or part if its key is retired, or if it lacks the encryption that
+// its rule requires. The replay of a lost write is always accepted.
+func (c *State) CheckEncryption(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
+	if len(c.ClusterRow.Keys) == 0 || file.ReplayOf != 0 {
+		return nil
+	}
+	path := file.Path
+	if file.Part != nil {
+		path = c.Multipart(file.Tenant, file.Part).GetPath()
+	}
+	rule := c.EncodingFor(file.Tenant, path)
+	for _, e := range extents {
+		if refused := c.CheckKey(e); refused != nil {
+			return refused
+		}
+		if rule.GetEncrypt() && e.Encoding.GetKey() == 0 && e.ContentBytes() > 0 {
+			return refusal.New(model.ReasonEncryptionRequired, "prefix", rule.Prefix)
+		}
+	}
+	return nil
+}
+
+// extentsFrom returns at most one chunk of a row's extents.
+func (c *State) extentsFrom(row *messages.FileRow, first uint64) []*messages.Extent {
+	if row.Manifest != 0 {
+		return c.Manifest(row.Manifest, first, core.ManifestChunkExtents)
+	}
+	return row.Extents[min(first, uint64(len(row.Extents))):]
+}
+
+// Limits of a page of records. One request rewrites a page.
+const (
+	recordsPageRows    = 2048 // that it reads
+	recordsPageExtents = 256
+	recordsPageBytes   = 32 << 20  // of the content that is due
+	recordsPageNames   = 128 << 10 // bytes of keys
+)
+
+// RecordsPage answers a List of RECORDS with the rows that a rewrite may have to change. A cursor is the key at which
+// to continue, or within a row "position\nstamp\nkey". That row begins again if it or its rules have changed.
+func (c *State) RecordsPage(m *messages.List) *messages.ListReply {
+	reply, from, first, stamp := &messages.ListReply{}, m.After, uint64(0), ""
+	if fields := strings.SplitN(from, "\n", 3); len(fields) == 3 && from < table.PrefixPart {
+		first, _ = strconv.ParseUint(fields[0], 10, 64)
+		stamp, from = fields[1], fields[2]
+	}
+	extents, names, bytes, next := 0, 0, uint64(0), ""
+	for range recordsPageRows {
+		key, value := c.seekContent(from)
+		row := c.DecodeFile(key, value)
+		if row == nil {
+			return reply
+		}
+		f := c.describeRow(key, row)
+		current := fmt.Sprint(row.Version, c.RulesVersion(f.Tenant))
+		if key == from && stamp == current {
+			f.First = first
+		}
+		before := bytes
+		for _, e := range c.extentsFrom(row, f.First) {
+			if bytes >= recordsPageBytes {
+				break
+			}
+			if _, due := keys.TargetOf(c.ClusterRow.GetKeys(), f.Rule, e); due {
+				bytes += e.ContentBytes()
+			}
+			f.Extents = append(f.Extents, e)
+		}
+		end := f.First + uint64(len(f.Extents))
+		f.More = end < max(row.ManifestExtents, uint64(len(row.Extents)))
+		listed := bytes > before || f.Unmarked && !f.More
+		if listed {
+			reply.Records = append(reply.Records, f)
+			extents, names = extents+max(1, len(f.Extents)), names+len(key)
+		}
+		from, stamp, next = key+"\x00", "", key+"\x00"
+		if f.More {
+			from, stamp, first, next = key, current, end, fmt.Sprintf("%d\n%s\n%s", end, current, key)
+		}
+		if listed && f.More || bytes >= recordsPageBytes || extents >= recordsPageExtents ||
+			names >= recordsPageNames || c.Exhausted() {
+			break
+		}
+	}
+	reply.Next = next
+	return reply
+}
+
+// seekContent returns the first part row or file row from a key on. Parts come first, so a walk does not miss an upload
+// that is completed meanwhile.
+func (c *State) seekContent(from string) (key, value string) {
+	for _, prefix := range []string{table.PrefixPart, table.PrefixFile} {
+		if from < prefix || strings.HasPrefix(from, prefix) {
+			if key, value = c.Seek(max(from, prefix)); strings.HasPrefix(key, prefix) {
+				return key, value
+			}
+		}
+	}
+	return "", ""
+}
+
+// describeRow describes a part row or file row, without its extents.
+func (c *State) describeRow(key string, row *messages.FileRow) *messages.FileRecords {
+	f := &messages.FileRecords{Row: key, Version: row.Version, Tier: row.Tier}
+	if name, isPart := strings.CutPrefix(key, table.PrefixPart); isPart {
+		tenant, ref := ParseMultipart(name)
+		f.Tenant, f.Path, f.Rule = tenant, ref.Label(), c.EncodingFor(tenant, c.Multipart(tenant, ref).GetPath())
+		return f
+	}
+	f.Tenant, f.Path = SplitFileKey(key[len(table.PrefixFile):])
+	f.Rule = c.EncodingFor(f.Tenant, f.Path)
+	f.Unmarked = row.Encryption == nil && !row.DeleteMarker && f.Rule.GetEncrypt() &&
+		keys.Active(c.ClusterRow.GetKeys(), f.Rule.KeyName) != nil
+	return f
+}
+
+// ReplaceRecord points the references to a record at a copy in another encoding. It never removes encryption.
+func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult {
+	from := storage.RecordAt(m.GetFrom())
+	key, _ := c.First(from.Key(""))
+	_, owner, live := storage.ParseReference(key)
+	v := c.VolumeByID[from.Volume]
+	if !live || v == nil {
+		return refusal.New("record_moved")
+	}
+	_, refused := c.CheckExtents([]*messages.Extent{m.To}, v.Row.Tier)
+	if refused = cmp.Or(refused, c.CheckKey(m.To)); refused != nil {
+		return refused
+	}
+	old, target := c.describe(from, owner).Extent, c.VolumeByID[m.To.Volume].Row
+	was, is := old.GetEncoding().Model(), m.To.Encoding.Model()
+	wanted := tier.WantedOf(target, c.ClusterRow.Tiers, int(c.ClusterRow.ReplicationFactor))
+	switch {
+	case !table.SameRow(old, m.From):
+		return refusal.New("record_moved")
+	case storage.RecordAt(m.To) == from || old.ContentBytes() != m.To.ContentBytes(),
+		old.Encoding != nil && was.CRC != is.CRC,
+		was.Key != 0 && is.Key == 0, slices.Contains([]model.KeyID{was.Key, is.Key}, model.CustomerKeyID):
+		return refusal.BadField("to")
+	case len(target.Members) < min(wanted,
+		1+v.Row.Tolerates(func(m *messages.VolumeMember) bool { return !m.Damaged })):
+		return refusal.New("fewer_copies")
+	}
+	result := c.moveReferences(from, m.To, v.Row.Tier, true)
+	if !c.Has(from.Key("")) {
+		result.Id = 0 // a repeat would be rejected
+	}
+	return result
+}
+
+// MarkEncrypted lets clients see that a rewrite has encrypted a file. It checks only the first chunk of its extents.
+func (c *State) MarkEncrypted(m *messages.MarkEncrypted) *messages.CommandResult {
+	if !strings.HasPrefix(m.GetRow(), table.PrefixFile) || len(m.Encryption.GetKeyName()) > core.MaxNameBytes {
+		return refusal.BadField("row")
+	}
+	row := c.FileAt(m.Row)
+	if row == nil || row.Version != m.Version || row.Encryption != nil || row.DeleteMarker {
+		return &messages.CommandResult{}
+	}
+	name := m.Encryption.GetKeyName()
+	for _, e := range c.extentsFrom(row, 0) {
+		if id := e.Encoding.Model().Key; id != 0 { // a shared record may have the key of another rule
+			name = keys.Find(c.ClusterRow.Keys, id).GetName()
+		} else if e.ContentBytes() > 0 {
+			return refusal.New("record_moved")
+		}
+	}
+	row.Encryption = keys.EncryptionWith(name)
+	c.SetRow(m.Row, row)
+	return &messages.CommandResult{}
+}
