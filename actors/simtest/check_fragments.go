@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/erasure"
 	"tiercel/store/volume"
 )
 
-// This file checks the cases of invariants 6, 7 and 11 that differ for coded volumes.
+// This file checks the cases of invariants 6, 7, 11 and 14 that differ for coded volumes.
 
 // readFragment returns a host's whole fragment of a record.
 func (h *host) readFragment(f model.Fragment, e *messages.Extent) (erasure.Piece, error) {
@@ -114,5 +117,69 @@ func (s *story) compareFragments(row *messages.VolumeRow) {
 			return
 		}
 		offset += at.RecordBytes
+	}
+}
+
+// recordAddress identifies a record.
+type recordAddress struct{ volume, offset uint64 }
+
+// allExtents returns every extent that a file row or a manifest row has. It reads no reference row.
+func allExtents(c *rules.Catalog) (all []*messages.NamedExtent) {
+	volumes := map[uint64]bool{}
+	for _, row := range c.Volumes() {
+		volumes[row.Id] = true
+	}
+	for after := ""; ; {
+		found, next := c.ExtentsInVolumes(volumes, after, 1<<16)
+		if all, after = append(all, found...), next; next == "" {
+			return all
+		}
+	}
+}
+
+// unconverted describes a record that does not have the scheme of its rule although there are enough hosts, or returns
+// "". A record whose references have different rules must be replicated.
+func (s *story) unconverted(c *rules.Catalog) string {
+	switch {
+	case !s.params.Erasure:
+		return ""
+	case c == nil:
+		return "no node has a catalog"
+	}
+	extents, wanted, unfinished := allExtents(c), map[recordAddress]model.Scheme{}, map[recordAddress]bool{}
+	for _, named := range extents {
+		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
+		page := c.Page(&messages.List{Of: messages.List_ENCODING, Tenant: named.Tenant, Prefix: "/"})
+		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
+		row, _ := c.Volume(at.volume)
+		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]
+		if other, shared := wanted[at]; shared && other != scheme || scheme.Parity() < leastParity ||
+			named.Extent.BodyBytes < erasureMinBytes {
+			scheme = model.Replicated
+		}
+		wanted[at], unfinished[at] = scheme, unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
+	}
+	for _, named := range extents {
+		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
+		row, _ := c.Volume(at.volume)
+		if row.Scheme() != wanted[at] && wanted[at].Fragments() <= s.machines() && !unfinished[at] &&
+			!s.mayBeUnreadable(row) && len(row.Lost) == 0 {
+			return fmt.Sprintf("%s is not converted to %q: %v of %v", named.Path, wanted[at], named.Extent, row)
+		}
+	}
+	return ""
+}
+
+// checkConverted waits until all records have the schemes of their rules.
+func (s *story) checkConverted() {
+	for end := s.world.Elapsed() + 3*time.Minute; ; s.world.Run(500 * time.Millisecond) {
+		problem := s.unconverted(s.catalogAt(0))
+		if problem == "" {
+			return
+		}
+		if s.world.Elapsed() > end {
+			s.violate("%s", problem)
+			return
+		}
 	}
 }

@@ -162,14 +162,8 @@ func (w *spaceWorld) checkBackups() {
 		}
 		for _, named := range b.extents {
 			e := named.Extent
-			if row, _ := b.catalog.Volume(e.Volume); w.mayBeEvicted(b, row.Tier) {
-				continue
-			}
-			if !slices.ContainsFunc(w.a.hosts, func(h *host) bool {
-				_, err := h.data.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C,
-					0, e.BodyBytes, nil)
-				return err == nil
-			}) {
+			row, _ := b.catalog.Volume(e.Volume)
+			if !w.mayBeEvicted(b, row.Tier) && !w.onDisks(row.Scheme(), e) {
 				w.a.violate("pinned content is unreadable: backup %d needs %v for %s", b.pin, e, named.Path)
 				return
 			}
@@ -178,6 +172,22 @@ func (w *spaceWorld) checkBackups() {
 			w.a.count("backup of an emptied volume")
 		}
 	}
+}
+
+// onDisks reports whether a record can be read from any disks, whether or not they are members of its volume.
+func (w *spaceWorld) onDisks(scheme model.Scheme, e *messages.Extent) bool {
+	id, fragments := model.VolumeID(e.Volume), map[model.Fragment]bool{}
+	return slices.ContainsFunc(w.a.hosts, func(h *host) bool {
+		if !scheme.Coded() {
+			_, err := h.data.Volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+			return err == nil
+		}
+		state, _ := h.data.Volumes.State(id)
+		if _, err := h.readFragment(state.Fragment, e); err == nil {
+			fragments[state.Fragment] = true
+		}
+		return len(fragments) >= scheme.Data()
+	})
 }
 
 // restore replaces the cluster with a new node restored from a backup. The old nodes join it as workers. Every version

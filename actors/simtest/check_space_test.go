@@ -25,9 +25,6 @@ const (
 	copyOverhead = 512
 )
 
-// recordAddress identifies a record.
-type recordAddress struct{ volume, offset uint64 }
-
 // liveBytes returns the bytes of the distinct records that rows refer to, by volume.
 func liveBytes(c *rules.Catalog) map[uint64]uint64 {
 	live, seen := map[uint64]uint64{}, map[recordAddress]bool{}
@@ -77,6 +74,9 @@ func (s *site) excess(disk diskSize) string {
 	live := liveBytes(c)
 	for _, row := range c.Volumes() {
 		copies := uint64(min(len(s.hosts), [...]int{1: 3, 2: 2, 3: 1}[row.Tier]))
+		if row.Scheme().Coded() {
+			copies = uint64(row.Scheme().Fragments())
+		}
 		wanted += copies * live[row.Id]
 		if row.State == messages.VolumeState_OPEN {
 			slack += copies * disk.unsealedDead()
@@ -101,8 +101,9 @@ func describeVolumes(c *rules.Catalog) string {
 	var volumes []string
 	live := liveBytes(c)
 	for _, row := range c.Volumes() {
-		volumes = append(volumes, fmt.Sprintf("%d (tier %d, %v, %d copies, %d of %d live)",
-			row.Id, row.Tier, row.State, len(row.Members), live[row.Id], max(row.SealedEnd, row.CommittedEnd)))
+		volumes = append(volumes, fmt.Sprintf("%d (tier %d, %v, %d members %v, %d of %d live)",
+			row.Id, row.Tier, row.State, len(row.Members), row.Scheme(), live[row.Id],
+			max(row.SealedEnd, row.CommittedEnd)))
 	}
 	return strings.Join(volumes, ", ")
 }
@@ -110,6 +111,9 @@ func describeVolumes(c *rules.Catalog) string {
 // checkConvergence waits until invariant 14 holds in both sites.
 func (w *spaceWorld) checkConvergence() {
 	w.t.Helper()
+	if w.disk == largeDisk { // conversion needs room
+		w.eventually(convergeWithin, func() string { return w.a.unconverted(w.a.newestCatalog()) })
+	}
 	w.eventually(convergeWithin, func() string { return w.a.excess(w.disk) })
 	if w.link {
 		w.eventually(convergeWithin, func() string { return w.b.excess(largeDisk) })
@@ -129,7 +133,7 @@ func (w *spaceWorld) checkStoredOnce() {
 		}
 		seen[recordAddress{e.Volume, e.Offset}] = true
 		p := w.model.payloads[payloadKey(c.Version(clientTenant, named.Path, named.Version))]
-		stored[p] += int(e.BodyBytes)
+		stored[p] += int(e.ContentBytes())
 		require.LessOrEqual(w.t, stored[p], p.writes*len(p.body),
 			"space does not converge: the content of %s is stored more often than it was written", named.Path)
 	}

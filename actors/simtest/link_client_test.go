@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"tiercel/cluster/model"
@@ -105,7 +106,7 @@ func unchanged(row *messages.FileRow) *messages.Conditions {
 }
 
 func (n *siteNode) store(e *edit, tier uint32, cond *messages.Conditions) ([]*edit, error) {
-	replies, err := n.edge.PutGroup(n.ctx, []*messages.Put{{Body: e.body, File: &messages.FileAttributes{
+	replies, err := n.edge.PutGroup(n.ctx, []*messages.Put{{Body: slices.Clone(e.body), File: &messages.FileAttributes{
 		Tenant: clientTenant, Path: e.path, ContentType: e.label, TierAsked: tier,
 		SizeBytes: uint64(len(e.body)), Crc32C: crcOf(e.body), Conditions: cond,
 	}}})
@@ -119,6 +120,7 @@ func writing(size int) editor {
 	return func(n *siteNode, path string, old *edit, row *messages.FileRow) ([]*edit, error) {
 		body := make([]byte, size)
 		randomReader{n.site.random}.Read(body)
+		n.site.both.encoding.mark(body)
 		return n.store(n.site.newEdit(path, selfChecked(body), old), 1, unchanged(row))
 	}
 }

@@ -43,6 +43,7 @@ func (n *siteNode) publish(name string, shardBytes int) error {
 		body := make([]byte, [...]int{largeBytes, smallBytes, smallBytes, shardBytes}[i])
 		if i > 0 {
 			randomReader{n.site.random}.Read(body)
+			w.encoding.mark(body)
 		}
 		puts = append(puts, &messages.Put{Body: body, File: &messages.FileAttributes{
 			Tenant: clientTenant, Path: staging + path, TierAsked: 1, SizeBytes: uint64(len(body)), Crc32C: crcOf(body),
@@ -57,8 +58,13 @@ func (n *siteNode) publish(name string, shardBytes int) error {
 		puts[0].Body, puts[0].Shares = nil, &messages.SharedContent{Path: modelDir + "config"}
 		puts[0].File.Tier = 1
 	}
-	puts[0].Header = &messages.Header{BudgetMs: 5000}
-	if _, err := n.Ask(n.ctx, n.Local(gatewayPath), puts[0]); err != nil {
+	if puts[0].Shares == nil && w.encoding.on { // only the edge encodes
+		_, err = n.edge.PutGroup(n.ctx, puts[:1])
+	} else {
+		puts[0].Header = &messages.Header{BudgetMs: 5000}
+		_, err = n.Ask(n.ctx, n.Local(gatewayPath), puts[0])
+	}
+	if err != nil {
 		return err
 	}
 	w.published[contentOf("", files)] = name

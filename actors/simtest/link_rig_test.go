@@ -43,6 +43,7 @@ type linkParams struct {
 	knobs       *regexp.Regexp // see Params.Knobs
 	storedIndex bool           // see Params.StoredIndex
 
+	encoding      encodingMix
 	largeReleases bool // modelDir is linked, and the story checks it
 }
 
@@ -56,6 +57,7 @@ type twoSites struct {
 	edits  []*edit
 	paths  []string // that got one content only, and may be moved
 
+	encoding  encodingMix
 	stagings  int
 	published map[string]string // the name of each release by its contentOf
 
@@ -88,12 +90,12 @@ type siteNode struct {
 func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	t.Cleanup(sim.DeterministicRand(p.seed))
 	w := &twoSites{t: t, params: p, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}}
-	w.published = map[string]string{}
+	w.published, w.encoding = map[string]string{}, p.encoding
 	for i, s := range w.sites() {
-		nodes := max(1, p.nodes[i])
+		nodes := p.encoding.nodes(max(1, p.nodes[i]))
 		s.story = newStory(observed(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(), ArchiveEvery: time.Second,
-			StoredIndex: p.storedIndex, Knobs: p.knobs,
+			StoredIndex: p.storedIndex, Knobs: p.knobs, Erasure: p.encoding.on,
 		}))
 		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
@@ -107,6 +109,7 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	for _, s := range w.sites() {
 		w.until("the clusters form", func() bool { return s.formed(len(s.hosts)) })
 		s.id = s.master().catalog.Cluster().ClusterId
+		s.startRules(&directory{prefix: linkedDir}, &directory{prefix: modelDir})
 	}
 	return w
 }
@@ -125,6 +128,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
 		StepTimeout: stepTimeout, Now: c.Now, Reads: fetch.Config{Env: fetchEnv{c}},
+		Keys: s.keys(), Salts: randomReader{s.random},
 		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 	})
 	n.links = links.New(links.Config{

@@ -68,7 +68,7 @@ func (w *twoSites) suffer() {
 func playLink(t *testing.T, seed uint64) *twoSites {
 	p := linkParams{seed: seed, twoWay: seed%2 == 0, nodes: [...][2]int{{1, 1}, {3, 1}, {1, 3}, {1, 1}, {3, 3}}[seed%5]}
 	p.releases, p.faulty, p.storedIndex = seed%11 > 3, true, usesStoredIndex(seed)
-	p.knobs = seedKnobs()
+	p.knobs, p.encoding = seedKnobs(), drawEncoding(seed)
 	if seed%7 < 2 {
 		p.limit = 8 * pieceBytes
 	}

@@ -30,7 +30,7 @@ type releaseSeed struct {
 	lastJob     publication
 }
 
-func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
+func newReleaseSeed(t *testing.T, seed uint64, mix encodingMix) *releaseSeed {
 	random := rand.New(rand.NewPCG(seed, 0x72656c65))
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
 	// A top-level directory has its managed staging directories inside it.
@@ -40,6 +40,7 @@ func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
 		spaceParams: spaceParams{
 			seed: seed, nodes: [...]int{1, 3}[random.IntN(2)], disk: largeDisk, dirs: []*directory{dir},
 			upgrade: oneIn(4), backupKeep: time.Minute, storedIndex: usesStoredIndex(seed), knobs: seedKnobs(),
+			mix: mix,
 		},
 		faults: !oneIn(4), powerLoss: oneIn(2), wrongClocks: oneIn(4),
 	}
@@ -99,7 +100,7 @@ func (w *releaseSeed) startClients() {
 }
 
 func playReleases(t *testing.T, seed uint64) *releaseSeed {
-	w := newReleaseSeed(t, seed)
+	w := newReleaseSeed(t, seed, drawEncoding(seed))
 	w.insist(func(c releaseClient) error { return c.n.setQuota(w.quota) })
 	w.startClients()
 	if w.on.faults {
@@ -222,7 +223,7 @@ func TestReleaseSeeds(t *testing.T) {
 }
 
 func TestStory_AMasterThatIsCutOffDoesNotReturnAnOldRelease(t *testing.T) {
-	w := newReleaseSeed(t, 3)
+	w := newReleaseSeed(t, 3, encodingMix{})
 	require.True(t, w.nodes == 3 && !w.upgrade, "choose another seed")
 	w.stopped, w.a.troubled = true, true
 	on := func(h *host, f func(releaseClient) error) error {

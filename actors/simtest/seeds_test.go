@@ -65,8 +65,11 @@ func cluster(seed uint64) Params {
 	if seed%101 == 0 {
 		nodes = 20
 	}
+	mix := drawEncoding(seed)
+	nodes = mix.nodes(nodes)
 	return observed(Params{
-		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 40,
+		Seed: seed, Nodes: nodes, Erasure: mix.on, Log: replayLog(), Trace: replayTrace(),
+		Clients: 4, Operations: 40,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
 		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
 	})
@@ -84,6 +87,7 @@ func TestClusterSeeds(t *testing.T) {
 		assert.NotZero(t, sum.fired["acknowledgement checked"], "the observer saw nothing")
 		assert.NotZero(t, sum.fired["message delayed"], "no kind of message was ever delayed")
 		assert.NotZero(t, sum.fired["volume dropped"], "compaction never dropped a volume")
+		assert.NotZero(t, sum.fired["coded record read"], "nothing was ever coded")
 		assert.NotZero(t, sum.fired["byte flipped"], "no copy was ever damaged")
 		assert.NotZero(t, sum.fired["worker becomes DECOMMISSIONED"], "no worker was ever gone for long")
 	}

@@ -80,6 +80,7 @@ func (w *spaceWorld) newPayload(size int) *payload {
 		seed[0], seed[1] = byte(at>>5), byte(at>>13)
 		copy(p.body[at:], seed[:])
 	}
+	w.encoding.mark(p.body)
 	p.crc = crcOf(p.body)
 	w.model.payloads[p.crc] = p
 	return p
@@ -139,7 +140,8 @@ func (w *spaceWorld) sendParts(n *siteNode, f *modelFile, p *payload, partBytes 
 	for body := range slices.Chunk(p.body, partBytes) {
 		name := multipart.PartName(int32(len(compose.Parts)))
 		part, err := n.putBytes(model.PutRequest{
-			Path: u.Ref(name).Label(), Placed: f.dir.tier, Part: &model.Part{Upload: u.Name, Name: name},
+			Path: u.Ref(name).Label(), FinalPath: f.path, Placed: f.dir.tier,
+			Part: &model.Part{Upload: u.Name, Name: name},
 		}, body)
 		if err != nil {
 			return nil, err

@@ -26,6 +26,8 @@ type directory struct {
 	moveTo    model.Tier
 	moveAfter time.Duration
 	evict     bool
+
+	raw bool // no rule compresses its files
 }
 
 func (d *directory) setVersioning(n *siteNode) error {

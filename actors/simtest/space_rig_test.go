@@ -52,7 +52,8 @@ type spaceParams struct {
 	backupKeep time.Duration // the setting backup.keep_seconds
 
 	knobs       *regexp.Regexp // see Params.Knobs
-	storedIndex bool           // see Params.StoredIndex
+	mix         encodingMix
+	storedIndex bool // see Params.StoredIndex
 }
 
 // spaceWorld is a cluster (site a) with the reference model of its files. Site b has nodes only if there is a link.
@@ -78,16 +79,17 @@ var errNodeDied = errors.New("the node of the request died")
 
 func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 	t.Cleanup(sim.DeterministicRand(p.seed))
-	p.nodes = max(1, p.nodes)
+	p.nodes = p.mix.nodes(max(1, p.nodes))
 	w := &spaceWorld{
 		twoSites:    &twoSites{t: t, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}},
 		spaceParams: p, model: newReference(p.dirs),
 	}
+	w.encoding = p.mix
 	for i, s := range w.sites() {
 		nodes := [2]int{p.nodes, 1}[i]
 		s.story = newStory(observed(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(),
-			StoredIndex: p.storedIndex, Knobs: p.knobs,
+			StoredIndex: p.storedIndex, Knobs: p.knobs, Erasure: p.mix.on,
 		}))
 		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
@@ -103,6 +105,9 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		w.addHost(w.b, vfs.NewMemFS(p.seed<<8+255), largeDisk, false)
 	}
 	w.until("the clusters form", func() bool { return w.a.formed(p.nodes) && (!p.link || w.b.formed(1)) })
+	for _, s := range w.sites() {
+		s.startRules(p.dirs...)
+	}
 	if p.link {
 		for _, d := range p.dirs {
 			if d.retain != 0 && d.prefix == linkedDir { // otherwise the link holds locked files
@@ -263,19 +268,5 @@ func allVersions() *messages.List {
 	return &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: clientTenant, Prefix: "/", Of: messages.List_VERSIONS,
 		Limit: model.MaxListLimit,
-	}
-}
-
-// allExtents returns every extent that a file row or a manifest row has. It reads no reference row.
-func allExtents(c *rules.Catalog) (all []*messages.NamedExtent) {
-	volumes := map[uint64]bool{}
-	for _, row := range c.Volumes() {
-		volumes[row.Id] = true
-	}
-	for after := ""; ; {
-		found, next := c.ExtentsInVolumes(volumes, after, 1<<16)
-		if all, after = append(all, found...), next; next == "" {
-			return all
-		}
 	}
 }

@@ -35,7 +35,7 @@ func drawCombination(seed uint64) combination {
 		spaceParams: spaceParams{
 			seed: seed, nodes: [...]int{1, 1, 3}[random.IntN(3)], disk: largeDisk, link: oneIn(4), upgrade: oneIn(4),
 			backupKeep: 15 * time.Second, storedIndex: usesStoredIndex(seed),
-			knobs: seedKnobs(),
+			knobs: seedKnobs(), mix: drawEncoding(seed),
 		},
 		rollbacks: !oneIn(3), moves: oneIn(2), copies: oneIn(2), multipart: oneIn(2), slowReaders: oneIn(2),
 		backups: oneIn(2), faults: !oneIn(4),
@@ -70,6 +70,7 @@ func drawCombination(seed uint64) combination {
 		if !c.powerLoss && !oneIn(3) {
 			c.filler = &directory{prefix: "/tmp/", tier: 3, evict: lifecycle && !oneIn(3)}
 		}
+		c.filler.raw = true
 		c.dirs = append(c.dirs, c.filler)
 	}
 	return c

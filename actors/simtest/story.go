@@ -199,6 +199,7 @@ func (s *story) converge() {
 	s.checkLicense()
 	s.checkReserved()
 	s.scrubAll()
+	s.checkConverted()
 	s.checkCopies()
 	s.checkState()
 	for _, h := range s.currentHosts() {
