@@ -78,7 +78,6 @@ func New(cfg Config) *Client {
 	}
 	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
-	c.rules.refreshing = make(chan struct{}, 1)
 	return c
 }
 

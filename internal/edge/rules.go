@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
@@ -21,7 +22,7 @@ const (
 // ruleCache has the encoding rules of tenants. A tenant that is not in it is assumed to have none. Entries do not
 // expire, because the coordinator rejects a write that has applied outdated rules.
 type ruleCache struct {
-	refreshing chan struct{} // holds a token while a rejected write reads the rules
+	refreshing atomic.Pointer[chan struct{}] // set while a rejected write reads the rules; closed afterwards
 
 	mu       sync.RWMutex
 	byTenant map[string]*messages.EncodingRules
@@ -57,15 +58,18 @@ func (c *Client) rulesChanged(ctx context.Context, tenant string, err error) boo
 	if reason := model.ReasonOf(err); reason != model.ReasonRulesChanged && reason != model.ReasonEncryptionRequired {
 		return false
 	}
-	select {
-	case c.rules.refreshing <- struct{}{}:
-		defer func() { <-c.rules.refreshing }()
-	case <-ctx.Done():
-		return false
+	for done := make(chan struct{}); ; {
+		if encoding.IsCurrent(c.rules.get(tenant).GetVersion(), err) {
+			return true // another write has refreshed them
+		}
+		if c.rules.refreshing.CompareAndSwap(nil, &done) {
+			break
+		}
+		if other := c.rules.refreshing.Load(); other != nil && c.fetcher.Env().Wait(ctx, *other) != nil {
+			return false
+		}
 	}
-	if encoding.IsCurrent(c.rules.get(tenant).GetVersion(), err) {
-		return true // another write has refreshed them
-	}
+	defer func() { close(*c.rules.refreshing.Swap(nil)) }()
 	_, err = c.EncodingRules(ctx, tenant)
 	return err == nil
 }

@@ -82,6 +82,9 @@ func New(cfg Config, send Send) *Fetcher {
 	return f
 }
 
+// Env returns the environment, through which a simulated caller must wait.
+func (f *Fetcher) Env() Env { return f.cfg.Env }
+
 // Now returns the time of Config.Env.
 func (f *Fetcher) Now() time.Time { return f.cfg.Env.Now() }
 
