@@ -9,9 +9,12 @@ import (
 	"tiercel/store/vfs"
 )
 
-// This file checks that encrypted content never appears in clear on a disk.
+// This file checks invariant 18: encrypted content never appears in clear on a disk.
 
-const plaintextMarker = "clear content"
+const (
+	plaintextMarker = "clear content"
+	searchEvery     = 5 * time.Second
+)
 
 // mark writes markers into content if the seed has rules. That also makes it compressible.
 func (m encodingMix) mark(content []byte) {
@@ -25,7 +28,7 @@ func (s *site) keepSearchingDisks() {
 	if !s.both.encoding.encrypt {
 		return
 	}
-	s.world.At(5*time.Second, s.keepSearchingDisks)
+	s.world.At(searchEvery, s.keepSearchingDisks)
 	for _, h := range s.hosts {
 		disk := h.node.FS().Copy() // so that the search triggers no fault
 		for _, name := range disk.Names() {

@@ -64,3 +64,17 @@ func TestStory_ACodedWriteOfTier2WaitsForAllMembers(t *testing.T) {
 	p.story.checkCopies()
 	assert.Equal(t, "coded", p.value("/sessions/a"))
 }
+
+func TestStory_ADrainSealsACodedVolumeAndMovesItsFragment(t *testing.T) {
+	p := newCodedProbe(t, 4303, 4, "/sessions/", model.SchemeOf(2, 1))
+	old := p.large("/sessions/a", "coded", 4000).Volumes[0]
+	drained := old.Members[1].Node
+	p.send(gatewayPath, &messages.DrainWorker{Header: p.header(), Node: drained})
+	require.True(t, p.story.world.RunUntil(func() bool {
+		row, _ := p.story.masterCatalog().Volume(old.Id)
+		p.story.checkCopiesRows(p.story.masterCatalog())
+		return row.MemberOn(drained) == nil
+	}, time.Minute))
+	assert.Equal(t, "coded", p.value("/sessions/a"))
+	assert.Equal(t, old.Erasure, p.large("/sessions/b", "elsewhere", 4000).Volumes[0].Erasure)
+}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"math/rand/v2"
 	"os"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
@@ -92,4 +95,14 @@ func (s *site) activateKey(n *siteNode) error {
 		Kind:   &messages.EditKeys_Key{Key: &messages.ChangeKey{Activate: key}},
 	})
 	return err
+}
+
+func TestSpace_NoDiskHasEncryptedContentInClear(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{
+		seed: 4304, disk: largeDisk, dirs: []*directory{{prefix: "/models/", tier: 1}},
+		mix: encodingMix{on: true, encrypt: true},
+	})
+	require.NoError(t, w.do(w.put("/models/a", 4000)))
+	require.NoError(t, w.do(w.multipart("/models/b", 2, 2000)))
+	w.run(searchEvery)
 }

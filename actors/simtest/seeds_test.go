@@ -66,7 +66,9 @@ func cluster(seed uint64) Params {
 		nodes = 20
 	}
 	mix := drawEncoding(seed)
-	nodes = mix.nodes(nodes)
+	if nodes == 5 {
+		nodes = max(nodes, mix.hosts) // six allow 4+2
+	}
 	return observed(Params{
 		Seed: seed, Nodes: nodes, Erasure: mix.on, Log: replayLog(), Trace: replayTrace(),
 		Clients: 4, Operations: 40,

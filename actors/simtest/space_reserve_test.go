@@ -132,3 +132,12 @@ func TestSpace_OneFullVoterStopsNoWriteAndRecoversUnderANewMaster(t *testing.T) 
 	applied := w.a.newestCatalog().Applied()
 	w.until("the voter catches up", func() bool { return full.catalog != nil && full.catalog.Applied() >= applied })
 }
+
+// The coordinator gives up a copy on the fuller disks, and repair adds it again between two reports.
+func TestSpace_RepairDoesNotOverfillADisk(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{
+		seed: 21, nodes: 5, disk: fullAtWatermark, dirs: []*directory{{prefix: "/datasets/", tier: 1}},
+	})
+	w.fill("/datasets/")
+	w.run(3 * time.Second)
+}

@@ -105,11 +105,20 @@ type capacityRead struct {
 	extra             bool             // between two regular reports
 }
 
+// noteCopied reports the disk early if jobs have taken much of its room. The master stops counting a copy when it is
+// finished, and would plan further ones into the same space.
+func (w *Worker) noteCopied(ctx *runtime.Context, bytes uint64) {
+	w.copiedBytes += bytes
+	if w.copiedBytes > w.capacity.GetWritableBytes()/4 {
+		w.readCapacity(ctx, true)
+	}
+}
+
 // readCapacity reads the disk's state, which is then reported. An extra reading does not
 // change when the next regular one is due.
 func (w *Worker) readCapacity(ctx *runtime.Context, extra bool) {
 	fs, volumes, busy, probe := ctx.Runtime().FS(), w.cfg.Volumes, w.cfg.DiskBusy, w.disk.probeDue(ctx.Now())
-	w.disk.probing = w.disk.probing || probe
+	w.disk.probing, w.copiedBytes = w.disk.probing || probe, 0
 	keepBallast, ballast := w.cfg.KeepBallast, placement.Reserve{BaseBytes: w.cfg.ReserveBytes}.WantedBallast()
 	w.atDisk(ctx, func() any {
 		r := &capacityRead{probed: probe, disk: readDisk(busy), extra: extra}

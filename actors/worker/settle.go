@@ -296,6 +296,9 @@ func (w *Worker) endSettle(ctx *runtime.Context, s *settling, m *settled) {
 	if o := w.open[s.req.Volume]; o != nil && !o.writable && m.err == nil {
 		w.closeVolume(ctx, s.req.Volume)
 	}
+	if s.req.Job != 0 && m.err == nil {
+		w.noteCopied(ctx, m.end)
+	}
 	w.settleReply(ctx, s.to, s.header, m)
 }
 

@@ -53,6 +53,7 @@ type Worker struct {
 	peers                map[string]*peer // running pipelines, by node
 	opening              map[uint64]*opening
 	capacity             *messages.CapacityReport
+	copiedBytes          uint64      // by jobs, since the capacity was last read
 	epoch                model.Epoch // highest accepted epoch; durable
 	raising              bool        // a higher one is being made durable
 	orders               []order     // orders that wait for the higher epoch
