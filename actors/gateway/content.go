@@ -18,10 +18,19 @@ const maxBeginPathBytes = runtime.MaxMessageBytes / 2
 // retryBegin asks for a volume again after a short pause.
 type retryBegin struct{}
 
+// retryLater schedules the retry of the writes in g.later. They share one timer: a retry can lead to several replies,
+// so a timer for each reply would multiply.
+func (g *Gateway) retryLater(ctx *runtime.Context) {
+	if !g.retrying {
+		g.retrying = true
+		ctx.After(retryPause.Get(ctx), retryBegin{})
+	}
+}
+
 // onRetryBegin requeues the writes that were refused a volume.
 func (g *Gateway) onRetryBegin(ctx *runtime.Context) {
 	g.begin = append(g.begin, g.later...)
-	g.later = nil
+	g.later, g.retrying = nil, false
 	g.flushBegin(ctx)
 }
 
@@ -44,7 +53,7 @@ func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
 	}
 	g.forgetVolume(ctx, o)
 	g.later = append(g.later, o)
-	ctx.After(retryPause.Get(ctx), retryBegin{})
+	g.retryLater(ctx)
 }
 
 // forgetVolume resets o to needVolume and discards its extent and command.
@@ -222,7 +231,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		g.appendTo(ctx, t, batches[t])
 	}
 	if retry {
-		ctx.After(retryPause.Get(ctx), retryBegin{})
+		g.retryLater(ctx)
 	}
 	g.flushBegin(ctx)
 }
@@ -313,7 +322,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 		g.flushBegin(ctx)
 	}
 	if retry {
-		ctx.After(retryPause.Get(ctx), retryBegin{})
+		g.retryLater(ctx)
 	}
 }
 

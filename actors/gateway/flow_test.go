@@ -73,3 +73,32 @@ func TestUpload_PartsAreStagedInOrderAndShareTheFirstError(t *testing.T) {
 	}
 	assert.EqualValues(t, model.CodeTooLarge, r.received[3].(*messages.UploadPartReply).Error.GetCode())
 }
+
+func TestBegin_RejectedWritesAreRetriedOnceForEachPause(t *testing.T) {
+	r := newWriteRig(t)
+	r.busy = true
+	began := r.world.Elapsed()
+	r.putExtents("busy", 3)
+	r.world.Run(2 * time.Second)
+	pauses := int((r.world.Elapsed() - began) / (20 * time.Millisecond))
+	assert.Greater(t, len(r.begun), pauses)
+	assert.LessOrEqual(t, len(r.begun), 3*(1+pauses))
+}
+
+func TestUpload_AsksForItsSchemeAndReportsPartsThatGotReplicas(t *testing.T) {
+	r, f := newWriteRig(t), file("/a", 9)
+	f.Erasure = uint32(model.SchemeOf(4, 2))
+	r.send(&messages.OpenUpload{Header: &messages.Header{}, File: f})
+	r.world.Run(100 * time.Millisecond)
+	upload := r.received[0].(*messages.OpenUploadReply).Upload
+	for i, m := range []messages.Headed{
+		&messages.UploadPart{Header: &messages.Header{}, Upload: upload, Body: make([]byte, 9)},
+		&messages.FinishUpload{Header: &messages.Header{}, Upload: upload, File: f},
+	} {
+		r.send(m)
+		r.world.Run(100 * time.Millisecond)
+		r.outcome(r.commits[i], &messages.CommandResult{Id: 5})
+		assert.Equal(t, f.Erasure, r.begun[i].Erasure)
+	}
+	assert.Equal(t, f.Erasure, r.received[2].(*messages.PutReply).ErasureWanted)
+}

@@ -58,6 +58,7 @@ type Gateway struct {
 	held     int64           // body bytes in ops
 	begin    []*op           // waiting for a volume
 	later    []*op           // were refused a volume; retried after a pause
+	retrying bool            // the timer for later is running
 	beginAt  time.Time
 	beginReq uint64
 

@@ -25,7 +25,9 @@ type writeRig struct {
 	volume   uint64              // the last that was granted; each content gets another one
 	opened   uint64              // proposal of the newest OpenSession
 	lost     int                 // so many of the next grants get lost
-	mute     bool                // volumes answer nothing
+	busy     bool                // each item of a Begin is rejected, in its own reply
+	begun    []*messages.BeginItem
+	mute     bool // volumes answer nothing
 	appends  []*messages.AppendRecords
 	grants   []*messages.BeginReply
 	replicas []string            // of each volume
@@ -84,8 +86,15 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 			r.lost--
 			return
 		}
+		r.begun = append(r.begun, m.Items...)
 		reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
 		for _, it := range m.Items {
+			if r.busy {
+				ctx.Reply(&messages.BeginReply{Header: reply.Header, Grants: []*messages.BeginGrant{
+					{Item: it.Item, Error: &messages.Error{Code: string(model.CodeUnavailable)}},
+				}})
+				continue
+			}
 			r.volume++
 			r.spawn("there", messages.VolumePath(r.volume, 1), func() runtime.Actor { return actorFunc(r.append) })
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{

@@ -70,7 +70,7 @@ func drawCombination(seed uint64) combination {
 		if !c.powerLoss && !oneIn(3) {
 			c.filler = &directory{prefix: "/tmp/", tier: 3, evict: lifecycle && !oneIn(3)}
 		}
-		c.filler.raw = true
+		c.filler.raw, c.mix.hosts = true, min(c.mix.hosts, 4) // more disks take too long to fill
 		c.dirs = append(c.dirs, c.filler)
 	}
 	return c
