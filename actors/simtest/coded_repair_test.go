@@ -116,6 +116,25 @@ func TestStory_ARecordWithTooFewFragmentsDoesNotStrandItsOpenVolume(t *testing.T
 	p.requireThere(paths[1:])
 }
 
+// The rebuild of the lost files fails at their first record, or after it.
+func TestStory_MembersThatCannotBeRebuiltDoNotStrandTheirOpenVolume(t *testing.T) {
+	for record := range 2 {
+		t.Run(fmt.Sprint("record ", record), func(t *testing.T) {
+			p := newCodedProbe(t, 4316, 4, "/models/", model.SchemeOf(2, 2))
+			paths, extents, hosts := p.putCoded("a")
+			bad, file := extents[record], volumeFileOf(extents[0])
+			require.NoError(t, hosts[1].node.FS().Damage(file, int64(bad.Offset+bad.RecordBytes-1)))
+			for _, h := range hosts[2:] {
+				require.NoError(t, h.node.FS().Remove(file))
+				require.NoError(t, h.node.FS().Remove(strings.TrimSuffix(file, "vol")+"meta"))
+			}
+			p.story.crashAll(false)
+			p.untilVolume(bad.Volume, "salvage", func(row *messages.VolumeRow) bool { return row.LiveRecords == 1 })
+			p.requireThere(slices.Delete(paths, record, record+1))
+		})
+	}
+}
+
 // The members have 3, 1, 2 and 2 records, and join in this order. The third record cannot be completed.
 func TestStory_ARestoreFindsCodedRecordsAsTheirFragmentsArrive(t *testing.T) {
 	p := newCodedProbe(t, 4313, 4, "/models/", model.SchemeOf(2, 2))

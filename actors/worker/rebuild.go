@@ -128,8 +128,8 @@ func (w *Worker) onRebuilt(ctx *runtime.Context, m *rebuilt) {
 	switch s := m.of; {
 	case w.settling[s.req.Volume] != s:
 	case m.err != nil:
-		w.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: model.Errorf(model.CodeOf(m.err), "settle volume",
-			"the record at byte %d of volume %d cannot be rebuilt: %w", s.rebuild.record.Offset, s.req.Volume, m.err)})
+		w.failFetch(ctx, s, model.Errorf(model.CodeOf(m.err), "settle volume",
+			"the record at byte %d of volume %d cannot be rebuilt: %w", s.rebuild.record.Offset, s.req.Volume, m.err))
 	default:
 		w.fill(ctx, s, m.data)
 	}

@@ -189,13 +189,17 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 	if s.sources() > 0 {
 		named = fmt.Sprintf("%s could not be read beyond byte %d", s.sourceNames(), s.at())
 	}
-	err := model.Errorf(model.CodeUnavailable, "settle volume",
-		"the copy of volume %d is not whole and %s", s.req.Volume, named)
+	w.failFetch(ctx, s, model.Errorf(model.CodeUnavailable, "settle volume",
+		"the copy of volume %d is not whole and %s", s.req.Volume, named))
+	return true
+}
+
+// failFetch ends a settling that cannot get its next piece. The reply says if there is no usable copy.
+func (w *Worker) failFetch(ctx *runtime.Context, s *settling, err *model.Error) {
 	if s.startsCopy {
 		_ = err.With(model.DetailReason, model.ReasonAbsent)
 	}
 	w.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: err})
-	return true
 }
 
 func (s *settling) sourceNames() string {

@@ -226,7 +226,7 @@ func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages
 	case member.ReplicaGen != m.ReplicaGen || member.Job != 0 || member.Verified || member.Damaged:
 	case m.Error.Details[model.DetailReason] == model.ReasonAbsent:
 		j.markDamaged(ctx, row, member, "its file is gone")
-	case row.Scheme().Coded() && m.Intact && m.End < row.CommittedEnd:
+	case row.Scheme().Coded() && m.End > 0 && m.End < row.CommittedEnd:
 		j.markDamaged(ctx, row, member, "it has lost a committed record, which cannot be rebuilt now")
 	}
 }
