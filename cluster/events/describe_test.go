@@ -59,3 +59,9 @@ func TestRoutine_IsOnlyTheStartAndEndOfACompaction(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeats_AlternatingKindsOfRulesDoNotPushOtherEventsOut(t *testing.T) {
+	last := &messages.EventRow{Kind: messages.EventRow_LIFECYCLE_CHANGED, Subject: "a"}
+	assert.True(t, Repeats(last, &messages.EventRow{Kind: messages.EventRow_ENCODING_CHANGED, Subject: "a"}))
+	assert.False(t, Repeats(last, &messages.EventRow{Kind: messages.EventRow_ENCODING_CHANGED, Subject: "b"}))
+}

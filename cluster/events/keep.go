@@ -37,5 +37,7 @@ func Repeats(last, next *messages.EventRow) bool {
 		return false
 	}
 	apart := next.AtUnixMs - last.GetAtUnixMs()
-	return last.GetKind() == next.Kind && last.Worker == next.Worker && apart >= 0 && apart < repeatWithinMs
+	// A script could alternate between both kinds of rules. The audit log has each change of encoding rules.
+	alike := last.GetKind() == next.Kind || rules && last.GetKind() == messages.EventRow_LIFECYCLE_CHANGED
+	return alike && last.Worker == next.Worker && apart >= 0 && apart < repeatWithinMs
 }
