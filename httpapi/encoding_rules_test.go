@@ -43,3 +43,29 @@ func TestEncoding_ARuleIsTriedSetAndRemoved(t *testing.T) {
 	assert.Empty(t, send("DELETE", "?prefix=/m/", ""))
 	assert.Contains(t, send("DELETE", "", `{"prefix":"/m/"}`), "not_found")
 }
+
+func TestEncoding_OnlyAnAdminEndsEncryptionAndChangesAreAudited(t *testing.T) {
+	audited := make(chan Action, 10)
+	w := guarded(t, Config{Audit: func(a Action) { audited <- a }})
+	for _, c := range []struct {
+		role, method, query, body string
+		status                    int
+		detail                    string
+	}{
+		{"rw", "PUT", "", `{"prefix":"/m/","encrypt":true}`, 200, `prefix="/m/" encrypt=true`},
+		{"rw", "PUT", "", `{"prefix":"/m/"}`, 403, `prefix="/m/" encrypt=false`},
+		{"rw", "PUT", "", `{"prefix":"/m/raw"}`, 403, `prefix="/m/raw"`},
+		{"rw", "DELETE", "?prefix=/m/", "", 403, `prefix="/m/"`},
+		{"rw", "PUT", "", `{"prefix":"/"}`, 200, `prefix="/"`},
+		{"admin", "PUT", "", `{"prefix":"/m/raw"}`, 200, `prefix="/m/raw"`},
+		{"rw", "DELETE", "?prefix=/m/raw", "", 204, `prefix="/m/raw"`},
+		{"admin", "DELETE", "?prefix=/m/", "", 204, `prefix="/m/"`},
+	} {
+		r := w.do(c.method, storageURL+"/encoding"+c.query, strings.NewReader(c.body),
+			"Authorization: Bearer acme-"+c.role)
+		assert.Equal(t, c.status, r.status, c)
+		if assert.Len(t, audited, 1, c) {
+			assert.Contains(t, (<-audited).Detail, "tenant=acme "+c.detail)
+		}
+	}
+}

@@ -82,6 +82,21 @@ func Check(set *messages.SetEncoding) error {
 	return model.Errorf(model.CodeInvalidArgument, "set encoding rule", "%s", problem)
 }
 
+// CheckWriter returns permission_denied if a command needs an admin, because it removes or overrides the encryption of
+// a rule. S3 may remove a rule that it has created.
+func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) error {
+	old := At(rules, set.Rule.Prefix)
+	if !set.Remove && !set.OnlyEncryption {
+		old = longest(rules, set.Rule.Prefix)
+	}
+	if !old.GetEncrypt() || set.Rule.Encrypt && !set.Remove || set.OnlyEncryption && old.Inherits {
+		return nil
+	}
+	return model.Errorf(model.CodePermissionDenied, "set encoding rule",
+		"the rule of %s requires encryption; removing or overriding that needs the role admin", old.Prefix).
+		With("needed_role", string(model.RoleAdmin))
+}
+
 // After returns the rules after a command that Check accepts. It does not change its arguments.
 func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.EncodingRules {
 	rules := slices.Clone(old)

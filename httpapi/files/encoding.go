@@ -2,6 +2,7 @@ package files
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"tiercel/cluster/encoding"
@@ -57,7 +58,7 @@ func SetEncoding(c *request.Call) error {
 	if dryRun {
 		return answerEstimate(c, set)
 	}
-	if _, err := c.Env.Gateway.SetEncoding(c.Context(), set); err != nil {
+	if _, err := changeEncoding(c, set); err != nil {
 		return err
 	}
 	return ListEncoding(c)
@@ -78,10 +79,23 @@ func RemoveEncoding(c *request.Call) error {
 		}
 		return answerEstimate(c, set)
 	}
-	if existed, err := c.Env.Gateway.SetEncoding(c.Context(), set); err != nil || !existed {
+	if existed, err := changeEncoding(c, set); err != nil || !existed {
 		return cmp.Or[error](err, missing)
 	}
 	return c.AnswerEmpty(nil)
+}
+
+// changeEncoding applies and audits a change. Only an admin may end encryption.
+func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, err error) {
+	// The audit log cuts a body short, so padding could hide the rule.
+	c.AuditDetail = fmt.Sprintf("tenant=%s prefix=%q encrypt=%t", set.Tenant, set.Rule.Prefix, set.Rule.Encrypt)
+	if !c.Who.Role.Includes(model.RoleAdmin) {
+		rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant)
+		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
+			return false, err
+		}
+	}
+	return c.Env.Gateway.SetEncoding(c.Context(), set)
 }
 
 func answerEstimate(c *request.Call, set *messages.SetEncoding) error {

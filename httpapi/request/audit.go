@@ -62,13 +62,14 @@ func (c *Call) Action() *backend.Action {
 	if c.Env.Config.Audit == nil || c.Who == nil || c.withdrawn {
 		return nil
 	}
-	if !c.Route.Needs.Audited {
+	if !c.Route.Needs.Audited && c.AuditDetail == "" {
 		if bypass, err := c.BypassesGovernance(); !bypass || err != nil {
 			return nil
 		}
 	}
 	a := c.AuditAction()
 	a.Subject, a.Outcome, a.Status = c.subject(), backend.Done, c.HTTP.Response.StatusCode()
+	a.Detail = WithoutSecrets([]byte(c.AuditDetail))
 	if len(c.auditBody) > 0 {
 		a.Body = WithoutSecrets(c.auditBody[:min(len(c.auditBody), MaxAuditedBodyBytes)])
 	}

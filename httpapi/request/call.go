@@ -51,6 +51,7 @@ type Call struct {
 	withdrawn   bool                 // only an Expect check; the handler records the request
 	longPath    bool                 // only a file that S3 has stored can have the path
 	auditBody   []byte               // the JSON body, for the audit log
+	AuditDetail string               // if a handler sets it, the call is audited
 	cancels     []context.CancelFunc // of the contexts that end with the call
 	Failed      model.Code           // of the error that was answered
 }
@@ -101,7 +102,7 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	c := calls.Get().(*Call)
 	c.Env, c.HTTP, c.Route, c.Start = s, ctx, rt, time.Now()
-	c.Streaming, c.withdrawn, c.Who, c.auditBody, c.Failed = false, false, nil, nil, ""
+	c.Streaming, c.withdrawn, c.Who, c.auditBody, c.AuditDetail, c.Failed = false, false, nil, nil, "", ""
 	c.Headers.Reset()
 	c.RequestID = s.AppendRequestID(c.idBuf[:0])
 	if c.conn = connection.Of(ctx.Conn()); c.conn != nil {

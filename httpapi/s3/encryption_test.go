@@ -232,3 +232,12 @@ func TestBucketEncryption_EndsWithItsBucketUnlessAnOperatorHasSetIt(t *testing.T
 	assert.Contains(t, s.want("", "reader", "GET /box?encryption", ""), "aws:kms</SSEAlgorithm><KMSMasterKeyID>k<")
 	assert.Contains(t, s.want("InvalidRequest", "writer", "PUT /box?encryption", encryptAll), "/box/raw/")
 }
+
+func TestBucketEncryption_OnlyAnAdminEndsAnOperatorsRuleAndChangesAreAudited(t *testing.T) {
+	s := newSite(t)
+	s.store.encodings = []*messages.EncodingRule{{Prefix: "/pail/", Encrypt: true}}
+	s.want("", "writer", "PUT /pail?encryption", encryptAll)
+	s.want(forbidden, "writer", "DELETE /pail?encryption", "")
+	s.want("", "admin", "DELETE /pail?encryption", "")
+	assert.Len(t, s.audited, 2)
+}

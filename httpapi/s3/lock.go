@@ -2,6 +2,7 @@ package s3
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -243,15 +244,6 @@ func (r *request) changeLock(change *messages.ChangeVersion) error {
 
 const bypassGovernance = "BypassGovernanceRetention"
 
-// Bypass is a change of one version that overrides its governance retention, if it has one.
-type Bypass struct {
-	Who                                  *model.Principal
-	Tenant, Path                         string
-	Version                              uint64
-	Operation, Method, RequestID, Remote string
-	Err                                  error // nil if the change was applied
-}
-
 func (r *request) isAdmin() bool { return r.Who != nil && r.Who.Role == model.RoleAdmin }
 
 // bypasses reports whether the request asks to bypass the governance retention of an object, and may. Without the
@@ -268,11 +260,8 @@ func (r *request) bypasses(o *object) bool {
 func (r *request) changeVersion(change *messages.ChangeVersion) (*messages.CommandResult, error) {
 	result, err := r.Store.ChangeVersion(r.ctx, change)
 	// Missing versions are left out: one request can name a thousand of them, and would flood the log.
-	if change.BypassGovernance && r.Audit != nil && !isNotFound(err) {
-		r.Audit(Bypass{
-			Who: r.Who, Tenant: r.Tenant, Path: change.Path, Version: change.VersionId, Operation: r.op.name,
-			Method: r.method, RequestID: r.front.ID(), Remote: r.http.RemoteAddr().String(), Err: err,
-		})
+	if change.BypassGovernance && !isNotFound(err) {
+		r.audit(change.Path, fmt.Sprintf("version=%d&bypass_governance=true", change.VersionId), err)
 	}
 	return result, err
 }

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,7 +29,7 @@ func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 			if assert.Equal(t, bypassed, len(s.audited) == 1, "%s: audited", line) && bypassed {
 				a := <-s.audited
 				assert.Equal(t, []string{key, "default", "/pail/shut/a"}, []string{a.Who.Name, a.Tenant, a.Path})
-				assert.Equal(t, s.store.change.VersionId, a.Version)
+				assert.Equal(t, fmt.Sprintf("version=%d&bypass_governance=true", s.store.change.VersionId), a.Query)
 			}
 			return bypassed
 		}

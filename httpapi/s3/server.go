@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -63,8 +64,8 @@ type Config struct {
 	Log    *slog.Logger
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(name, method, path, from, code string)
-	// Audit, if not nil, is called concurrently for each version whose governance retention a request bypasses.
-	Audit func(Bypass)
+	// Audit, if not nil, is called concurrently for each Action.
+	Audit func(Action)
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.
@@ -154,6 +155,24 @@ func (r *request) finish(err error) {
 		return
 	}
 	r.Reject(&r.http.Response, r.front.ID(), r.report(r.object, err))
+}
+
+// Action is an audited change: a bypass of one version's governance retention, or a change of a bucket's encryption.
+type Action struct {
+	Who                                  *model.Principal
+	Tenant, Path, Query                  string
+	Operation, Method, RequestID, Remote string
+	Err                                  error // nil if the change was applied
+}
+
+func (r *request) audit(path, query string, err error) {
+	if r.Audit != nil {
+		r.Audit(Action{
+			Who:    cmp.Or(r.Who, &model.Principal{}), // a policy can let anonymous callers delete a bucket
+			Tenant: r.Tenant, Path: path, Query: query, Operation: r.op.name,
+			Method: r.method, RequestID: r.front.ID(), Remote: r.http.RemoteAddr().String(), Err: err,
+		})
+	}
 }
 
 // report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.

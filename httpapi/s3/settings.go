@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/xml"
 	"net/http"
 	"slices"
@@ -227,10 +228,18 @@ func (r *request) deleteEncryption() error { return r.noContent(r.setEncryption(
 
 // setEncryption changes the encryption in the bucket's encoding rule. Without encrypt, the next shorter rule decides.
 func (r *request) setEncryption(encrypt bool, keyName string) error {
-	_, err := r.Store.SetEncoding(r.ctx, &messages.SetEncoding{
+	set := &messages.SetEncoding{
 		Tenant: r.Tenant, OnlyEncryption: true,
 		Rule: &messages.EncodingRule{Prefix: "/" + r.bucket + "/", Encrypt: encrypt, KeyName: keyName},
-	})
+	}
+	if !r.isAdmin() {
+		rules, err := r.Store.EncodingRules(r.ctx, r.Tenant)
+		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
+			return err
+		}
+	}
+	_, err := r.Store.SetEncoding(r.ctx, set)
+	r.audit(set.Rule.Prefix, "encryption", err)
 	return err
 }
 

@@ -52,7 +52,7 @@ type site struct {
 	front   *front // of the last request
 	from    net.IP // of the client
 	refused []string
-	audited chan Bypass
+	audited chan Action
 }
 
 func newSite(t *testing.T) *site {
@@ -66,7 +66,7 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store, from: net.IPv4(10, 1, 2, 3), audited: make(chan Bypass, 100)}
+	s := &site{t: t, store: store, from: net.IPv4(10, 1, 2, 3), audited: make(chan Action, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
@@ -75,7 +75,7 @@ func siteOf(t *testing.T, store *rowStore) *site {
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
 		Keys:    s.keys,
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
-		Audit:   func(a Bypass) { s.audited <- a },
+		Audit:   func(a Action) { s.audited <- a },
 	})
 	return s
 }

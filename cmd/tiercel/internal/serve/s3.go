@@ -3,7 +3,6 @@ package serve
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"syscall"
@@ -61,7 +60,7 @@ func (s *serving) serveS3() error {
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-		Audit: s.auditBypass,
+		Audit: s.auditS3,
 	}))
 }
 
@@ -78,12 +77,12 @@ func (s *serving) refusedS3(name, method, path, from, code string) {
 	})
 }
 
-// auditBypass audits a bypass of a governance retention, with the subject that it would have in the HTTP API.
-func (s *serving) auditBypass(b s3.Bypass) {
+// auditS3 writes an action of an S3 client to the audit log.
+func (s *serving) auditS3(b s3.Action) {
 	s.secrets.audit.Write(httpapi.Action{
 		At: time.Now().UTC(), RequestID: b.RequestID, Name: b.Who.Name, Role: b.Who.Role, Tenant: b.Tenant,
 		Remote: b.Remote, Method: b.Method, Route: "s3", Detail: b.Operation,
-		Subject: fmt.Sprintf("%s?version=%d&bypass_governance=true", b.Path, b.Version),
+		Subject: b.Path + "?" + b.Query,
 		Outcome: cmp.Or(string(model.CodeOf(b.Err)), httpapi.Done),
 	})
 }
