@@ -19,7 +19,8 @@ func sseC(verifier byte) *messages.Encryption {
 }
 
 func withSSE(e *messages.Encryption, cmd *messages.Command) *messages.Command {
-	cmp.Or(cmd.GetPutFile().GetFile(), cmd.GetComposeFile().GetFile(), cmd.GetChangeMultipart().GetFile()).Encryption = e
+	f := cmp.Or(cmd.GetPutFile().GetFile(), cmd.GetComposeFile().GetFile(), cmd.GetChangeMultipart().GetFile())
+	f.Encryption = e
 	return cmd
 }
 

@@ -88,7 +88,7 @@ func (s *site) beginA(headers ...string) (part, complete string) {
 	return "PUT /pail/a?partNumber=1&uploadId=" + id, "POST /pail/a?uploadId=" + id
 }
 
-// sendPart stores a part, and returns the body of a completion that names it.
+// sendPart stores a part, and returns the body of a completion that lists it.
 func (s *site) sendPart(line string, headers ...string) string {
 	etag := s.answers("", s.request("writer", line, "x", headers...)).Header.Peek("ETag")
 	return strings.Replace(onePart, ">a<", ">"+string(etag)+"<", 1)

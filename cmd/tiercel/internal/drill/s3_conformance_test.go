@@ -49,7 +49,10 @@ func TestConformance_Versitygw(t *testing.T) {
 
 // Without SERVER_ENDPOINT these tests would use a public server.
 func TestConformance_MinioGo(t *testing.T) {
-	out := runSuite(t, s3Node(t, "https", "--auth-tokens", suiteKeys(t)),
+	ring := t.TempDir() + "/keyring"
+	out, err := runVerb(t, "keyring", "create", ring)
+	require.NoError(t, err, out)
+	out = runSuite(t, s3Node(t, "https", "--auth-tokens", suiteKeys(t), "--keyring", ring),
 		`SERVER_ENDPOINT=$HOST ENABLE_HTTPS=1 SSL_CERT_FILE=$CA TMPDIR=$PWD \
 ACCESS_KEY=default SECRET_KEY=`+suiteSecret+` MINT_MODE=full RUN_ON_FAIL=1 $CLIENTS/../../bin/s3-minio-functional`)
 	got := verdicts{}
