@@ -38,6 +38,12 @@ func LostMeta(original string, part uint32) map[string]string {
 	return meta
 }
 
+// LostPart returns the part number in the result of LostMeta.
+func LostPart(meta map[string]string) uint64 {
+	part, _ := strconv.ParseUint(meta["part"], 10, 32) // 0 without one
+	return part
+}
+
 // Identical reports whether two files of one path, which may be nil, are known to have the same content.
 func Identical(a, b *messages.FileRow) bool {
 	return !messages.Differ(a, b) && a.WriteID() == b.WriteID() || messages.EqualContent(a, b)

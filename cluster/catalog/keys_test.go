@@ -143,3 +143,32 @@ func TestRecordsPage_ReachesEveryDueRecord(t *testing.T) {
 	done := r.c.Page(&messages.List{Of: messages.List_RECORDS})
 	assert.True(t, len(done.Records) == 0 && done.Next == "", done)
 }
+
+// A file takes its encryption from its parts. Without it, links and copies would store the content unencrypted.
+func TestMarkEncrypted_AlsoMarksParts(t *testing.T) {
+	r := newRig(t)
+	part := r.part("1", 1)
+	r.mustDo(activateKey(1, 11))
+	r.mustDo(requireEncryption("/"))
+	due := r.c.Page(&messages.List{Of: messages.List_RECORDS}).Records[0]
+	require.True(t, due.Unmarked)
+	r.mustDo(replaceRecord(due.Extents[0], withKey(11, r.extent(1, 10))))
+	r.mustDo(&messages.Command{Kind: &messages.Command_MarkEncrypted{
+		MarkEncrypted: &messages.MarkEncrypted{Row: due.Row, Version: due.Version},
+	}})
+	f := file("/f", 10)
+	f.Encryption = keys.EncryptionWith("")
+	r.mustDo(compose(f, part))
+	assert.Empty(t, r.c.Verify())
+}
+
+func TestReplaceRecord_KeepsTheCopiesAfterALicenceHasExpired(t *testing.T) {
+	r := busy(t)
+	mirrored := r.mustDo(createVolume(model.TierCritical, "w-2", "w-3", "w-4")).Id
+	r.mustDo(r.putInto(mirrored, "/mirrored", 10))
+	r.mustDo(noteTime(1000))
+	single := r.mustDo(createVolume(model.TierCritical, "w-1")).Id
+	r.mustDo(r.putInto(single, "/single", 10))
+	r.refusesFor("fewer_copies", replaceRecord(r.liveRecords(mirrored)[0].Extent, withKey(11, r.extent(single, 10))))
+	r.mustDo(replaceRecord(r.liveRecords(single)[0].Extent, withKey(11, r.extent(single, 10))))
+}

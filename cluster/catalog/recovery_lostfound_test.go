@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -120,4 +121,29 @@ func TestScan_SkipsACopyByCompactionButNotOtherContentWithTheSameCRC(t *testing.
 	assert.False(t, r.mustDo(found).Created)
 	found.GetPutFile().FoundCopyOf = 0
 	assert.True(t, r.mustDo(found).Created)
+}
+
+// Conversion and rewriting copy all content, also in the volumes that a backup holds.
+func TestScan_SkipsTheCopiedRecordsOfALargeFile(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(register("w-1", func(*messages.WorkerRow) {}))
+	id := r.mustDo(createVolume(model.TierCritical, "w-1")).Id
+	extents := r.extents(id, bodies(70)...)
+	r.mustDo(r.staged("/big", extents))
+	end := r.volume(id).CommittedEnd
+	r.mustDo(seal(id, 1, end))
+	r.mustDo(recoverTo(2))
+	verified := verify(id, "w-1", r.volume(id).Members[0].ReplicaGen, "digest")
+	verified.GetVerifyMember().End = end
+	r.mustDo(verified)
+	r.mustDo(adoptVolume(id+1, "w-1", 50, 232))
+	stored := func(part uint32, original uint64) bool {
+		found := putAt("/lost+found/big", id+1, 132)
+		put := found.GetPutFile()
+		put.FoundFor, put.FoundCopyOf, put.File.Meta = new("/big"), original, archive.LostMeta("/big", part)
+		return r.mustDo(found).Created
+	}
+	assert.False(t, stored(0, extents[0].RecordID()))
+	assert.False(t, stored(69, extents[69].RecordID()))
+	assert.True(t, stored(69, 0))
 }

@@ -13,7 +13,14 @@ import (
 // volume since. Otherwise a cache would keep its space from tier 1 for as long as backups overlap.
 func Holds(pin *messages.BackupPin, row *messages.VolumeRow) bool {
 	referred := (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
-	return (referred || row.Id < pin.VolumesBelow) && row.EvictedAt < pin.Id
+	return (referred || row.Id < pin.VolumesBelow && !gone(pin, row)) && row.EvictedAt < pin.Id
+}
+
+// gone reports whether a volume of a restored backup has no intact member. If it was empty, the old cluster was free to
+// drop it, and repair would fail for as long as its row stays.
+func gone(pin *messages.BackupPin, row *messages.VolumeRow) bool {
+	return row.CreatedAt <= pin.Snapshot && len(row.Members) > 0 &&
+		!slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return !m.Damaged })
 }
 
 // OpenAtBackup reports whether a volume has been open since before a backup. It should be sealed, or the backup would

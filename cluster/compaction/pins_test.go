@@ -33,3 +33,13 @@ func TestHonored_DownloadsHoldVolumesWithinTheirTenantsAllowance(t *testing.T) {
 	pins[4].Kind = messages.PinKind_PIN_LINK
 	assert.Equal(t, []uint64{1, 3, 4}, held(), "a link needs no allowance")
 }
+
+func TestHolds_NoEmptyVolumeThatWasDroppedBeforeTheRestore(t *testing.T) {
+	restored := &messages.BackupPin{Id: 10, Snapshot: 11, VolumesBelow: 5}
+	row := &messages.VolumeRow{Id: 1, EmptiedAt: 9, Members: []*messages.VolumeMember{{Damaged: true}, {}}}
+	assert.True(t, compaction.Holds(restored, row), "a later backup may refer to the second member")
+	row.Members[1].Damaged = true
+	assert.False(t, compaction.Holds(restored, row))
+	row.EmptiedAt = 12
+	assert.True(t, compaction.Holds(restored, row))
+}

@@ -80,7 +80,7 @@ func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 // RestoresCopies reports whether a job is replacing the copies of a lost worker.
 func RestoresCopies(j *messages.JobRow) bool {
 	return (j.Kind == messages.JobKind_REPAIR || j.Kind == messages.JobKind_EVACUATION) &&
-		j.State == messages.JobState_RUNNING && (len(j.Blockers) == 0 || j.PartialBytes > 0)
+		j.State == messages.JobState_RUNNING && (len(j.Blockers)+len(j.Quarantined) == 0 || j.PartialBytes > 0)
 }
 
 // overdue reports whether a volume should be compacted although a backup holds it. An earlier backup has held it, too,

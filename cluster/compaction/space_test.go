@@ -80,3 +80,12 @@ func TestReport_SaysWhatIsPinnedByWhatAndWhetherAWriteShouldWait(t *testing.T) {
 	s.Readers, s.Rows = nil, s.Rows[1:]
 	assert.False(t, s.Report().Unpinning, "no write waits for a day")
 }
+
+func TestRestoresCopies_NotWhileAJobIsStuck(t *testing.T) {
+	job := &messages.JobRow{Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING}
+	assert.True(t, compaction.RestoresCopies(job))
+	job.Quarantined = []*messages.JobQuarantine{{Volume: 1}}
+	assert.False(t, compaction.RestoresCopies(job), "one volume beyond repair would stop all conversion")
+	job.PartialBytes = 1
+	assert.True(t, compaction.RestoresCopies(job))
+}

@@ -124,10 +124,10 @@ func (c *State) describeRow(key string, row *messages.FileRow) *messages.FileRec
 	if name, isPart := strings.CutPrefix(key, table.PrefixPart); isPart {
 		tenant, ref := ParseMultipart(name)
 		f.Tenant, f.Path, f.Rule = tenant, ref.Label(), c.EncodingFor(tenant, c.Multipart(tenant, ref).GetPath())
-		return f
+	} else {
+		f.Tenant, f.Path = SplitFileKey(key[len(table.PrefixFile):])
+		f.Rule = c.EncodingFor(f.Tenant, f.Path)
 	}
-	f.Tenant, f.Path = SplitFileKey(key[len(table.PrefixFile):])
-	f.Rule = c.EncodingFor(f.Tenant, f.Path)
 	f.Unmarked = row.Encryption == nil && !row.DeleteMarker && f.Rule.GetEncrypt() &&
 		keys.Active(c.ClusterRow.GetKeys(), f.Rule.KeyName) != nil
 	return f
@@ -148,7 +148,8 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	}
 	old, target := c.describe(from, owner).Extent, c.VolumeByID[m.To.Volume].Row
 	was, is := old.GetEncoding().Model(), m.To.Encoding.Model()
-	wanted := tier.WantedOf(target, c.ClusterRow.Tiers, int(c.ClusterRow.ReplicationFactor))
+	// This ignores the licence, whose expiry must take no copy from existing content.
+	wanted := tier.Wanted(c.ClusterRow.Tiers, model.Tier(target.Tier), int(c.ClusterRow.ReplicationFactor))
 	switch {
 	case !table.SameRow(old, m.From):
 		return refusal.New("record_moved")
@@ -167,9 +168,10 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	return result
 }
 
-// MarkEncrypted lets clients see that a rewrite has encrypted a file. It checks only the first chunk of its extents.
+// MarkEncrypted records that a rewrite has encrypted a file or a part. It checks only the first chunk of its extents.
 func (c *State) MarkEncrypted(m *messages.MarkEncrypted) *messages.CommandResult {
-	if !strings.HasPrefix(m.GetRow(), table.PrefixFile) || len(m.Encryption.GetKeyName()) > core.MaxNameBytes {
+	if !strings.HasPrefix(m.GetRow(), table.PrefixFile) && !strings.HasPrefix(m.GetRow(), table.PrefixPart) ||
+		len(m.Encryption.GetKeyName()) > core.MaxNameBytes {
 		return refusal.BadField("row")
 	}
 	row := c.FileAt(m.Row)

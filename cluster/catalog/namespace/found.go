@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
@@ -22,7 +23,7 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		x.RecordBytes <= v.Row.Scheme().MemberBytes(x.BodyBytes) ||
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
-	case c.FileAt(key) != nil, c.consistsOf(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put):
+	case c.FileAt(key) != nil, c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put):
 		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
 	row := c.NewRow(e, file)
@@ -38,12 +39,16 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	return res
 }
 
-// consistsOf reports whether a file, which may be nil, is a found record or its original, and has a verified copy.
-func (c *State) consistsOf(row *messages.FileRow, found *messages.PutFile) bool {
-	if len(row.GetExtents()) != 1 {
+// hasFound reports whether a file, which may be nil, has a verified copy of a found record or of its original.
+func (c *State) hasFound(row *messages.FileRow, found *messages.PutFile) bool {
+	if row == nil {
 		return false
 	}
-	x := row.Extents[0]
+	extents := c.extentsFrom(row, archive.LostPart(found.File.Meta))
+	if len(extents) == 0 {
+		return false
+	}
+	x := extents[0]
 	v := c.VolumeByID[x.Volume].Row
 	return (x.RecordID() == found.FoundCopyOf || x.RecordID() == found.Extents[0].RecordID()) &&
 		storage.ExtentState(v, x) == storage.ExtentOK &&

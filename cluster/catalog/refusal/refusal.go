@@ -41,7 +41,8 @@ var refusals = map[Reason]refusal{
 		"version {version} of the key {key} was retired during the write; nothing was stored, send it again"},
 	"record_moved": {model.CodeConflict, "the record was moved or deleted while it was rewritten"},
 	"fewer_copies": {model.CodeInsufficientReplicas,
-		"a rewritten record would survive fewer losses than the original; try again when the workers are back"},
+		"a rewritten record would survive fewer losses than the original; " +
+			"try again when the workers are back and the licence allows its copies"},
 	model.ReasonNoKey: {model.CodeInvalidArgument,
 		"the cluster has no active key {key}; see 'tiercel keyring --help'"},
 	model.ReasonEncryptionRequired: {model.CodeConflict,
