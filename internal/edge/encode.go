@@ -22,6 +22,9 @@ func (c *Client) withRules(ctx context.Context, tenant string, try func(*message
 		rules := c.rules.get(tenant)
 		err := try(rules)
 		switch {
+		case tries == maxRuleTries && model.ReasonOf(err) == model.ReasonRulesChanged: // clients retry no conflict
+			return model.Errorf(model.CodeUnavailable, "put", "the encoding rules keep changing; try again").
+				With(model.DetailReason, model.ReasonRulesChanged)
 		case err == nil || tries == maxRuleTries:
 			return err
 		case lacksKey(err): // the coordinator has not seen this write, so it could not check the rules
