@@ -267,6 +267,7 @@ type StatReply struct {
 	ReplicationFactor uint32                 `protobuf:"varint,8,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"` // N, for the receipt's copies_wanted
 	Unchecked         bool                   `protobuf:"varint,9,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                                          // answered by this node alone, because there is no master
 	CopiesWanted      uint32                 `protobuf:"varint,10,opt,name=copies_wanted,json=copiesWanted,proto3" json:"copies_wanted,omitempty"`               // by the tier's row; 0: by the replication factor
+	Silent            []string               `protobuf:"bytes,190,rep,name=silent,proto3" json:"silent,omitempty"`                                               // as in DescribeVolumesReply
 	Away              []string               `protobuf:"bytes,11,rep,name=away,proto3" json:"away,omitempty"`                                                    // members of these volumes that are unreachable or gone, by the log
 	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`                                 // if the request has tier_of
 	Locations         []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"`                                          // of the members of these volumes
@@ -372,6 +373,13 @@ func (x *StatReply) GetCopiesWanted() uint32 {
 		return x.CopiesWanted
 	}
 	return 0
+}
+
+func (x *StatReply) GetSilent() []string {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
 }
 
 func (x *StatReply) GetAway() []string {
@@ -5160,7 +5168,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x05 \x01(\x04R\tversionId\x12\x17\n" +
-	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xf3\x03\n" +
+	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\x8c\x04\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -5173,7 +5181,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x12replication_factor\x18\b \x01(\rR\x11replicationFactor\x12\x1c\n" +
 	"\tunchecked\x18\t \x01(\bR\tunchecked\x12#\n" +
 	"\rcopies_wanted\x18\n" +
-	" \x01(\rR\fcopiesWanted\x12\x12\n" +
+	" \x01(\rR\fcopiesWanted\x12\x17\n" +
+	"\x06silent\x18\xbe\x01 \x03(\tR\x06silent\x12\x12\n" +
 	"\x04away\x18\v \x03(\tR\x04away\x12\x17\n" +
 	"\atier_of\x18\f \x01(\rR\x06tierOf\x126\n" +
 	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"Z\n" +

@@ -1682,9 +1682,9 @@ type PutFile struct {
 	// Instead of extents: the file shares the records of this version, which must have its tenant, tier and content.
 	Shares *SharedContent `protobuf:"bytes,3,opt,name=shares,proto3" json:"shares,omitempty"`
 	// Set for a record that the scan after a recovery has found: the path in its header. No quota applies. Nothing is
-	// stored if the file at that path consists of this record, or of the one that it is a copy of.
+	// stored if the file at that path has this record, or if the record that it is a copy of is live.
 	FoundFor      *string `protobuf:"bytes,120,opt,name=found_for,json=foundFor,proto3,oneof" json:"found_for,omitempty"`
-	FoundCopyOf   uint64  `protobuf:"fixed64,60,opt,name=found_copy_of,json=foundCopyOf,proto3" json:"found_copy_of,omitempty"` // Extent.RecordID of the record that compaction has copied; 0: it is no copy
+	FoundCopyOf   *Extent `protobuf:"bytes,60,opt,name=found_copy_of,json=foundCopyOf,proto3" json:"found_copy_of,omitempty"` // the result of OriginalOf
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1747,11 +1747,11 @@ func (x *PutFile) GetFoundFor() string {
 	return ""
 }
 
-func (x *PutFile) GetFoundCopyOf() uint64 {
+func (x *PutFile) GetFoundCopyOf() *Extent {
 	if x != nil {
 		return x.FoundCopyOf
 	}
-	return 0
+	return nil
 }
 
 type SharedContent struct {
@@ -5519,13 +5519,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
-	"\x0e_rules_version\"\xee\x01\n" +
+	"\x0e_rules_version\"\x82\x02\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
 	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x121\n" +
 	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x12 \n" +
-	"\tfound_for\x18x \x01(\tH\x00R\bfoundFor\x88\x01\x01\x12\"\n" +
-	"\rfound_copy_of\x18< \x01(\x06R\vfoundCopyOfB\f\n" +
+	"\tfound_for\x18x \x01(\tH\x00R\bfoundFor\x88\x01\x01\x126\n" +
+	"\rfound_copy_of\x18< \x01(\v2\x12.tiercel.v1.ExtentR\vfoundCopyOfB\f\n" +
 	"\n" +
 	"_found_for\"B\n" +
 	"\rSharedContent\x12\x12\n" +
@@ -6040,47 +6040,48 @@ var file_messages_commands_proto_depIdxs = []int32{
 	6,   // 69: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
 	78,  // 70: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
 	8,   // 71: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	6,   // 72: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 73: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 74: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	73,  // 75: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 76: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	73,  // 77: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 78: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 79: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 80: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	79,  // 81: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	80,  // 82: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	81,  // 83: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 84: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	61,  // 85: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	75,  // 86: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	62,  // 87: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	78,  // 88: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 89: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	82,  // 90: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	83,  // 91: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	84,  // 92: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	84,  // 93: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	85,  // 94: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 95: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 96: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	78,  // 97: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	78,  // 98: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	78,  // 99: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	78,  // 100: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	86,  // 101: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	87,  // 102: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	88,  // 103: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	72,  // 104: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	71,  // 105: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	89,  // 106: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 107: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	108, // [108:108] is the sub-list for method output_type
-	108, // [108:108] is the sub-list for method input_type
-	108, // [108:108] is the sub-list for extension type_name
-	108, // [108:108] is the sub-list for extension extendee
-	0,   // [0:108] is the sub-list for field type_name
+	78,  // 72: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 73: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 74: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 75: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	73,  // 76: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 77: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	73,  // 78: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 79: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 80: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 81: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	79,  // 82: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	80,  // 83: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	81,  // 84: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 85: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	61,  // 86: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	75,  // 87: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	62,  // 88: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	78,  // 89: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 90: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	82,  // 91: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	83,  // 92: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	84,  // 93: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	84,  // 94: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	85,  // 95: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 96: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 97: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	78,  // 98: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	78,  // 99: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	78,  // 100: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	78,  // 101: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	86,  // 102: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	87,  // 103: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	88,  // 104: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	72,  // 105: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	71,  // 106: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	89,  // 107: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 108: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	109, // [109:109] is the sub-list for method output_type
+	109, // [109:109] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

@@ -45,7 +45,23 @@ func (x *FileRow) WriteID() uint64 {
 	return cmp.Or(x.ReplayOf, hashNumbers(x.VersionID(), uint64(x.ModifiedUnixMs)))
 }
 
-// RecordID names the record at an extent. Compaction writes it into the header of the record's copy.
+// copySession marks the session of a record that is a copy. Real sessions are log indexes.
+const copySession = 1 << 63
+
+// NameOriginal makes the record's header name the record that it is a copy of, in place of a write.
+func (x *AppendItem) NameOriginal(e *Extent) {
+	x.Session, x.Sequence, x.Parts = copySession|e.GetVolume(), e.GetOffset(), e.GetHeaderCrc32C()
+}
+
+// OriginalOf returns volume, offset and header checksum of NameOriginal, or nil if the record is no copy.
+func OriginalOf(session, sequence uint64, parts uint32) *Extent {
+	if session&copySession == 0 {
+		return nil
+	}
+	return &Extent{Volume: session &^ copySession, Offset: sequence, HeaderCrc32C: parts}
+}
+
+// RecordID names the record at an extent.
 func (x *Extent) RecordID() uint64 {
 	return hashNumbers(x.GetVolume(), x.GetOffset(), uint64(x.GetHeaderCrc32C()))
 }

@@ -3395,7 +3395,7 @@ type ScanVolumeReply_Record struct {
 	Part          uint32                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
 	Crc32C        uint32                 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Extent        *Extent                `protobuf:"bytes,5,opt,name=extent,proto3" json:"extent,omitempty"`
-	CopyOf        uint64                 `protobuf:"fixed64,6,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"` // as PutFile.found_copy_of
+	CopyOf        *Extent                `protobuf:"bytes,6,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"` // as PutFile.found_copy_of
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3465,11 +3465,11 @@ func (x *ScanVolumeReply_Record) GetExtent() *Extent {
 	return nil
 }
 
-func (x *ScanVolumeReply_Record) GetCopyOf() uint64 {
+func (x *ScanVolumeReply_Record) GetCopyOf() *Extent {
 	if x != nil {
 		return x.CopyOf
 	}
-	return 0
+	return nil
 }
 
 var File_messages_worker_proto protoreflect.FileDescriptor
@@ -3695,21 +3695,21 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05below\x18\x04 \x01(\x04R\x05below\x12!\n" +
-	"\fskip_damaged\x18\x05 \x01(\bR\vskipDamaged\"\x94\x03\n" +
+	"\fskip_damaged\x18\x05 \x01(\bR\vskipDamaged\"\xa8\x03\n" +
 	"\x0fScanVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\x04R\x06volume\x12<\n" +
 	"\arecords\x18\x04 \x03(\v2\".tiercel.v1.ScanVolumeReply.RecordR\arecords\x12\x14\n" +
 	"\x05below\x18\x05 \x01(\x04R\x05below\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\rR\askipped\x1a\xa5\x01\n" +
+	"\askipped\x18\x06 \x01(\rR\askipped\x1a\xb9\x01\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\rR\x04part\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12*\n" +
-	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x17\n" +
-	"\acopy_of\x18\x06 \x01(\x06R\x06copyOf\"\xa2\x01\n" +
+	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12+\n" +
+	"\acopy_of\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06copyOf\"\xa2\x01\n" +
 	"\bDropCopy\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +
@@ -3953,11 +3953,12 @@ var file_messages_worker_proto_depIdxs = []int32{
 	43, // 51: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
 	44, // 52: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
 	44, // 53: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	44, // 54: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }

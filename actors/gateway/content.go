@@ -175,7 +175,8 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
 		}
 		if o.replaces != nil { // as in compaction: the header names the old record, which was durable on all members
-			item.Session, item.Sequence, item.SyncAll = 0, o.replaces.RecordID(), true
+			item.NameOriginal(o.replaces)
+			item.SyncAll = true
 		}
 		b.Items = append(b.Items, item)
 	}

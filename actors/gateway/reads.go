@@ -300,6 +300,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	var reply proto.Message
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
+		k.Stat.Silent = g.silentAmong(nil)
 		reply = k.Stat
 	case *messages.LookupAnswer_Manifest:
 		reply = k.Manifest

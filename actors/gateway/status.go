@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/affected"
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/maintenance"
 	"tiercel/cluster/network"
@@ -40,6 +41,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		s.State = "read_only"
 	}
 	degraded = degraded || g.master.SilentWorkers > 0
+	inventory.DiscountSilent(s, g.master.Silent)
 	s.Warnings = append(s.Warnings, maintenance.Warnings(s.Cluster)...)
 	if silent, n := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); n > 0 {
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(

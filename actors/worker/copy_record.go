@@ -75,8 +75,7 @@ func (w *Worker) gatherRecord(ctx *runtime.Context, number uint64) {
 	w.gather(ctx, g)
 }
 
-// onRecordRead appends the content. The new record carries session 0, which no gateway uses, and names its original
-// in place of a sequence. It becomes live only through the log.
+// onRecordRead appends the content. The new record becomes live only through the log.
 func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	number := r.Header.GetRequest()
 	if w.fragments[number] != nil {
@@ -97,8 +96,9 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 			model.CodeStaleEpoch, "copy record", "this worker has accepted epoch %v during the read", w.epoch))})
 		return
 	}
-	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Sequence: m.Extent.RecordID(), Part: r.Part,
-		Body: r.Body, Encoding: m.Extent.Encoding}
+	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body,
+		Encoding: m.Extent.Encoding}
+	item.NameOriginal(m.Extent)
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
 		item.Tenant, item.Path = r.Tenant, r.Path
 	}

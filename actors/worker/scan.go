@@ -53,10 +53,7 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 			r.Skipped++
 			return nil
 		}
-		var copyOf uint64
-		if rec.Session == 0 {
-			copyOf = rec.Sequence
-		}
+		copyOf := messages.OriginalOf(rec.Session, rec.Sequence, rec.Parts)
 		r.Records = append(r.Records, &messages.ScanVolumeReply_Record{
 			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: rec.ContentCRC(), CopyOf: copyOf,
 			Extent: extentOf(m.Volume, state.Generation, at, messages.EncodingOf(rec.Encoding)),

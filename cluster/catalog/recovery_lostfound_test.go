@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -117,9 +116,9 @@ func TestScan_SkipsACopyByCompactionButNotOtherContentWithTheSameCRC(t *testing.
 	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
 	found := putAt("/lost+found/a", sealed+1, 132)
 	found.GetPutFile().FoundFor = new("/users/a")
-	found.GetPutFile().FoundCopyOf = r.c.Version("default", "/users/a", 0).Extents[0].RecordID()
+	found.GetPutFile().FoundCopyOf = r.c.Version("default", "/users/a", 0).Extents[0]
 	assert.False(t, r.mustDo(found).Created)
-	found.GetPutFile().FoundCopyOf = 0
+	found.GetPutFile().FoundCopyOf = nil
 	assert.True(t, r.mustDo(found).Created)
 }
 
@@ -137,13 +136,16 @@ func TestScan_SkipsTheCopiedRecordsOfALargeFile(t *testing.T) {
 	verified.GetVerifyMember().End = end
 	r.mustDo(verified)
 	r.mustDo(adoptVolume(id+1, "w-1", 50, 232))
-	stored := func(part uint32, original uint64) bool {
+	stored := func(e *messages.Extent) bool {
+		var it messages.AppendItem
+		it.NameOriginal(e)
 		found := putAt("/lost+found/big", id+1, 132)
 		put := found.GetPutFile()
-		put.FoundFor, put.FoundCopyOf, put.File.Meta = new("/big"), original, archive.LostMeta("/big", part)
+		put.FoundFor, put.FoundCopyOf = new("/a/part"), messages.OriginalOf(it.Session, it.Sequence, it.Parts)
 		return r.mustDo(found).Created
 	}
-	assert.False(t, stored(0, extents[0].RecordID()))
-	assert.False(t, stored(69, extents[69].RecordID()))
-	assert.True(t, stored(69, 0))
+	assert.False(t, stored(extents[0]))
+	assert.False(t, stored(extents[69]))
+	assert.True(t,
+		stored(&messages.Extent{Volume: id, Offset: extents[69].Offset, HeaderCrc32C: ^extents[69].HeaderCrc32C}))
 }

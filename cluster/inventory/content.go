@@ -89,3 +89,28 @@ func (t *contentTotals) fill(m *messages.VolumeTotals) {
 		m.ByKey = append(m.ByKey, &messages.ContentByKey{Key: key, ContentBytes: t.byKey[key]})
 	}
 }
+
+// DiscountSilent lowers the losses that a status says content survives, by the hosts that are silent but not yet logged
+// as unreachable. The result is a lower bound, because such a host may hold none of it. It calls nothing unreadable.
+func DiscountSilent(s *messages.ClusterStatusReply, silent []string) {
+	hosts := map[string]bool{}
+	for _, node := range silent {
+		if i := slices.Index(s.WorkerNodes, node); i >= 0 && s.Workers[i].State < messages.WorkerState_UNREACHABLE {
+			hosts[s.Workers[i].HostID(node)] = true
+		}
+	}
+	if len(hosts) == 0 || s.VolumeTotals == nil {
+		return
+	}
+	var sums []*messages.ContentByScheme
+	for _, c := range s.VolumeTotals.ByScheme {
+		c.Tolerates = max(min(c.Tolerates, 0), c.Tolerates-int32(len(hosts)))
+		if last := len(sums) - 1; last >= 0 && sums[last].Erasure == c.Erasure && sums[last].Tolerates == c.Tolerates {
+			sums[last].ContentBytes += c.ContentBytes
+			sums[last].DiskBytes += c.DiskBytes
+		} else {
+			sums = append(sums, c)
+		}
+	}
+	s.VolumeTotals.ByScheme = sums
+}

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "16 13a691509d651dd4"
+const recordedSchema = "16 10b9cadeedae0af2"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

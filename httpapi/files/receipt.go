@@ -29,7 +29,7 @@ type Receipt struct {
 	placement string
 
 	extents       []*messages.Extent // all; empty: not known
-	away          []string           // members that are unreachable or gone
+	away          []string           // workers that are silent, unreachable or gone
 	erasureWanted model.Scheme       // as in api.FileEncoding
 }
 

@@ -16,8 +16,9 @@ import (
 // bytes on disk or the wanted scheme.
 func CurrentReceipt(c *request.Call, ctx context.Context, path string, stat *messages.StatReply) Receipt {
 	r := Receipt{
-		path: path, row: stat.Row, volumes: stat.Volumes, away: stat.Away, factor: stat.ReplicationFactor,
+		path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
 		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm},
+		away: slices.Concat(stat.Away, stat.Silent),
 	}
 	r.extents, _ = c.Env.Gateway.Extents(ctx, c.Tenant(), path, stat.Row)
 	converting := func(v *messages.VolumeRow) bool { return len(v.ConvertBytes) > 0 }

@@ -23,7 +23,8 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		x.RecordBytes <= v.Row.Scheme().MemberBytes(x.BodyBytes) ||
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
-	case c.FileAt(key) != nil, c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put):
+	case c.FileAt(key) != nil, c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put),
+		c.hasLive(put.FoundCopyOf):
 		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
 	row := c.NewRow(e, file)
@@ -39,18 +40,30 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	return res
 }
 
-// hasFound reports whether a file, which may be nil, has a verified copy of a found record or of its original.
+// hasFound reports whether a file, which may be nil, has a verified copy of a found record.
 func (c *State) hasFound(row *messages.FileRow, found *messages.PutFile) bool {
 	if row == nil {
 		return false
 	}
 	extents := c.extentsFrom(row, archive.LostPart(found.File.Meta))
-	if len(extents) == 0 {
+	return len(extents) > 0 && extents[0].RecordID() == found.Extents[0].RecordID() && c.isVerified(extents[0])
+}
+
+// hasLive reports whether the original of a copy, which may be nil, is live and verified.
+func (c *State) hasLive(original *messages.Extent) bool {
+	if original == nil {
 		return false
 	}
-	x := extents[0]
+	key, _ := c.Seek(storage.RecordAt(original).Key(""))
+	r, owner, ok := storage.ParseReference(key)
+	if !ok {
+		return false
+	}
+	x := c.describe(r, owner).Extent
+	return x.RecordID() == original.RecordID() && c.isVerified(x)
+}
+
+func (c *State) isVerified(x *messages.Extent) bool {
 	v := c.VolumeByID[x.Volume].Row
-	return (x.RecordID() == found.FoundCopyOf || x.RecordID() == found.Extents[0].RecordID()) &&
-		storage.ExtentState(v, x) == storage.ExtentOK &&
-		v.Tolerates((*messages.VolumeMember).GetVerified) >= 0
+	return storage.ExtentState(v, x) == storage.ExtentOK && v.Tolerates((*messages.VolumeMember).GetVerified) >= 0
 }

@@ -1,12 +1,15 @@
 package drill
 
 import (
+	"bytes"
+	"encoding/json"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -61,6 +64,14 @@ func TestErasure_AnyTwoHostsMayBeLostAndThreeGiveAnError(t *testing.T) {
 			h.without(func(n *procs.Node) { h.readAll(n, nil) }, a, b)
 		}
 	}
+	h.without(func(n *procs.Node) {
+		for _, path := range []string{"/files/models/a/big-0?receipt", "/cluster/status"} {
+			h.until(path+" to count the lost host", time.Minute, func() bool { // it is unreachable only after 150 s
+				var answer json.RawMessage
+				return h.c.Get(n, path, &answer) == nil && bytes.Contains(answer, []byte(`"4+2","survives_losses":1`))
+			})
+		}
+	}, h.c.Nodes[5])
 	h.without(func(n *procs.Node) {
 		for path := range h.sums {
 			resp, err := patient.Get(n.URL() + "/files" + path)
