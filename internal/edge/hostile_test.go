@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	mathrand "math/rand/v2"
@@ -150,7 +152,7 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 		assert.Equal(t, codes.Unimplemented, status.Code(err), "%v", err)
 	})
 	t.Run("a frame beyond the limit ends its stream", func(t *testing.T) {
-		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/tiercel.v1.Bulk/Carry")
+		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/remote.Remoting/Receive")
 		require.NoError(t, err)
 		huge := &messages.BulkFrame{Target: "node/log", Envelope: &messages.Envelope{Payload: make([]byte, 48<<20)}}
 		_ = stream.SendMsg(huge) // the refusal may come before the end
@@ -158,15 +160,17 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 	})
 	t.Run("headers beyond the limit end theirs", func(t *testing.T) {
 		big := metadata.AppendToOutgoingContext(ctx, "x-a", strings.Repeat("a", 1<<20))
-		stream, err := conn.NewStream(big, &grpc.StreamDesc{ClientStreams: true}, "/tiercel.v1.Bulk/Carry")
+		stream, err := conn.NewStream(big, &grpc.StreamDesc{ClientStreams: true}, "/remote.Remoting/Receive")
 		if err == nil {
 			err = stream.RecvMsg(&messages.BulkFrame{})
 		}
 		assert.Error(t, err)
 	})
 	t.Run("bulk frames of any kind to anybody", func(t *testing.T) {
-		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/tiercel.v1.Bulk/Carry")
+		lane, err := net.Dial("tcp", rt.Address())
 		require.NoError(t, err)
+		defer lane.Close()
+		wire := fmt.Appendln(nil, "BULK", model.Format, "127.0.0.1:1")
 		old, err := proto.Marshal(&messages.FenceVolume{Header: &messages.Header{Request: 1}, Volume: 1, Generation: 1})
 		require.NoError(t, err)
 		for _, target := range []string{
@@ -182,14 +186,20 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 				{Type: "actor.PoisonPill", Origin: "n-evil", Incarnation: 1},
 			} {
 				for _, sender := range []string{"", "127.0.0.1:1", rt.Address()} {
-					require.NoError(t, stream.SendMsg(&messages.BulkFrame{
+					head, err := proto.Marshal(&messages.BulkFrame{
 						Target: target, Envelope: e, SenderAddress: sender, SenderPath: "node/catalog",
-					}))
+					})
+					require.NoError(t, err)
+					wire = binary.LittleEndian.AppendUint32(wire, uint32(len(head)))
+					wire = binary.LittleEndian.AppendUint32(wire, uint32(len(e.GetPayload())))
+					wire = append(append(wire, head...), e.GetPayload()...)
 				}
 			}
 		}
-		require.NoError(t, stream.CloseSend())
-		_ = stream.RecvMsg(&messages.BulkFrame{}) // io.EOF, or how the node puts it: all of it was taken in
+		_, err = lane.Write(wire)
+		require.NoError(t, errors.Join(err, lane.(*net.TCPConn).CloseWrite()))
+		_, err = io.Copy(io.Discard, lane) // it ends when all of it was taken in
+		require.NoError(t, err)
 	})
 	assert.Zero(t, rt.Stats().Panics)
 	assert.True(t, bytes.Equal(content(10_000), n.read(t, "/models/a")))
