@@ -29,17 +29,19 @@ func (w *spaceWorld) sealAndCompact() {
 }
 
 func TestSpace_ABackupIsRestoredAfterCompactionHasMovedItsFiles(t *testing.T) {
-	w := newSpaceWorld(t, spaceParams{seed: 1, disk: largeDisk, dirs: plainDirs(), backupKeep: time.Hour})
+	w := newSpaceWorld(t, spaceParams{seed: 1, disk: largeDisk, dirs: plainDirs(), backupKeep: 2 * time.Minute})
 	for i := range 14 {
 		w.must(w.put(fmt.Sprint("/models/", i), 20<<10))
 	}
+	w.a.must(w.backUp)
+	w.run(90 * time.Second) // pinned volumes are compacted only after an overlapping backup has expired
 	w.a.must(w.backUp)
 	for i := range 7 {
 		w.must(w.remove(fmt.Sprint("/models/", 2*i)))
 	}
 	w.run(time.Minute)
 	require.NotZero(t, w.a.fired["backup of an emptied volume"])
-	w.restore(w.backups[0])
+	w.restore(w.backups[1])
 }
 
 func TestSpace_AFullNodeTakesWritesAgainAfterDeletes(t *testing.T) {
