@@ -142,3 +142,20 @@ func TestStory_TheOtherRecordsLeaveACodedVolumeWithOneBeyondRepair(t *testing.T)
 	require.Equal(t, row.Id, volumeOf("/models/lost"))
 	require.Equal(t, "value 0", p.value("/models/0"))
 }
+
+func TestStory_ConversionCodesOnSeveralWorkers(t *testing.T) {
+	p := newCodedProbe(t, 4321, 5, "/models/", model.SchemeOf(2, 2))
+	for i := range 2 {
+		p.large(fmt.Sprint("/models/", i), fmt.Sprint("value ", i), 4000)
+		p.host = p.story.other(p.host)
+	}
+	p.setScheme("/models/", model.SchemeOf(3, 2))
+	p.awaitScheme(model.SchemeOf(3, 2), 8*time.Second)
+	c, primaries := p.story.masterCatalog(), make(map[string]bool)
+	for _, n := range allExtents(c) {
+		if row, _ := c.Volume(n.Extent.Volume); n.Tenant == clientTenant {
+			primaries[row.Members[0].Node] = true
+		}
+	}
+	require.Len(t, primaries, 2)
+}

@@ -72,3 +72,13 @@ func (c *Compactor) targetOf(p *pass, row *messages.VolumeRow, n *messages.Named
 	target := rules.Target{Scheme: model.Scheme(n.Erasure), Reserved: p.reserved}
 	return target, c.space.Converts(row, target)
 }
+
+// entryOf returns the node near which a move should be coded, or "" for any open volume. Each pass of a conversion
+// codes on its source, so that no single link carries all content. Compaction must not: merging small volumes would
+// create as many small ones.
+func (c *Compactor) entryOf(m *move) string {
+	if m.pass.work == &c.conversion && m.form.Scheme.Coded() && !m.form.Reserved {
+		return m.pass.Source
+	}
+	return ""
+}

@@ -118,7 +118,7 @@ func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 		Header: &messages.Header{Request: m.id},
 		Items: []*messages.BeginItem{{
 			Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant,
-			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved,
+			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved, LargeFrom: c.entryOf(m),
 		}},
 	})
 }
