@@ -16,15 +16,18 @@ import (
 // maxRuleTries limits how often a write is sent while its tenant's encoding rules keep changing.
 const maxRuleTries = 4
 
+// errRulesUnsettled replaces the coordinator's conflict, which clients would not retry.
+var errRulesUnsettled error = model.Errorf(model.CodeUnavailable, "put", "the encoding rules keep changing; try again").
+	With(model.DetailReason, model.ReasonRulesChanged)
+
 // withRules calls try with a tenant's cached rules, and again if it has failed because they were outdated.
 func (c *Client) withRules(ctx context.Context, tenant string, try func(*messages.EncodingRules) error) error {
 	for tries := 1; ; tries++ {
 		rules := c.rules.get(tenant)
 		err := try(rules)
 		switch {
-		case tries == maxRuleTries && model.ReasonOf(err) == model.ReasonRulesChanged: // clients retry no conflict
-			return model.Errorf(model.CodeUnavailable, "put", "the encoding rules keep changing; try again").
-				With(model.DetailReason, model.ReasonRulesChanged)
+		case tries == maxRuleTries && model.ReasonOf(err) == model.ReasonRulesChanged:
+			return errRulesUnsettled
 		case err == nil || tries == maxRuleTries:
 			return err
 		case lacksKey(err): // the coordinator has not seen this write, so it could not check the rules
@@ -184,6 +187,11 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 	})
 	if failed != nil {
 		return nil, failed
+	}
+	for i, r := range replies {
+		if r.Error.GetDetails()[model.DetailReason] == model.ReasonRulesChanged && !overtaken(writes[i:], replies[i:]) {
+			r.Error = messages.FromError(errRulesUnsettled)
+		}
 	}
 	return replies, nil
 }
