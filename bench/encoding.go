@@ -58,7 +58,7 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 	weights := flags.String("weights", "", "`file` with at least --size bytes of trained bf16 weights")
 	flags.IntVar(&b.rounds, "rounds", minRounds, "turns of each form")
 	flags.IntVar(&b.clients, "clients", 1, "concurrent clients, each on another host")
-	flags.IntVar(&b.megabits, "mbit", 200, "rate of the links in the second table; 0: leave it out")
+	flags.IntVar(&b.megabits, "mbit", 0, "rate of the links; with a limit, only weights are measured")
 	flags.Var(&size, "size", "of each file")
 	err := parse(flags, arguments, "rounds", "clients")
 	if err != nil {
@@ -71,7 +71,13 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 	const coded = `"erasure":"4+2"`
 	const all = coded + `,"compress":true,"encrypt":true`
 	fmt.Fprintf(w, "%sfiles of %s, clients: %d; medians of %d rounds\n", machine(), &size, b.clients, b.rounds)
-	err = b.table(0, []*form{
+	if b.megabits > 0 {
+		return b.table([]*form{
+			{name: "weights, MinIO 4+2", port: minioPort, content: b.weights},
+			{name: "weights, all three, S3", port: s3Port, rule: all, content: b.weights},
+		})
+	}
+	return b.table([]*form{
 		{name: "MinIO 4+2", port: minioPort, content: b.random},
 		{name: "replicas, S3", port: s3Port, content: b.random},
 		{name: "4+2, S3", port: s3Port, rule: coded, content: b.random},
@@ -80,19 +86,12 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 		{name: "4+2, compressed, REST", rule: coded + `,"compress":true`, content: b.random},
 		{name: "weights, all three, REST", rule: all, content: b.weights},
 	})
-	if err != nil || b.megabits == 0 {
-		return err
-	}
-	return b.table(b.megabits, []*form{
-		{name: "weights, MinIO 4+2", port: minioPort, content: b.weights},
-		{name: "weights, all three, S3", port: s3Port, rule: all, content: b.weights},
-	})
 }
 
 // table measures forms by turns on new clusters. The first form is the reference.
-func (b *encodingBench) table(megabits int, forms []*form) error {
+func (b *encodingBench) table(forms []*form) error {
 	return inDirectory(b.dataDir, func(dir string) error {
-		b.dir, b.cluster, b.peers, b.up = dir, nil, nil, encodingNodes
+		b.dir, b.up = dir, encodingNodes
 		var err error
 		if b.network, err = procs.NewNetwork(encodingNodes, procs.Path{}); err != nil {
 			return err
@@ -100,8 +99,8 @@ func (b *encodingBench) table(megabits int, forms []*form) error {
 		defer b.network.Close()
 		defer b.keepHosts(0)
 		links := "unlimited links"
-		if err = b.start(); err == nil && megabits > 0 {
-			links, err = fmt.Sprintf("links of %d Mbit/s", megabits), b.network.Limit(megabits)
+		if err = b.start(); err == nil && b.megabits > 0 {
+			links, err = fmt.Sprintf("links of %d Mbit/s", b.megabits), b.network.Limit(b.megabits)
 		}
 		for i := 0; i < len(forms) && err == nil; i++ {
 			forms[i].bucket = fmt.Sprint("/form", i)

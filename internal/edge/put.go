@@ -113,6 +113,7 @@ type putting struct {
 	flightBytes int
 	hashed      chan struct{} // of the newest part, or nil
 	activeAt    time.Time     // when the gateway last heard of the upload
+	openedAt    time.Time
 	finished    bool
 }
 

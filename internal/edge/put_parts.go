@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -29,7 +30,22 @@ func (p *putting) partClass(offset int64) int {
 	case size <= model.MaxExtentBytes || p.client.singleNode.Load():
 		return classFor(size - offset)
 	}
-	return min(max(leastPartClass, classFor(min(offset, size/4))), classFor(size-offset))
+	return min(max(leastPartClass, classFor(min(offset, size/4, p.smoothBytes()))), classFor(size-offset))
+}
+
+// A coded part leaves on many connections at the same time. That burst fills the queue of the node's link, which delays
+// the acknowledgements to the client. So such a part holds what arrives in about burstTime, and at least burstBytes.
+const (
+	burstTime  = 80 * time.Millisecond
+	burstBytes = 2 << 20
+)
+
+// smoothBytes limits the next part by the rate of the upload so far.
+func (p *putting) smoothBytes() int64 {
+	if p.file.Erasure == 0 {
+		return model.MaxExtentBytes
+	}
+	return max(burstBytes, p.size/int64(1+p.client.cfg.Now().Sub(p.openedAt)/burstTime))
 }
 
 // awaitTurn waits until the node's backlog has room for the next part.
@@ -116,6 +132,7 @@ func (p *putting) open(ctx context.Context) error {
 			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 		if err == nil {
 			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+			p.openedAt = p.activeAt
 			p.client.singleNode.Store(r.SingleNode)
 		}
 		return err

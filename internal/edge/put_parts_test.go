@@ -153,3 +153,15 @@ func TestPut_ASlowUploadDoesNotBecomeIdle(t *testing.T) {
 	assert.EqualValues(t, 2, g.opens.Load(), "before its first part it is opened again")
 	assert.Equal(t, 7, g.parts()[0], "later it sends what has arrived")
 }
+
+func TestPut_CodedPartsFollowTheRateOfTheClient(t *testing.T) {
+	now := time.Now()
+	p := &putting{
+		client: New(Config{Now: func() time.Time { return now }}), req: &model.PutRequest{Size: 1 << 30},
+		file: &messages.FileAttributes{Erasure: uint32(model.SchemeOf(4, 2))}, size: 100 << 20,
+	}
+	for took, bytes := range map[time.Duration]int{0: 8 << 20, 2 * time.Second: 4 << 20, time.Hour: 2 << 20} {
+		p.openedAt = now.Add(-took)
+		assert.Equal(t, bytes, classes[p.partClass(p.size)], "after %v", took)
+	}
+}

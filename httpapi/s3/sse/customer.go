@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"slices"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
@@ -52,7 +53,7 @@ func mac(key *[32]byte, purpose string, inputs ...[]byte) []byte {
 func newVerifier(key *[32]byte) []byte {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails (crypto/rand)
-	return append(salt, mac(key, "verifier", salt)...)
+	return slices.Concat(salt, mac(key, "verifier", salt))
 }
 
 // checkKey returns an error unless key, which may be nil, is the customer's key of an object.
