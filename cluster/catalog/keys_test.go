@@ -172,3 +172,12 @@ func TestReplaceRecord_KeepsTheCopiesAfterALicenceHasExpired(t *testing.T) {
 	r.refusesFor("fewer_copies", replaceRecord(r.liveRecords(mirrored)[0].Extent, withKey(11, r.extent(single, 10))))
 	r.mustDo(replaceRecord(r.liveRecords(single)[0].Extent, withKey(11, r.extent(single, 10))))
 }
+
+func TestChangeKey_RetiresNothingBeforeTheScanOfARecovery(t *testing.T) {
+	r, sealed := sealedRig(t)
+	r.mustDo(activateKey(1, 11))
+	r.mustDo(activateKey(2, 12))
+	r.mustDo(recoverTo(2))
+	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
+	r.refusesFor("key_in_use", retireKey(11))
+}

@@ -83,17 +83,21 @@ func Check(set *messages.SetEncoding) error {
 }
 
 // CheckWriter returns permission_denied if a command needs an admin, because it removes or overrides the encryption of
-// a rule. S3 may remove a rule that it has created.
+// a rule, or its named key. S3 may change a rule that it has created.
 func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) error {
-	old := At(rules, set.Rule.Prefix)
-	if !set.Remove && !set.OnlyEncryption {
+	old, encrypts := At(rules, set.Rule.Prefix), set.Rule.Encrypt && !set.Remove
+	if set.OnlyEncryption && old.GetInherits() {
+		rules, old = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old }),
+			nil
+	}
+	if encrypts || !set.Remove && !set.OnlyEncryption {
 		old = longest(rules, set.Rule.Prefix)
 	}
-	if !old.GetEncrypt() || set.Rule.Encrypt && !set.Remove || set.OnlyEncryption && old.Inherits {
+	if !old.GetEncrypt() || encrypts && (old.KeyName == "" || old.KeyName == set.Rule.KeyName) {
 		return nil
 	}
 	return model.Errorf(model.CodePermissionDenied, "set encoding rule",
-		"the rule of %s requires encryption; removing or overriding that needs the role admin", old.Prefix).
+		"the rule of %s requires encryption; removing or overriding that or its key needs the role admin", old.Prefix).
 		With("needed_role", string(model.RoleAdmin))
 }
 

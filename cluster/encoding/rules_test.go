@@ -71,3 +71,17 @@ func TestCheck_RejectsMalformedRules(t *testing.T) {
 	assert.Error(t, encoding.Check(nil))
 	assert.NoError(t, encoding.Check(command("/ 4+2 compress encrypt key=k")))
 }
+
+func TestCheckWriter_KeepsTheNamedKeyOfARule(t *testing.T) {
+	var rules []*messages.EncodingRule
+	for _, text := range []string{"/ encrypt", "/pay encrypt key=a", "/pay2/ s3 encrypt key=a",
+		"/b/ s3 encrypt key=a"} {
+		rules = encoding.After(rules, command(text)).Rules
+	}
+	for text, allowed := range map[string]bool{
+		"/x/ encrypt key=b": true, "/pay/ 4+2 encrypt key=a": true, "/b/ s3 encrypt key=b": true,
+		"/pay encrypt": false, "/pay/x encrypt key=b": false, "/pay/ s3 encrypt": false, "/pay2/ s3 encrypt": false,
+	} {
+		assert.Equal(t, allowed, encoding.CheckWriter(rules, command(text)) == nil, text)
+	}
+}

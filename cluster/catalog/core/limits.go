@@ -14,8 +14,8 @@ const (
 	MaxSessionsPerIncarnation = 16
 	// MaxUploadsPerSession limits the number of in-progress uploads per gateway.
 	MaxUploadsPerSession = 4_096
-	// MaxUploadExtents bounds one upload: enough for MaxContentBytes in pieces of 2 MiB.
-	MaxUploadExtents = 5 << 19
+	// MaxUploadExtents bounds one upload: enough for MaxContentBytes in pieces of 2 MiB, and some smaller ones.
+	MaxUploadExtents = 6 << 19
 	// MaxRecordBytes bounds one record in a volume.
 	MaxRecordBytes = 64 << 20
 	// MaxVolumeBytes bounds every offset in a volume file.

@@ -22,7 +22,8 @@ func (c *State) ChangeKey(e core.Entry, m *messages.ChangeKey) *messages.Command
 	}
 	// The totals of the volumes lag within a batch, so this reads their rows.
 	for _, volume := range c.VolumeByID { // any match: the order does not matter
-		if slices.ContainsFunc(volume.Row.Encrypted, func(k *messages.ContentByKey) bool { return k.Key == v.Id }) {
+		if volume.Row.AwaitsScan() || // its unknown records may have any key
+			slices.ContainsFunc(volume.Row.Encrypted, func(k *messages.ContentByKey) bool { return k.Key == v.Id }) {
 			return refusal.New("key_in_use", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 		}
 	}
