@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -47,6 +48,8 @@ func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInf
 	if err := checkFormat("the connecting node", header); err != nil {
 		from, _ := peer.FromContext(stream.Context())
 		n.countDrop(&n.counters.RefusedFrames, from.Addr.String(), err.Error())
+		// Wait for the first message. A peer that is rejected while it sends that gets io.EOF instead of the cause.
+		_ = stream.RecvMsg(&remote.RemoteMessage{})
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	<-n.started // a peer's watch would be answered through n.remote
