@@ -30,6 +30,7 @@ const (
 	PinKind_PIN_DOWNLOAD         PinKind = 1
 	PinKind_PIN_LINK             PinKind = 2
 	PinKind_PIN_BACKUP           PinKind = 3
+	PinKind_PIN_REPLAY           PinKind = 4
 )
 
 // Enum value maps for PinKind.
@@ -39,12 +40,14 @@ var (
 		1: "PIN_DOWNLOAD",
 		2: "PIN_LINK",
 		3: "PIN_BACKUP",
+		4: "PIN_REPLAY",
 	}
 	PinKind_value = map[string]int32{
 		"PIN_KIND_UNSPECIFIED": 0,
 		"PIN_DOWNLOAD":         1,
 		"PIN_LINK":             2,
 		"PIN_BACKUP":           3,
+		"PIN_REPLAY":           4,
 	}
 )
 
@@ -553,13 +556,15 @@ const file_messages_space_proto_rawDesc = "" +
 	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18\x06 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04path\x18\a \x01(\tR\x04path*S\n" +
+	"\x04path\x18\a \x01(\tR\x04path*c\n" +
 	"\aPinKind\x12\x18\n" +
 	"\x14PIN_KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPIN_DOWNLOAD\x10\x01\x12\f\n" +
 	"\bPIN_LINK\x10\x02\x12\x0e\n" +
 	"\n" +
-	"PIN_BACKUP\x10\x03B\x12Z\x10tiercel/messagesb\x06proto3"
+	"PIN_BACKUP\x10\x03\x12\x0e\n" +
+	"\n" +
+	"PIN_REPLAY\x10\x04B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_space_proto_rawDescOnce sync.Once

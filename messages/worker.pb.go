@@ -2955,6 +2955,7 @@ type ReadExtentReply struct {
 	Tenant string                 `protobuf:"bytes,120,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path   string                 `protobuf:"bytes,121,opt,name=path,proto3" json:"path,omitempty"`
 	Part   uint32                 `protobuf:"varint,122,opt,name=part,proto3" json:"part,omitempty"`
+	CopyOf *Extent                `protobuf:"bytes,123,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"` // as PutFile.found_copy_of
 	// Of a fragment, as in erasure.Piece.
 	BlockChecksums []byte   `protobuf:"bytes,5,opt,name=block_checksums,json=blockChecksums,proto3" json:"block_checksums,omitempty"`
 	DamagedBlocks  []uint32 `protobuf:"varint,6,rep,packed,name=damaged_blocks,json=damagedBlocks,proto3" json:"damaged_blocks,omitempty"`
@@ -3041,6 +3042,13 @@ func (x *ReadExtentReply) GetPart() uint32 {
 	return 0
 }
 
+func (x *ReadExtentReply) GetCopyOf() *Extent {
+	if x != nil {
+		return x.CopyOf
+	}
+	return nil
+}
+
 func (x *ReadExtentReply) GetBlockChecksums() []byte {
 	if x != nil {
 		return x.BlockChecksums
@@ -3069,6 +3077,7 @@ type CopyRecord struct {
 	// If the record is in a coded volume, it is read from these holders, the best first. source is only echoed.
 	Erasure       uint32            `protobuf:"varint,8,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	Holders       []*FragmentHolder `protobuf:"bytes,9,rep,name=holders,proto3" json:"holders,omitempty"`
+	KeepOriginal  bool              `protobuf:"varint,10,opt,name=keep_original,json=keepOriginal,proto3" json:"keep_original,omitempty"` // if the record is a copy itself, the new one names the same original
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3164,6 +3173,13 @@ func (x *CopyRecord) GetHolders() []*FragmentHolder {
 		return x.Holders
 	}
 	return nil
+}
+
+func (x *CopyRecord) GetKeepOriginal() bool {
+	if x != nil {
+		return x.KeepOriginal
+	}
+	return false
 }
 
 type CopyRecordReply struct {
@@ -3788,7 +3804,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x05aside\x18\x05 \x01(\bR\x05aside\x12\x1b\n" +
 	"\twith_name\x18x \x01(\bR\bwithName\x12\x1f\n" +
 	"\bfragment\x18\x06 \x01(\rH\x00R\bfragment\x88\x01\x01B\v\n" +
-	"\t_fragment\"\x9e\x02\n" +
+	"\t_fragment\"\xcb\x02\n" +
 	"\x0fReadExtentReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12'\n" +
@@ -3796,9 +3812,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
-	"\x04part\x18z \x01(\rR\x04part\x12'\n" +
+	"\x04part\x18z \x01(\rR\x04part\x12+\n" +
+	"\acopy_of\x18{ \x01(\v2\x12.tiercel.v1.ExtentR\x06copyOf\x12'\n" +
 	"\x0fblock_checksums\x18\x05 \x01(\fR\x0eblockChecksums\x12%\n" +
-	"\x0edamaged_blocks\x18\x06 \x03(\rR\rdamagedBlocks\"\xb0\x02\n" +
+	"\x0edamaged_blocks\x18\x06 \x03(\rR\rdamagedBlocks\"\xd5\x02\n" +
 	"\n" +
 	"CopyRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
@@ -3811,7 +3828,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12\x18\n" +
 	"\aerasure\x18\b \x01(\rR\aerasure\x124\n" +
-	"\aholders\x18\t \x03(\v2\x1a.tiercel.v1.FragmentHolderR\aholders\"\xe1\x01\n" +
+	"\aholders\x18\t \x03(\v2\x1a.tiercel.v1.FragmentHolderR\aholders\x12#\n" +
+	"\rkeep_original\x18\n" +
+	" \x01(\bR\fkeepOriginal\"\xe1\x01\n" +
 	"\x0fCopyRecordReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12'\n" +
@@ -3946,19 +3965,20 @@ var file_messages_worker_proto_depIdxs = []int32{
 	44, // 44: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
 	40, // 45: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
 	43, // 46: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	40, // 47: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	44, // 48: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	46, // 49: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
-	40, // 50: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	43, // 51: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	44, // 52: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	44, // 53: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	44, // 54: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	44, // 47: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
+	40, // 48: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	44, // 49: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	46, // 50: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
+	40, // 51: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	43, // 52: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	44, // 53: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	44, // 54: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	44, // 55: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }
