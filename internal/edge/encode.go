@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"slices"
 
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
@@ -13,47 +12,59 @@ import (
 	"tiercel/store/codec"
 )
 
-// maxRuleTries limits how often a write is sent while its tenant's encoding rules keep changing.
+// maxRuleTries limits how often a write is sent. A third try is needed only if the encryption of its own path changes.
 const maxRuleTries = 4
 
-// errRulesUnsettled replaces the coordinator's conflict, which clients would not retry.
-var errRulesUnsettled error = model.Errorf(model.CodeUnavailable, "put", "the encoding rules keep changing; try again").
-	With(model.DetailReason, model.ReasonRulesChanged)
+// writeRules are the encoding rules that a write applies.
+type writeRules struct {
+	*messages.EncodingRules
+	// confirmed: they were current at some time after the write began. The coordinator need not check them, so later
+	// changes cannot reject the write, however long it waits.
+	confirmed bool
+}
 
-// withRules calls try with a tenant's cached rules, and again if it has failed because they were outdated.
-func (c *Client) withRules(ctx context.Context, tenant string, try func(*messages.EncodingRules) error) error {
+func (c *Client) cachedRules(tenant string) writeRules {
+	return writeRules{EncodingRules: c.rules.get(tenant)}
+}
+
+// withRules calls try with a tenant's cached rules. If they may have caused a failure, it retries with confirmed ones.
+func (c *Client) withRules(ctx context.Context, tenant string, try func(writeRules) error) error {
+	rules := c.cachedRules(tenant)
 	for tries := 1; ; tries++ {
-		rules := c.rules.get(tenant)
 		err := try(rules)
-		switch {
-		case tries == maxRuleTries && model.ReasonOf(err) == model.ReasonRulesChanged:
-			return errRulesUnsettled
-		case err == nil || tries == maxRuleTries:
-			return err
-		case lacksKey(err): // the coordinator has not seen this write, so it could not check the rules
-			_, unknown := c.EncodingRules(ctx, tenant)
-			if unknown != nil || c.rules.get(tenant).GetVersion() == rules.GetVersion() {
-				return err
-			}
-		case !c.rulesChanged(ctx, tenant, err):
+		if err == nil || tries == maxRuleTries || !dependsOnRules(model.ReasonOf(err)) {
 			return err
 		}
+		current, unknown := c.rulesAfter(ctx, tenant, err)
+		switch {
+		case lacksKey(model.ReasonOf(err)) && (unknown != nil || current.GetVersion() == rules.GetVersion()):
+			return err
+		case unknown != nil:
+			return unknown
+		}
+		rules = writeRules{current, true}
 	}
 }
 
-func lacksKey(err error) bool {
-	return model.ReasonOf(err) == model.ReasonNoKey || model.ReasonOf(err) == model.ReasonKeyMissing
+func lacksKey(reason string) bool {
+	return reason == model.ReasonNoKey || reason == model.ReasonKeyMissing
+}
+
+// dependsOnRules reports whether a write that failed for a reason has stored nothing, and may succeed under newer
+// rules.
+func dependsOnRules(reason string) bool {
+	return reason == model.ReasonRulesChanged || reason == model.ReasonEncryptionRequired || lacksKey(reason)
 }
 
 // applyRule sets the attributes that follow from the rule of a file, and returns how its content is encoded. Of req it
 // reads only FinalPath, Encryption, Inherited and Stored.
 func (c *Client) applyRule(
-	ctx context.Context, rules *messages.EncodingRules, req *model.PutRequest, file *messages.FileAttributes,
+	ctx context.Context, rules writeRules, req *model.PutRequest, file *messages.FileAttributes,
 ) (o codec.Options, err error) {
 	rule, e := encoding.For(rules.GetRules(), cmp.Or(req.FinalPath, file.Path)), req.Encryption
-	file.Erasure, file.RulesVersion = rule.GetErasure(), &noRules.Version
-	if rules != nil {
-		file.RulesVersion = &rules.Version
+	file.Erasure, file.RulesVersion = rule.GetErasure(), nil
+	if !rules.confirmed {
+		file.RulesVersion = &cmp.Or(rules.EncodingRules, &noRules).Version
 	}
 	switch {
 	case e.Mode != model.NotEncrypted || len(req.Stored) > 0:
@@ -109,7 +120,7 @@ type write struct {
 }
 
 // encodeWrite makes w.put follow the rules.
-func (c *Client) encodeWrite(ctx context.Context, rules *messages.EncodingRules, w *write) error {
+func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) error {
 	if w.sent {
 		w.put = &messages.Put{
 			File: new(messages.FileAttributes).CopyFrom(w.put.File), Body: w.put.Body, Encoding: w.put.Encoding,
@@ -136,7 +147,7 @@ func (c *Client) encodeWrite(ctx context.Context, rules *messages.EncodingRules,
 // putWhole stores a file whose content is in p.buf, and gives up that buffer.
 func (p *putting) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
 	w := write{req: p.req, put: &messages.Put{File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey}}
-	err = p.client.withRules(ctx, p.req.Tenant, func(rules *messages.EncodingRules) (err error) {
+	err = p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
 		if err := p.client.encodeWrite(ctx, rules, &w); err != nil {
 			return err
 		}
@@ -155,7 +166,10 @@ func (p *putting) putWhole(ctx context.Context) (reply *messages.PutReply, err e
 // putAll stores files of one tenant with one message, and returns a reply for each, or the error of all.
 func (c *Client) putAll(ctx context.Context, writes []write) (replies []*messages.PutReply, failed error) {
 	replies = make([]*messages.PutReply, len(writes))
-	_ = c.withRules(ctx, writes[0].put.File.Tenant, func(rules *messages.EncodingRules) error { // replies have errors
+	last := c.withRules(ctx, writes[0].put.File.Tenant, func(rules writeRules) error {
+		if !rules.confirmed && repeatsPath(writes) {
+			return errUnconfirmed
+		}
 		first, sent := replies[0] == nil, make([]int, 0, len(writes))
 		msg := &messages.PutBatch{Header: &messages.Header{}, Items: make([]*messages.Put, 0, len(writes))}
 		for i := range writes {
@@ -180,20 +194,44 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 			}
 			replies[i], writes[i].borrowed = outcomes[n], writes[i].borrowed || outcomes[n].BodyHeld
 		}
-		if i := slices.IndexFunc(replies, blamesRules); i >= 0 {
-			return replies[i].Error.Err("put")
-		}
-		return nil
+		return retryCause(writes, replies)
 	})
-	if failed != nil {
-		return nil, failed
+	if failed != nil || replies[0] == nil {
+		return nil, cmp.Or(failed, last)
 	}
-	for i, r := range replies {
-		if r.Error.GetDetails()[model.DetailReason] == model.ReasonRulesChanged && !overtaken(writes[i:], replies[i:]) {
-			r.Error = messages.FromError(errRulesUnsettled)
+	for _, r := range replies {
+		if last != nil && reasonOf(r) == model.ReasonRulesChanged { // the current rules could not be read
+			r.Error = messages.FromError(last)
 		}
 	}
 	return replies, nil
+}
+
+// errUnconfirmed asks withRules for confirmed rules.
+var errUnconfirmed error = model.Errorf(model.CodeUnavailable, "put", "the encoding rules are not confirmed").
+	With(model.DetailReason, model.ReasonRulesChanged)
+
+// repeatsPath reports whether two writes have the same path. If only the first were rejected, it could not be retried.
+func repeatsPath(writes []write) bool {
+	paths := make(map[string]struct{}, len(writes))
+	for i := range writes {
+		paths[writes[i].put.File.Path] = struct{}{}
+	}
+	return len(paths) < len(writes)
+}
+
+// retryCause returns the error of a write that newer rules may help, or nil. It prefers a rejection to a missing key,
+// after which withRules may give up.
+func retryCause(writes []write, replies []*messages.PutReply) (err error) {
+	for i, r := range replies {
+		if blamesRules(r) && !overtaken(writes[i:], replies[i:]) {
+			err = r.Error.Err("put")
+			if !lacksKey(reasonOf(r)) {
+				break
+			}
+		}
+	}
+	return err
 }
 
 // sendBatch returns one reply for each item, or an error.
@@ -208,14 +246,9 @@ func (c *Client) sendBatch(ctx context.Context, msg *messages.PutBatch) ([]*mess
 	return r.GetItems(), err
 }
 
-// blamesRules reports whether a write has stored nothing, and may succeed under newer rules.
-func blamesRules(r *messages.PutReply) bool {
-	switch r.Error.GetDetails()[model.DetailReason] {
-	case model.ReasonRulesChanged, model.ReasonEncryptionRequired, model.ReasonNoKey, model.ReasonKeyMissing:
-		return true
-	}
-	return false
-}
+func reasonOf(r *messages.PutReply) string { return r.Error.GetDetails()[model.DetailReason] }
+
+func blamesRules(r *messages.PutReply) bool { return dependsOnRules(reasonOf(r)) }
 
 // overtaken reports whether a later write may have stored the path of the first. A retry would reverse their order.
 func overtaken(writes []write, replies []*messages.PutReply) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -59,7 +60,7 @@ type recordRig struct {
 	parts          map[uint64]*messages.Extent
 	files          map[string]*messages.FileRow
 	last           *messages.FileAttributes
-	rejectNext     bool // as if the rules had changed
+	rejections     int // of the next checks of a version, as if other rules kept changing
 	trips, fetched int
 }
 
@@ -122,10 +123,10 @@ func (r *recordRig) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (p
 }
 
 func (r *recordRig) checkRules(f *messages.FileAttributes) *messages.Error {
-	if *f.RulesVersion == r.current.GetVersion() && !r.rejectNext {
+	if f.RulesVersion == nil || *f.RulesVersion == r.current.GetVersion() && r.rejections <= 0 {
 		return nil
 	}
-	r.rejectNext = false
+	r.rejections--
 	return because(model.CodeConflict, model.ReasonRulesChanged)
 }
 
@@ -304,6 +305,24 @@ func TestEncode_FollowsRulesThatHaveJustChanged(t *testing.T) {
 	}
 }
 
+func TestPut_SucceedsWhileTheRulesKeepChanging(t *testing.T) {
+	r := newRecordRig(t)
+	r.setRule(&messages.EncodingRule{Encrypt: true})
+	r.rejections = 1000
+	for _, size := range []int{100, parallelDigestBytes} { // one message; an upload
+		r.store(model.PutRequest{Path: "/r/a", Digest: crc32.NewIEEE()}, uneven(size))
+		r.expect(t.Context(), "/r/a", uneven(size), 10)
+	}
+	unknown := &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: "unknown"}
+	replies, err := r.PutGroup(t.Context(), []*messages.Put{
+		{Body: []byte("b"), File: &messages.FileAttributes{Path: "/r/b", Encryption: unknown}},
+		{Body: []byte("c"), File: &messages.FileAttributes{Path: "/r/c", Crc32C: crc32c([]byte("c"))}},
+	})
+	require.NoError(t, err)
+	require.Nil(t, replies[1].Error)
+	r.expect(t.Context(), "/r/c", []byte("c"), 10)
+}
+
 func TestPutGroup_FailsSingleFilesAndKeepsTheOrderOfAPath(t *testing.T) {
 	r := newRecordRig(t)
 	item := func(path, text, key string) *messages.Put {
@@ -312,11 +331,11 @@ func TestPutGroup_FailsSingleFilesAndKeepsTheOrderOfAPath(t *testing.T) {
 			Encryption: &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: key},
 		}}
 	}
-	r.rejectNext = true
+	r.rejections = 1
 	replies, err := r.PutGroup(t.Context(),
 		[]*messages.Put{item("/a", "old", "hr"), item("/b", "x", "unknown"), item("/a", "new", "hr")})
 	require.NoError(t, err)
-	assert.NotNil(t, replies[0].Error)
+	assert.Nil(t, replies[0].Error)
 	assert.Equal(t, model.ReasonNoKey, model.ReasonOf(replies[1].Error.Err("put")))
 	r.expect(t.Context(), "/a", []byte("new"), 11)
 }

@@ -53,7 +53,7 @@ type UnreadableFile struct {
 // rule. No file changes its version. The first step has an empty cursor, and any step may be repeated.
 func (c *Client) Rewrite(ctx context.Context, cursor string) (out Rewritten, err error) {
 	for range maxRewriteTries {
-		r := &rewriting{client: c, out: &out, slots: make(chan struct{}, rewritesInFlight)}
+		r := &rewriting{client: c, out: &out}
 		if err = r.page(ctx, cursor); model.CodeOf(err) != model.CodeConflict {
 			return out, err
 		}
@@ -64,8 +64,7 @@ func (c *Client) Rewrite(ctx context.Context, cursor string) (out Rewritten, err
 // rewriting is one try of a page.
 type rewriting struct {
 	client  *Client
-	slots   chan struct{}
-	running sync.WaitGroup
+	running []chan struct{} // oldest first; each is closed when its work ends
 
 	mu     sync.Mutex
 	out    *Rewritten
@@ -102,7 +101,7 @@ func (r *rewriting) page(ctx context.Context, cursor string) error {
 			r.start(func() error { return r.mark(ctx, f) })
 		}
 	}
-	r.running.Wait()
+	r.await(0)
 	return r.err
 }
 
@@ -130,7 +129,7 @@ func (r *rewriting) records(ctx context.Context, files []*messages.FileRecords) 
 	for _, job := range jobs {
 		r.start(func() error { return r.record(ctx, job) })
 	}
-	r.running.Wait()
+	r.await(0)
 	return r.err
 }
 
@@ -143,12 +142,21 @@ type rewriteJob struct {
 }
 
 func (r *rewriting) start(do func() error) {
-	r.slots <- struct{}{}
-	r.running.Go(func() {
+	r.await(rewritesInFlight - 1)
+	done := make(chan struct{})
+	r.running = append(r.running, done)
+	r.client.fetcher.Env().Go(func() {
 		err := do()
 		r.update(func() { r.err = cmp.Or(r.err, err) })
-		<-r.slots
+		close(done)
 	})
+}
+
+// await waits until no more than limit functions are running.
+func (r *rewriting) await(limit int) {
+	for ; len(r.running) > limit; r.running = r.running[1:] {
+		_ = r.client.fetcher.Env().Wait(context.Background(), r.running[0]) // only a context can fail it
+	}
 }
 
 func (r *rewriting) update(change func()) {

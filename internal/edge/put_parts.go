@@ -124,7 +124,7 @@ func (p *putting) renew(ctx context.Context) error {
 
 // open begins an upload. Without a master it waits for one.
 func (p *putting) open(ctx context.Context) error {
-	return p.client.withRules(ctx, p.req.Tenant, func(rules *messages.EncodingRules) (err error) {
+	return p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
 		if p.options, err = p.client.applyRule(ctx, rules, p.req, p.file); err != nil {
 			return err
 		}

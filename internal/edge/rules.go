@@ -52,30 +52,31 @@ func (r *ruleCache) put(tenant string, rules *messages.EncodingRules) {
 	}
 }
 
-// rulesChanged reports whether a write has failed because of outdated rules, and they have been refreshed. The caller
-// must limit its retries.
-func (c *Client) rulesChanged(ctx context.Context, tenant string, err error) bool {
-	if reason := model.ReasonOf(err); reason != model.ReasonRulesChanged && reason != model.ReasonEncryptionRequired {
-		return false
+// rulesAfter returns rules that are at least as new as those that were current when a write failed with cause.
+func (c *Client) rulesAfter(ctx context.Context, tenant string, cause error) (*messages.EncodingRules, error) {
+	if cached := c.rules.get(tenant); encoding.IsCurrent(cached.GetVersion(), cause) {
+		return cached, nil // another write has refreshed them
 	}
-	for done := make(chan struct{}); ; {
-		if encoding.IsCurrent(c.rules.get(tenant).GetVersion(), err) {
-			return true // another write has refreshed them
-		}
-		if c.rules.refreshing.CompareAndSwap(nil, &done) {
-			break
-		}
-		if other := c.rules.refreshing.Load(); other != nil && c.fetcher.Env().Wait(ctx, *other) != nil {
-			return false
-		}
+	// A change rejects many writes at once. They wait for one read, and read for themselves only if it did not help.
+	done := make(chan struct{})
+	if c.rules.refreshing.CompareAndSwap(nil, &done) {
+		defer func() { close(*c.rules.refreshing.Swap(nil)) }()
+	} else if other := c.rules.refreshing.Load(); other != nil {
+		_ = c.fetcher.Env().Wait(ctx, *other) // if ctx has ended, the next request fails
 	}
-	defer func() { close(*c.rules.refreshing.Swap(nil)) }()
-	_, err = c.EncodingRules(ctx, tenant)
-	return err == nil
+	if cached := c.rules.get(tenant); encoding.IsCurrent(cached.GetVersion(), cause) {
+		return cached, nil
+	}
+	return c.readRules(ctx, tenant)
 }
 
 // EncodingRules returns the current encoding rules of a tenant, sorted by prefix. The caller must not change them.
 func (c *Client) EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error) {
+	rules, err := c.readRules(ctx, tenant)
+	return rules.GetRules(), err
+}
+
+func (c *Client) readRules(ctx context.Context, tenant string) (*messages.EncodingRules, error) {
 	page, err := c.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ENCODING, Tenant: tenant, Prefix: "/",
 	})
@@ -83,7 +84,7 @@ func (c *Client) EncodingRules(ctx context.Context, tenant string) ([]*messages.
 		return nil, err
 	}
 	c.rules.put(tenant, page.Encoding)
-	return page.Encoding.GetRules(), nil
+	return page.Encoding, nil
 }
 
 // SetEncoding sets or removes an encoding rule, and reports whether its prefix had one. It returns invalid_argument for

@@ -37,7 +37,7 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 func (p *putting) keepsKey(ctx context.Context, source *messages.FileRow) bool {
 	_, err := p.client.EncodingRules(ctx, p.req.Tenant)
 	if err == nil {
-		_, err = p.client.applyRule(ctx, p.client.rules.get(p.req.Tenant), p.req, p.file)
+		_, err = p.client.applyRule(ctx, p.client.cachedRules(p.req.Tenant), p.req, p.file)
 	}
 	return err == nil && !source.NeedsCustomerKey() && source.Encryption.Satisfies(p.file.Encryption)
 }
