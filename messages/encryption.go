@@ -19,3 +19,12 @@ func (x *Encryption) Request() model.Encryption {
 func (x *FileRow) NeedsCustomerKey() bool {
 	return model.EncryptionMode(x.GetEncryption().GetMode()) == model.WithCustomerKey
 }
+
+// VisibleCRC returns the CRC-32C that a client without a customer's key may see. It is 0 for a file that needs such a
+// key, because a checksum confirms a guess of the content.
+func (x *FileRow) VisibleCRC() uint32 {
+	if x.NeedsCustomerKey() {
+		return 0
+	}
+	return x.Crc32C
+}

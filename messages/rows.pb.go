@@ -3939,6 +3939,7 @@ type Settings struct {
 	ReadOnlyUsedShare            float64                `protobuf:"fixed64,11,opt,name=read_only_used_share,json=readOnlyUsedShare,proto3" json:"read_only_used_share,omitempty"`
 	CompactDeadShare             float64                `protobuf:"fixed64,12,opt,name=compact_dead_share,json=compactDeadShare,proto3" json:"compact_dead_share,omitempty"`
 	MergeBelowBytes              uint64                 `protobuf:"varint,13,opt,name=merge_below_bytes,json=mergeBelowBytes,proto3" json:"merge_below_bytes,omitempty"`
+	Purge                        bool                   `protobuf:"varint,94,opt,name=purge,proto3" json:"purge,omitempty"`
 	RebalanceSpread              float64                `protobuf:"fixed64,14,opt,name=rebalance_spread,json=rebalanceSpread,proto3" json:"rebalance_spread,omitempty"`
 	AutoRebalance                bool                   `protobuf:"varint,15,opt,name=auto_rebalance,json=autoRebalance,proto3" json:"auto_rebalance,omitempty"`
 	QuotaCountsCopies            bool                   `protobuf:"varint,51,opt,name=quota_counts_copies,json=quotaCountsCopies,proto3" json:"quota_counts_copies,omitempty"`
@@ -4069,6 +4070,13 @@ func (x *Settings) GetMergeBelowBytes() uint64 {
 		return x.MergeBelowBytes
 	}
 	return 0
+}
+
+func (x *Settings) GetPurge() bool {
+	if x != nil {
+		return x.Purge
+	}
+	return false
 }
 
 func (x *Settings) GetRebalanceSpread() float64 {
@@ -5504,7 +5512,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\x89\x1a\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xd1\x1b\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -5534,7 +5542,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x12compact_dead_share\x18\f \x01(\x01Bk\xe2\xf4\x18g\n" +
 	"\x15compaction.dead_share\x12IShare of deleted content at which a sealed volume is compacted; 0: never.\x1a\x030.3R\x10compactDeadShare\x12\x90\x01\n" +
 	"\x11merge_below_bytes\x18\r \x01(\x04Bd\xe2\xf4\x18`\n" +
-	"\x1ccompaction.merge_below_bytes\x126Sealed volumes smaller than this are merged; 0: never.\x1a\b67108864R\x0fmergeBelowBytes\x12\xbd\x01\n" +
+	"\x1ccompaction.merge_below_bytes\x126Sealed volumes smaller than this are merged; 0: never.\x1a\b67108864R\x0fmergeBelowBytes\x12\xc5\x01\n" +
+	"\x05purge\x18^ \x01(\bB\xae\x01\xe2\xf4\x18\xa9\x01\n" +
+	"\x10compaction.purge\x12\x94\x01Whether all content that was deleted or rewritten before the last change of the settings is removed from the disks, however little space that frees.R\x05purge\x12\xbd\x01\n" +
 	"\x10rebalance_spread\x18\x0e \x01(\x01B\x91\x01\xe2\xf4\x18\x8c\x01\n" +
 	"\x10rebalance.spread\x12qDifference between the used shares of the fullest and the emptiest worker that is worth a rebalance; more than 0.\x1a\x030.1 \x01R\x0frebalanceSpread\x12\xb8\x01\n" +
 	"\x0eauto_rebalance\x18\x0f \x01(\bB\x90\x01\xe2\xf4\x18\x8b\x01\n" +

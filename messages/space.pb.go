@@ -313,18 +313,19 @@ func (x *ReaderPin) GetBytes() uint64 {
 
 // SpaceReport is compaction's account of dead space. Bytes are those on disk, of all copies.
 type SpaceReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	DeadBytes     uint64                 `protobuf:"varint,1,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"`             // no file, version or upload refers to them
-	PinnedBytes   uint64                 `protobuf:"varint,2,opt,name=pinned_bytes,json=pinnedBytes,proto3" json:"pinned_bytes,omitempty"`       // the part of dead_bytes that pins hold
-	ByKind        []*SpaceReport_Pin     `protobuf:"bytes,3,rep,name=by_kind,json=byKind,proto3" json:"by_kind,omitempty"`                       // only kind and bytes; one for each PinKind, in order
-	Pins          []*SpaceReport_Pin     `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`                                         // the 16 largest
-	Reclaiming    bool                   `protobuf:"varint,5,opt,name=reclaiming,proto3" json:"reclaiming,omitempty"`                            // compaction or eviction is about to free space on a disk that is short of it
-	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                                  // log index of the rows that it was made from
-	Unpinning     bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                              // it would free space there if not for pins that may end within seconds
-	FreeableBytes uint64                 `protobuf:"varint,8,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"` // at most this much can be freed without an operator: by compaction, and by eviction
-	Squeezed      []string               `protobuf:"bytes,9,rep,name=squeezed,proto3" json:"squeezed,omitempty"`                                 // workers under the pressure Squeezed (cluster/compaction); not announced
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	DeadBytes       uint64                 `protobuf:"varint,1,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"`                          // no file, version or upload refers to them
+	PinnedBytes     uint64                 `protobuf:"varint,2,opt,name=pinned_bytes,json=pinnedBytes,proto3" json:"pinned_bytes,omitempty"`                    // the part of dead_bytes that pins hold
+	ByKind          []*SpaceReport_Pin     `protobuf:"bytes,3,rep,name=by_kind,json=byKind,proto3" json:"by_kind,omitempty"`                                    // only kind and bytes; one for each PinKind, in order
+	Pins            []*SpaceReport_Pin     `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`                                                      // the 16 largest
+	Reclaiming      bool                   `protobuf:"varint,5,opt,name=reclaiming,proto3" json:"reclaiming,omitempty"`                                         // compaction or eviction is about to free space on a disk that is short of it
+	Applied         uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                                               // log index of the rows that it was made from
+	Unpinning       bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                                           // it would free space there if not for pins that may end within seconds
+	FreeableBytes   uint64                 `protobuf:"varint,8,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"`              // at most this much can be freed without an operator: by compaction, and by eviction
+	Squeezed        []string               `protobuf:"bytes,9,rep,name=squeezed,proto3" json:"squeezed,omitempty"`                                              // workers under the pressure Squeezed (cluster/compaction); not announced
+	UnpurgedVolumes *uint64                `protobuf:"varint,10,opt,name=unpurged_volumes,json=unpurgedVolumes,proto3,oneof" json:"unpurged_volumes,omitempty"` // set while Settings.purge is
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SpaceReport) Reset() {
@@ -418,6 +419,13 @@ func (x *SpaceReport) GetSqueezed() []string {
 		return x.Squeezed
 	}
 	return nil
+}
+
+func (x *SpaceReport) GetUnpurgedVolumes() uint64 {
+	if x != nil && x.UnpurgedVolumes != nil {
+		return *x.UnpurgedVolumes
+	}
+	return 0
 }
 
 type SpaceReport_Pin struct {
@@ -535,7 +543,7 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
 	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\x12\x14\n" +
-	"\x05bytes\x18d \x01(\x04R\x05bytes\"\x8c\x04\n" +
+	"\x05bytes\x18d \x01(\x04R\x05bytes\"\xd1\x04\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +
@@ -548,7 +556,9 @@ const file_messages_space_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x1c\n" +
 	"\tunpinning\x18\a \x01(\bR\tunpinning\x12%\n" +
 	"\x0efreeable_bytes\x18\b \x01(\x04R\rfreeableBytes\x12\x1a\n" +
-	"\bsqueezed\x18\t \x03(\tR\bsqueezed\x1a\xb8\x01\n" +
+	"\bsqueezed\x18\t \x03(\tR\bsqueezed\x12.\n" +
+	"\x10unpurged_volumes\x18\n" +
+	" \x01(\x04H\x00R\x0funpurgedVolumes\x88\x01\x01\x1a\xb8\x01\n" +
 	"\x03Pin\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x0e\n" +
@@ -556,7 +566,8 @@ const file_messages_space_proto_rawDesc = "" +
 	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18\x06 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04path\x18\a \x01(\tR\x04path*c\n" +
+	"\x04path\x18\a \x01(\tR\x04pathB\x13\n" +
+	"\x11_unpurged_volumes*c\n" +
 	"\aPinKind\x12\x18\n" +
 	"\x14PIN_KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPIN_DOWNLOAD\x10\x01\x12\f\n" +
@@ -605,6 +616,7 @@ func file_messages_space_proto_init() {
 	if File_messages_space_proto != nil {
 		return
 	}
+	file_messages_space_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

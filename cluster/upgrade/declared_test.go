@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "16 10b9cadeedae0af2"
+const recordedSchema = "17 9a42089832b1ae52"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

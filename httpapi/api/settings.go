@@ -62,6 +62,9 @@ type ConfigCompaction struct {
 	DeadShare float64 `json:"dead_share"`
 	// Sealed volumes smaller than this are merged; 0: never.
 	MergeBelowBytes int64 `json:"merge_below_bytes"`
+	// Whether all content that was deleted or rewritten before the last change of the
+	// settings is removed from the disks, however little space that frees.
+	Purge bool `json:"purge"`
 }
 
 // ConfigRebalance has the settings below rebalance.

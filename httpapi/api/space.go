@@ -14,6 +14,8 @@ type StatusSpace struct {
 	// PinnedBytesByKind can add up to more than PinnedBytes, because several pins may hold the same bytes.
 	PinnedBytesByKind map[string]int64 `json:"pinned_bytes_by_kind"`
 	Pins              []Pin            `json:"pins"` // the 16 largest
+	// UnpurgedVolumes is set while the setting compaction.purge is. The purge is complete at 0.
+	UnpurgedVolumes *uint64 `json:"unpurged_volumes,omitempty"`
 }
 
 // Pin is a download, a link transfer or a backup that keeps deleted content on disk.
