@@ -7,24 +7,33 @@ import (
 	"tiercel/messages"
 )
 
-// A pooled buffer has a power of two bytes for content, and payloadSlack for the fields around it.
+// A pooled buffer has room for content, and slack for the fields around it. The sizes of the content are multiples of
+// payloadStep below largePayload, because caches keep such buffers, and powers of two from there.
 const (
-	leastPooledBytes = 1 << 20
-	payloadSlack     = 64 << 10
+	payloadStep, largePayload = 64 << 10, 1 << 20
+	smallSlack, largeSlack    = 8 << 10, 64 << 10
+	leastPooledBytes          = 2 * payloadStep
 )
 
-// payloadPools has the free buffers by the exponent of their size.
+// payloadPools has the free buffers by class.
 var payloadPools [bits.UintSize]sync.Pool
 
 // Payload is the memory of a message from another node. The content in the decoded message refers to it.
 type Payload []byte
 
-func payloadClass(bytes int) int { return bits.Len(uint(bytes - payloadSlack - 1)) }
+// payloadClass returns the smallest class with room for so many bytes, and its capacity.
+func payloadClass(bytes int) (class, capacity int) {
+	if class = (bytes - smallSlack + payloadStep - 1) / payloadStep; class*payloadStep < largePayload {
+		return class, class*payloadStep + smallSlack
+	}
+	class = bits.Len(uint(bytes - largeSlack - 1))
+	return class, 1<<class + largeSlack
+}
 
-// NewPayload returns an empty buffer for the payload of a message, which has that many bytes. Replicated batches use a
-// pool, because new memory costs more than receiving into it.
+// NewPayload returns an empty buffer for the payload of a message, which has that many bytes. Replicated batches and
+// the replies to reads use a pool, because new memory costs more than receiving into it.
 func NewPayload(e *messages.Envelope, bytes int) Payload {
-	if !e.Ordered {
+	if !e.Ordered && e.Type != "tiercel.v1.ReadExtentReply" {
 		return make(Payload, 0, bytes)
 	}
 	return PooledPayload(bytes)
@@ -35,11 +44,11 @@ func PooledPayload(bytes int) Payload {
 	if bytes < leastPooledBytes {
 		return make(Payload, 0, bytes)
 	}
-	class := payloadClass(bytes)
+	class, capacity := payloadClass(bytes)
 	if p, ok := payloadPools[class].Get().(*Payload); ok {
 		return (*p)[:0]
 	}
-	return make(Payload, 0, 1<<class+payloadSlack)
+	return make(Payload, 0, capacity)
 }
 
 // Payload returns the memory of the current message, or nil if that is from this node.
@@ -50,7 +59,7 @@ func (p Payload) Release() {
 	if cap(p) < leastPooledBytes {
 		return
 	}
-	if class := payloadClass(cap(p)); cap(p) == 1<<class+payloadSlack {
+	if class, capacity := payloadClass(cap(p)); cap(p) == capacity {
 		payloadPools[class].Put(new(p))
 	}
 }

@@ -62,10 +62,9 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		})
 		return
 	}
-	remote := ctx.Sender().GetAddress() != ctx.Self().Address
 	w.read(ctx, m.Header, func() proto.Message {
 		e := m.Extent
-		piece, err := readPiece(volumes, m, remote)
+		piece, err := readPiece(volumes, m)
 		var name volume.Record
 		if err == nil && m.WithName {
 			name, err = volumes.Header(model.VolumeID(e.GetVolume()), e.GetOffset())
@@ -78,11 +77,11 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 	})
 }
 
-func readPiece(volumes *volume.Store, m *messages.ReadExtent, remote bool) (p erasure.Piece, err error) {
+func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, err error) {
 	e, id := m.Extent, model.VolumeID(m.Extent.GetVolume())
 	at := volume.Placed{Offset: e.GetOffset(), RecordBytes: e.GetRecordBytes(), HeaderCRC: e.GetHeaderCrc32C()}
 	var buf []byte
-	if remote && m.To-m.From <= model.MaxBodyBytes { // the transport releases it
+	if m.To-m.From <= model.MaxBodyBytes { // the transport or a local requester releases it
 		buf = runtime.PooledPayload(int(m.To - m.From))
 	}
 	switch {

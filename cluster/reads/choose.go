@@ -3,6 +3,7 @@ package reads
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"tiercel/messages"
@@ -56,7 +57,7 @@ type Holder struct {
 	Estimate
 	Distance Distance
 	Standing Standing
-	Spare    bool          // it has parity, which costs decoding, so it is asked only if no equal holder has room
+	Spare    bool          // it has parity, which costs decoding, so it is asked only if the others are slow and full
 	InFlight int64         // cost of the unanswered requests
 	Quiet    time.Duration // for how long it has had requests in flight and answered none
 	Skipped  int           // requests that went to other holders since its last one
@@ -79,6 +80,10 @@ func (h Holder) DueForProbe(idle time.Duration) bool {
 	return h.InFlight == 0 && h.Skipped >= 16 && idle >= min(20*h.Latency, 5*time.Second)
 }
 
+// sparePace is the time for one request below which a holder is worth waiting for. At such rates the reader's processor
+// or link is the limit, and decoding would only add work.
+const sparePace = 15 * time.Millisecond
+
 // Choose returns the index of the holder for a request, or -1 if the request must wait for room in a window.
 //
 // It takes the nearest holders, unless they are several times slower than a farther one. Of these, all with about the
@@ -94,7 +99,10 @@ func Choose(holders []Holder, cost int64) int {
 			distance = min(distance, h.Distance)
 		}
 	}
-	eligible := func(h Holder) bool { return h.Standing == standing && h.Distance == distance && !h.onTrial() }
+	equal := func(h Holder) bool { return h.Standing == standing && h.Distance == distance }
+	fast := slices.ContainsFunc(holders,
+		func(h Holder) bool { return equal(h) && !h.Spare && h.pace(cost) < sparePace })
+	eligible := func(h Holder) bool { return equal(h) && !h.onTrial() && (!h.Spare || !fast) }
 	lowest := time.Duration(math.MaxInt64)
 	for _, h := range holders {
 		if eligible(h) {

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
@@ -127,25 +131,33 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 	return dst, unreadable(e, memberNodes(row), failed)
 }
 
+// owningAsker is an Asker that hands over the memory of replies, as live.Edge does.
+type owningAsker interface {
+	AskOwned(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, runtime.Payload, error)
+}
+
 // askWorker reads from the worker of a node. It implements fetch.Send.
-func (c *Client) askWorker(
-	ctx context.Context, node string, msg *messages.ReadExtent,
-) (*messages.ReadExtentReply, error) {
-	answer, err := c.cfg.Asker.Ask(ctx, c.cfg.Worker(model.NodeID(node)), msg)
-	if err != nil {
-		return nil, err
+func (c *Client) askWorker(ctx context.Context, node string, msg *messages.ReadExtent) (_ fetch.Reply, err error) {
+	var answer proto.Message
+	var memory runtime.Payload
+	worker := c.cfg.Worker(model.NodeID(node))
+	if asker, ok := c.cfg.Asker.(owningAsker); ok {
+		answer, memory, err = asker.AskOwned(ctx, worker, msg)
+	} else {
+		answer, err = c.cfg.Asker.Ask(ctx, worker, msg)
 	}
-	r, ok := answer.(*messages.ReadExtentReply)
-	switch {
+	switch r, ok := answer.(*messages.ReadExtentReply); {
+	case err != nil:
 	case !ok:
-		return nil, model.Errorf(model.CodeInternal, "read", "%s answered with a %T", node, answer)
+		err = model.Errorf(model.CodeInternal, "read", "%s answered with a %T", node, answer)
 	case r.Error != nil:
-		return nil, r.Error.Err("read")
+		err = r.Error.Err("read")
 	case uint64(len(r.Body)) != msg.To-msg.From:
-		return nil, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body),
-			msg.To-msg.From)
+		err = model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body), msg.To-msg.From)
+	default:
+		return fetch.Reply{ReadExtentReply: r, Memory: memory}, nil
 	}
-	return r, nil
+	return fetch.Reply{}, err
 }
 
 // ReadAside reads from any copy of a volume that a node still has, including copies in quarantine. It changes m.
@@ -153,7 +165,8 @@ func (c *Client) ReadAside(
 	ctx context.Context, node string, m *messages.ReadExtent,
 ) (*messages.ReadExtentReply, error) {
 	m.Header, m.Aside = &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, true
-	return c.askWorker(ctx, node, m)
+	r, err := c.askWorker(ctx, node, m)
+	return r.ReadExtentReply, err
 }
 
 // unreadable returns the error for an extent that no member could give. It is corrupt only if every copy was found to

@@ -176,11 +176,27 @@ func (r *Read) Done() bool {
 // Errors: corrupt if too many blocks of a stripe are damaged; unavailable, with the detail "workers", if holders that
 // failed for another reason might have enough.
 func (r *Read) Finish() error {
+	return r.FinishIn(func(bytes int) []byte { return make([]byte, bytes) })
+}
+
+// FinishIn is Finish with the caller's memory. allocate returns a buffer with at least that capacity.
+func (r *Read) FinishIn(allocate func(bytes int) []byte) error {
 	if useful, _ := r.lacking(0); useful != 0 {
 		return r.failure()
 	}
+	from, to := r.Range()
+	rebuilt := make([][]byte, r.scheme.Fragments())
 	for i, row := range r.rows {
 		if missing := row.wanted &^ row.present; missing != 0 {
+			for fragment := range rebuilt {
+				if !missing.has(fragment) {
+					continue
+				}
+				if rebuilt[fragment] == nil {
+					rebuilt[fragment] = allocate(int(to - from))
+				}
+				row.blocks[fragment] = rebuilt[fragment][i*BlockBytes : i*BlockBytes] // the library fills its capacity
+			}
 			if err := r.reconstruct(row.blocks, missing, r.first+i, r.checksums); err != nil {
 				return err
 			}
@@ -193,6 +209,9 @@ func (r *Read) Finish() error {
 	}
 	return nil
 }
+
+// Wants reports whether the read keeps pieces of a fragment after Finish.
+func (r *Read) Wants(fragment int) bool { return r.wanted.has(fragment) }
 
 // HeldBytes returns about how much memory the read keeps after Finish.
 func (r *Read) HeldBytes() int {

@@ -51,8 +51,9 @@ type pendingAsk struct {
 }
 
 type answer struct {
-	reply proto.Message
-	err   error
+	reply  proto.Message
+	memory runtime.Payload
+	err    error
 }
 
 func newEdge(n *Node) *Edge {
@@ -82,14 +83,22 @@ const NoActor = "no_actor"
 // unavailable when there is no such actor on this node or the node is stopping, deadline_exceeded when ctx ends or the
 // request makes no progress for the budget in its header. The request is then cancelled, but may have taken effect.
 func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
+	reply, _, err := e.AskOwned(ctx, to, msg)
+	return reply, err
+}
+
+// AskOwned is Ask, and also returns the memory of the reply's content, or nil. The caller may release it.
+func (e *Edge) AskOwned(
+	ctx context.Context, to *actor.PID, msg messages.Headed,
+) (proto.Message, runtime.Payload, error) {
 	const op = "ask an actor"
 	header := msg.GetHeader()
 	if header == nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
+		return nil, nil, model.Errorf(model.CodeInvalidArgument, op,
 			"the %s has no header to carry the request id", runtime.MessageName(msg))
 	}
 	if e.node.closing.Load() {
-		return nil, model.Errorf(model.CodeUnavailable, op,
+		return nil, nil, model.Errorf(model.CodeUnavailable, op,
 			"the node %s is stopping; ask another node", e.node.config.Node)
 	}
 	id := e.last.Add(1)
@@ -115,20 +124,20 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	e.post(to, &actor.MessageEnvelope{Message: msg, Sender: e.pid})
 	select {
 	case a := <-q.answer:
-		return a.reply, a.err
+		return a.reply, a.memory, a.err
 	case <-ctx.Done():
 	case <-overdue:
 	}
 	if e.take(id) == nil { // the reply is being delivered right now
 		a := <-q.answer
-		return a.reply, a.err
+		return a.reply, a.memory, a.err
 	}
 	if local {
 		e.node.system.Root.RequestWithCustomSender(to, &messages.Abandon{Request: id}, e.pid)
 	} else {
 		e.node.CancelBulk(to, e.pid, id)
 	}
-	return nil, model.Errorf(model.CodeDeadlineExceeded, op, "no answer from %s in time: %w", to.GetId(),
+	return nil, nil, model.Errorf(model.CodeDeadlineExceeded, op, "no answer from %s in time: %w", to.GetId(),
 		cmp.Or(ctx.Err(), context.DeadlineExceeded))
 }
 
@@ -188,7 +197,10 @@ func (e *Edge) take(id uint64) *pendingAsk {
 // SendUserMessage implements actor.Process: a reply arrives.
 func (e *Edge) SendUserMessage(_ *actor.PID, message any) {
 	_, msg, _ := actor.UnwrapEnvelope(message)
+	local, _ := msg.(*messages.ReadExtentReply)
+	memory := local.GetBody()
 	if envelope, ok := msg.(*messages.Envelope); ok {
+		memory = envelope.Payload
 		if msg = runtime.Open(e.node, envelope); msg == nil {
 			return
 		}
@@ -202,7 +214,7 @@ func (e *Edge) SendUserMessage(_ *actor.PID, message any) {
 		e.late.Add(1)
 		return
 	}
-	e.complete(reply.GetHeader().GetRequest(), answer{reply: reply})
+	e.complete(reply.GetHeader().GetRequest(), answer{reply: reply, memory: memory})
 }
 
 // onProgress restarts the timeouts of pending requests.

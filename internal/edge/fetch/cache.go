@@ -35,10 +35,14 @@ func (p *piece) ghost() ghost { return ghost{p.block, p.from, p.to} }
 func (c *cache) bytes() int64 { return c.cold.bytes + c.hot.bytes }
 
 func (p *piece) weight() int64 {
+	content, owned := cap(p.body), 0
 	if p.read != nil {
-		return int64(p.read.HeldBytes()) + entryBytes
+		content = p.read.HeldBytes()
 	}
-	return int64(cap(p.body)) + entryBytes
+	for _, memory := range p.memory {
+		owned += cap(memory)
+	}
+	return int64(max(content, owned)) + entryBytes
 }
 
 func (c *cache) add(p *piece) {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
-	"tiercel/messages"
 	"tiercel/store/erasure"
 )
 
@@ -70,7 +70,12 @@ func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
 	return true
 }
 
-func (l *lane) onFragment(a *attempt, r *messages.ReadExtentReply, err error) {
+func (l *lane) onFragment(a *attempt, r Reply, err error) {
+	if p := a.piece; p.read.Wants(int(a.holder.Fragment)) {
+		p.memory = append(p.memory, r.Memory)
+	} else {
+		p.scratch = append(p.scratch, r.Memory)
+	}
 	a.piece.read.Deliver(a.index,
 		erasure.Piece{Data: r.GetBody(), Damaged: r.GetDamagedBlocks(), Checksums: r.GetBlockChecksums()}, err)
 	l.end(a)
@@ -80,7 +85,11 @@ func (l *lane) onFragment(a *attempt, r *messages.ReadExtentReply, err error) {
 // decode completes a coded piece. It runs without the mutex.
 func (f *Fetcher) decode(p *piece) {
 	var body []byte
-	err := p.read.Finish()
+	err := p.read.FinishIn(func(bytes int) []byte {
+		p.memory = append(p.memory, runtime.PooledPayload(bytes))
+		return p.memory[len(p.memory)-1]
+	})
+	p.scratch.release()
 	if err == nil {
 		body = []byte{} // the blocks stay where they were received
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
 	"tiercel/messages"
 )
@@ -43,7 +44,13 @@ type Config struct {
 
 // Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
 // makes no progress for the budget in its header.
-type Send func(ctx context.Context, node string, msg *messages.ReadExtent) (*messages.ReadExtentReply, error)
+type Send func(ctx context.Context, node string, msg *messages.ReadExtent) (Reply, error)
+
+// Reply is the answer of a worker.
+type Reply struct {
+	*messages.ReadExtentReply
+	Memory runtime.Payload // has the body, and now belongs to the Fetcher; may be nil
+}
 
 // Stats counts bytes of content.
 type Stats struct {
@@ -77,7 +84,7 @@ func New(cfg Config, send Send) *Fetcher {
 		cfg.Env = liveEnv{}
 	}
 	f := &Fetcher{cfg: cfg, send: send, blocks: map[block][]*piece{}, convoys: map[record][]*Reader{}}
-	f.cache = cache{limit: cfg.CacheBytes, evicted: f.unlist, ghosts: map[ghost]int{}}
+	f.cache = cache{limit: cfg.CacheBytes, evicted: f.evict, ghosts: map[ghost]int{}}
 	f.small, f.large = newLane(f, reads.SmallBytes), newLane(f, reads.BlockBytes)
 	return f
 }

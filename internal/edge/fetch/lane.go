@@ -234,7 +234,7 @@ func (l *lane) end(a *attempt) {
 	}
 }
 
-func (l *lane) onReply(a *attempt, r *messages.ReadExtentReply, err error) {
+func (l *lane) onReply(a *attempt, r Reply, err error) {
 	switch {
 	case a.entry == nil: // it was cancelled
 	case err != nil:
@@ -244,7 +244,7 @@ func (l *lane) onReply(a *attempt, r *messages.ReadExtentReply, err error) {
 	}
 }
 
-func (l *lane) onContent(a *attempt, r *messages.ReadExtentReply) {
+func (l *lane) onContent(a *attempt, r Reply) {
 	p, peer, now := a.piece, a.peer, l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
 	peer.active, peer.failed, peer.stuck = now, false, false
@@ -257,6 +257,7 @@ func (l *lane) onContent(a *attempt, r *messages.ReadExtentReply) {
 	if p.attempts[0] != a {
 		p.attempts[0].lose(now)
 	}
+	p.memory = append(p.memory, r.Memory)
 	l.fetcher.finish(p, r.Body, nil)
 }
 
@@ -276,7 +277,7 @@ func (l *lane) onFailure(a *attempt, err error) {
 		}
 	}
 	if p.read != nil {
-		l.onFragment(a, nil, err)
+		l.onFragment(a, Reply{}, err)
 		return
 	}
 	l.end(a)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
 	"tiercel/store/erasure"
 )
@@ -36,6 +37,11 @@ type piece struct {
 	err  error
 	read *erasure.Read // of a coded record; it has the bytes, and body is empty
 
+	// memory has the bytes. It is reused once the piece is complete, unclaimed and unlisted. That of a failed piece is
+	// left to the garbage collector, because it may still be decoded.
+	memory  buffers
+	scratch buffers // fragments that only the decoding needs
+
 	// While it is being fetched:
 	ctx      context.Context // carries the owner's trace, and never ends
 	src      *Source
@@ -50,6 +56,15 @@ type piece struct {
 	served int64 // bytes that were read from it
 	hot    bool
 	entry  *list.Element
+}
+
+type buffers []runtime.Payload
+
+func (b *buffers) release() {
+	for _, memory := range *b {
+		memory.Release()
+	}
+	*b = nil
 }
 
 func (p *piece) bytes() int64 { return int64(p.to - p.from) }
@@ -159,7 +174,14 @@ func (f *Fetcher) release(p *piece) {
 		f.finish(p, nil, context.Canceled)
 	case p.listed:
 		f.cache.add(p)
+	default:
+		p.memory.release()
 	}
+}
+
+func (f *Fetcher) evict(p *piece) {
+	f.unlist(p)
+	p.memory.release()
 }
 
 // finish wakes the readers of a piece and cancels its requests. Failures are not kept for later readers.
