@@ -19,6 +19,9 @@ const (
 	// halving then grows, up to maxPauseSamples.
 	trialSamples    = 8
 	maxPauseSamples = int(5 * time.Second / WindowsEvery)
+	// A client that sends loneShare of all content is alone. A gap in its rate lifts the windows for gapSamples.
+	loneShare  = 0.9
+	gapSamples = int(2 * time.Second / WindowsEvery)
 	// remeasureSamples is how long the peak rate stays valid.
 	remeasureSamples = int(time.Minute / WindowsEvery)
 )
@@ -35,8 +38,9 @@ type Windows struct {
 	pause, resumeAt int // samples without a halving; the first one after that
 }
 
-// Next returns the state after a sample, which has the bytes per second that each connection received.
-func (w Windows) Next(rates []float64) Windows {
+// Next returns the state after a sample, which has the bytes per second that each connection received. client is
+// the highest of those that belong to clients.
+func (w Windows) Next(rates []float64, client float64) Windows {
 	var total, squares float64
 	for _, rate := range rates {
 		total, squares = total+rate, squares+rate*rate
@@ -56,11 +60,14 @@ func (w Windows) Next(rates []float64) Windows {
 	}
 	onTrial := w.narrowedAt > 0 && w.samples-w.narrowedAt <= trialSamples
 	switch full := fullShare * w.peak; {
+	case total <= full && client > loneShare*total:
+		// Its acknowledgements may wait behind the node's own bursts, and no other connection fills such gaps.
+		w.narrowed, w.narrowedAt, w.resumeAt = 0, 0, w.samples+gapSamples
 	case max(w.rate, total) <= full:
 		if onTrial {
 			w.pause = min(2*w.pause+1, maxPauseSamples)
 		}
-		w.narrowed, w.narrowedAt, w.resumeAt = max(w.narrowed-1, 0), 0, w.samples+w.pause
+		w.narrowed, w.narrowedAt, w.resumeAt = max(w.narrowed-1, 0), 0, max(w.resumeAt, w.samples+w.pause)
 	case w.narrowed < lifted && total > full && w.samples >= w.resumeAt:
 		w.narrowed, w.narrowedAt = w.narrowed+1, w.samples
 	case w.narrowed == lifted && !onTrial:

@@ -28,7 +28,8 @@ func (l *ingress) run(d time.Duration) (use float64, queue time.Duration) {
 			rate = min(rate, inFlight/path.Seconds())
 			queues[i] = min(buffer, time.Duration(inFlight/rate*float64(time.Second))-path)
 		}
-		l.Windows = l.Next(slices.Repeat([]float64{rate / float64(l.connections)}, l.connections))
+		l.Windows = l.Next(slices.Repeat([]float64{rate / float64(l.connections)}, l.connections),
+			rate/float64(l.connections))
 		use += rate / l.capacity / float64(len(queues))
 	}
 	slices.Sort(queues)
@@ -70,12 +71,24 @@ func TestWindows_FollowTheCapacity(t *testing.T) {
 
 func TestWindows_Limit(t *testing.T) {
 	var w Windows
-	assert.Zero(t, w.Next(nil).Next([]float64{0}).Limit(0, 0, 1448), "nothing was measured")
+	assert.Zero(t, w.Next(nil, 0).Next([]float64{0}, 0).Limit(0, 0, 1448), "nothing was measured")
 	for range 100 {
-		w = w.Next([]float64{10e6, 1e3, 0})
+		w = w.Next([]float64{10e6, 1e3, 0}, 0)
 	}
 	assert.InEpsilon(t, 10e6*targetQueue.Seconds(), w.Limit(0, 0, 1448), 0.01, "idle connections take no share")
 	assert.InEpsilon(t, 10e6/2*0.05, w.Limit(0, 50*time.Millisecond, 1448), 0.01, "a queue on its own path")
 	assert.Equal(t, minSegments*8948, w.Limit(0, 0, 8948), "jumbo frames")
 	assert.Zero(t, w.Limit(20*time.Millisecond, 0, 1448), "a distant peer")
+}
+
+// The fragments of a coded part fill the node's outgoing queue for a moment, which delays its acknowledgements.
+func TestWindows_DoNotSlowALoneClientBehindBursts(t *testing.T) {
+	l, use := ingress{capacity: 25e6, connections: 1, roundTrip: 50 * time.Microsecond}, 0.0
+	const samples = 600
+	for i := range samples {
+		l.foreignQueue = []time.Duration{0, 0, 0, 0, 0, 7 * time.Millisecond}[i%6]
+		sample, _ := l.run(WindowsEvery)
+		use += sample / samples
+	}
+	assert.Greater(t, use, 0.98)
 }

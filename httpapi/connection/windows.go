@@ -26,6 +26,7 @@ type Windows struct{ sampled sampled[*inflow] }
 type inflow struct {
 	read    atomic.Int64 // bytes since it was last released
 	tracked atomic.Bool
+	peer    bool // it is from another node
 
 	// Owned by Windows.run while the connection is tracked.
 	conn  net.Conn
@@ -44,7 +45,9 @@ type receiveState struct {
 }
 
 // Manage returns c with a managed receive window. It is for connections that do not come from a Listener.
-func (w *Windows) Manage(c net.Conn) net.Conn { return &managedConn{Conn: c, windows: w} }
+func (w *Windows) Manage(c net.Conn) net.Conn {
+	return &managedConn{Conn: c, windows: w, inflow: inflow{peer: true}}
+}
 
 type managedConn struct {
 	net.Conn
@@ -81,7 +84,7 @@ func (w *Windows) run() {
 
 // adjustWindows takes one sample and sets the windows. It returns the connections that are still active.
 func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) []*inflow {
-	rates := make([]float64, len(flows))
+	rates, client := make([]float64, len(flows)), 0.0
 	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
 	sharedQueue := time.Hour                     // the shortest of any active connection
 	for i, f := range flows {
@@ -90,9 +93,12 @@ func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) [
 			f.idle, sharedQueue = 0, min(sharedQueue, s.queue)
 		}
 		rates[i], f.state = float64(s.bytes-f.state.bytes)/elapsed.Seconds(), s
+		if !f.peer {
+			client = max(client, rates[i])
+		}
 		roundTrips[f.host] = min(s.roundTrip, cmp.Or(roundTrips[f.host], s.roundTrip))
 	}
-	*rule = rule.Next(rates)
+	*rule = rule.Next(rates, client)
 	return slices.DeleteFunc(flows, func(f *inflow) bool {
 		if f.idle < idleSamples {
 			f.setLimit(rule.Limit(roundTrips[f.host], f.state.queue-sharedQueue, f.state.segmentBytes))

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/reads"
 	"tiercel/internal/edge/fetch"
@@ -51,7 +52,8 @@ type network struct {
 	links   []*holderLink // these, and those of a coded volume
 	catalog *messages.DescribeVolumesReply
 	records uint64
-	peak    int // of the bytes in flight from all holders
+	pooled  bool // see AskOwned
+	peak    int  // of the bytes in flight from all holders
 }
 
 func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) {
@@ -139,6 +141,19 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 		return &messages.ReadExtentReply{Body: body, BlockChecksums: sums.Blocks}, ctx.Err()
 	}
 	return &messages.ReadExtentReply{Body: noise()[m.Extent.Offset:][m.From:m.To:m.To]}, ctx.Err()
+}
+
+// AskOwned replies in pooled memory, so that a download gets wrong bytes if any is released too early.
+func (n *network) AskOwned(
+	ctx context.Context, to *actor.PID, msg messages.Headed,
+) (proto.Message, runtime.Payload, error) {
+	reply, err := n.Ask(ctx, to, msg)
+	r, ok := reply.(*messages.ReadExtentReply)
+	if !ok || !n.pooled {
+		return reply, nil, err
+	}
+	r.Body = append(runtime.PooledPayload(len(r.Body)), r.Body...)
+	return r, r.Body, err
 }
 
 // file returns the extents of a new file.

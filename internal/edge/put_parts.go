@@ -26,7 +26,7 @@ func (p *putting) partClass(offset int64) int {
 	size := p.req.Size
 	switch {
 	case size < 0:
-		return len(classes) - 1
+		return classFor(p.smoothBytes())
 	case size <= model.MaxExtentBytes || p.client.singleNode.Load():
 		return classFor(size - offset)
 	}
@@ -34,18 +34,23 @@ func (p *putting) partClass(offset int64) int {
 }
 
 // A coded part leaves on many connections at the same time. That burst fills the queue of the node's link, which delays
-// the acknowledgements to the client. So such a part holds what arrives in about burstTime, and at least burstBytes.
+// the acknowledgements to the client. So such a part holds what arrives in about burstTime.
 const (
-	burstTime  = 80 * time.Millisecond
-	burstBytes = 2 << 20
+	burstTime = 40 * time.Millisecond
+	// A file that may exceed hugeFileBytes needs parts of hugePartBytes, because its extents are limited.
+	hugeFileBytes, hugePartBytes = 1 << 40, 2 << 20
 )
 
 // smoothBytes limits the next part by the rate of the upload so far.
 func (p *putting) smoothBytes() int64 {
-	if p.file.Erasure == 0 {
+	if !p.uploads || p.file.Erasure == 0 {
 		return model.MaxExtentBytes
 	}
-	return max(burstBytes, p.size/int64(1+p.client.cfg.Now().Sub(p.openedAt)/burstTime))
+	bytes := p.size / int64(1+p.client.cfg.Now().Sub(p.openedAt)/burstTime)
+	if p.req.Size < 0 || p.req.Size > hugeFileBytes || p.file.Part != nil {
+		return max(bytes, hugePartBytes)
+	}
+	return bytes
 }
 
 // awaitTurn waits until the node's backlog has room for the next part.
