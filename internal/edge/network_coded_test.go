@@ -98,3 +98,29 @@ func TestCodedNetwork_ThreeLostHoldersAreNamedAndMayReturn(t *testing.T) {
 		assert.Zero(t, n.traffic(), "it is cached")
 	})
 }
+
+func TestNetwork_MemoryIsReusedOnlyAfterItsLastReader(t *testing.T) {
+	read := func(t *testing.T, n *network) {
+		n.pooled = true
+		file := n.codedFile(2)
+		var all sync.WaitGroup
+		for i := range uint64(4) { // at different places and rates, through a cache that is too small
+			all.Go(func() {
+				assert.NoError(t, n.download(t.Context(), file, i*(mib+999), (16-i)*mib, gigabit/float64(1+i)))
+			})
+		}
+		elapse(t.Context(), 20*time.Millisecond)
+		n.locked(func() { n.a.downUntil = time.Now().Add(time.Hour) })
+		all.Wait()
+		n.get(file, n.codedFile(1))
+	}
+	onNetwork(t, 6*mib, read)
+	onCodedNetwork(t, 6*mib, read)
+}
+
+func TestCodedNetwork_FastHoldersNeedNoDecoding(t *testing.T) {
+	onCodedNetwork(t, 0, func(t *testing.T, n *network) {
+		n.get(n.codedFile(4))
+		assert.Zero(t, n.links[4].sent+n.links[5].sent)
+	})
+}

@@ -113,7 +113,7 @@ type putting struct {
 	flightBytes int
 	hashed      chan struct{} // of the newest part, or nil
 	activeAt    time.Time     // when the gateway last heard of the upload
-	openedAt    time.Time
+	readTime    time.Duration // see receive
 	finished    bool
 }
 
@@ -160,7 +160,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 			return err
 		}
 		at := len(p.buf.data)
-		n, err := p.req.Body.Read(p.buf.data[at:p.partBytes()])
+		n, err := p.receive(p.buf.data[at:p.partBytes()])
 		p.buf.data = p.buf.data[:at+n]
 		p.crc = crc32.Update(p.crc, castagnoli, p.buf.data[at:])
 		p.size += int64(n)

@@ -41,12 +41,24 @@ const (
 	hugeFileBytes, hugePartBytes = 1 << 40, 2 << 20
 )
 
-// smoothBytes limits the next part by the rate of the upload so far.
+// receive reads from the client, and measures for how long an upload does that.
+func (p *putting) receive(into []byte) (int, error) {
+	if !p.uploads {
+		return p.req.Body.Read(into)
+	}
+	began := p.client.cfg.Now()
+	n, err := p.req.Body.Read(into)
+	p.readTime += p.client.cfg.Now().Sub(began)
+	return n, err
+}
+
+// smoothBytes limits the next part by the client's rate so far. Waits for the cluster do not count, because smaller
+// parts would slow a busy cluster further.
 func (p *putting) smoothBytes() int64 {
 	if !p.uploads || p.file.Erasure == 0 {
 		return model.MaxExtentBytes
 	}
-	bytes := p.size / int64(1+p.client.cfg.Now().Sub(p.openedAt)/burstTime)
+	bytes := p.size / int64(1+p.readTime/burstTime)
 	if p.req.Size < 0 || p.req.Size > hugeFileBytes || p.file.Part != nil {
 		return max(bytes, hugePartBytes)
 	}
@@ -137,7 +149,6 @@ func (p *putting) open(ctx context.Context) error {
 			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 		if err == nil {
 			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
-			p.openedAt = p.activeAt
 			p.client.singleNode.Store(r.SingleNode)
 		}
 		return err

@@ -155,13 +155,16 @@ func TestPut_ASlowUploadDoesNotBecomeIdle(t *testing.T) {
 }
 
 func TestPut_CodedPartsFollowTheRateOfTheClient(t *testing.T) {
-	now := time.Now()
 	p := &putting{
-		client: New(Config{Now: func() time.Time { return now }}), req: &model.PutRequest{Size: 1 << 30},
+		client: New(Config{}), uploads: true, req: &model.PutRequest{Size: 1 << 30},
 		file: &messages.FileAttributes{Erasure: uint32(model.SchemeOf(4, 2))}, size: 100 << 20,
 	}
-	for took, bytes := range map[time.Duration]int{0: 8 << 20, 2 * time.Second: 4 << 20, time.Hour: 2 << 20} {
-		p.openedAt = now.Add(-took)
+	for took, bytes := range map[time.Duration]int{0: 8 << 20, time.Second: 4 << 20, time.Hour: 1 << 20} {
+		p.readTime = took
 		assert.Equal(t, bytes, classes[p.partClass(p.size)], "after %v", took)
+	}
+	p.readTime = time.Hour
+	for _, p.req.Size = range []int64{-1, model.MaxContentBytes} {
+		assert.Equal(t, hugePartBytes, classes[p.partClass(p.size)])
 	}
 }
