@@ -43,7 +43,7 @@ func Plan(
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
-		pressure: pressure, loads: make(map[slot]load),
+		pressure: pressure, loads: make(map[slot]load), purge: PurgeOf(settings),
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -69,6 +69,7 @@ func Plan(
 type planner struct {
 	deadShare  float64
 	mergeBelow uint64
+	purge      Purge
 	pressure   func(*messages.VolumeRow) Pressure
 	open       map[uint32]bool // tiers with an open volume to move content to
 	dead       int             // retiring volumes without content
@@ -152,12 +153,12 @@ func Damaged(row *messages.VolumeRow) bool {
 		row.Tolerates(good) < 0
 }
 
-// worthIt lists the volumes with enough dead bytes, the deadest first.
+// worthIt lists the volumes that have enough dead bytes or await a purge, the deadest first.
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
 	for _, row := range rows {
 		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !Damaged(row) &&
-			p.pressure(row).worthCompacting(row, length(row), p.deadShare) {
+			(p.purge.Awaits(row) || p.pressure(row).worthCompacting(row, length(row), p.deadShare)) {
 			due = append(due, row)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 type Rest struct {
 	deadShare        float64
 	mergeBelow       uint64
+	purge            Purge
 	evictable        bool
 	backups, lasting []*messages.BackupPin
 	short            map[string]bool
@@ -20,6 +21,7 @@ type Rest struct {
 
 	backlog                backlog
 	dead, freeable, pinned int64
+	unpurged               int64            // volumes
 	byBackup               []int64          // parallel to backups
 	freeing                map[string]int64 // by node, what ordinary compaction will free
 }
@@ -30,6 +32,7 @@ func NewRest(s *Space) *Rest {
 		deadShare: DeadShareOf(s.Settings), mergeBelow: s.Settings.GetMergeBelowBytes(), evictable: s.Evictable,
 		backups: s.Backups, lasting: s.lasting(), short: make(map[string]bool), byBackup: make([]int64, len(s.Backups)),
 		freeing: make(map[string]int64), hosts: s.hosts, backlog: backlog{bytes: make(map[form]int64)},
+		purge: PurgeOf(s.Settings),
 	}
 }
 
@@ -39,7 +42,7 @@ func (r *Rest) Fits(s *Space) bool {
 		return a.Id == b.Id && a.Snapshot == b.Snapshot && a.VolumesBelow == b.VolumesBelow
 	}
 	return r != nil && r.deadShare == DeadShareOf(s.Settings) && r.mergeBelow == s.Settings.GetMergeBelowBytes() &&
-		r.evictable == s.Evictable && slices.EqualFunc(r.backups, s.Backups, same) &&
+		r.purge == PurgeOf(s.Settings) && r.evictable == s.Evictable && slices.EqualFunc(r.backups, s.Backups, same) &&
 		slices.EqualFunc(r.lasting, s.lasting(), same) && r.hosts.staying == s.hosts.staying &&
 		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
 }
@@ -63,7 +66,7 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
 		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row) &&
-		len(row.ConvertBytes) == 0 && r.hosts.unfit(row) == ""
+		len(row.ConvertBytes) == 0 && r.hosts.unfit(row) == "" && !r.purge.Awaits(row)
 }
 
 // With a large backlog, a round plans only for a sample of it. Redis chooses keys for eviction in the same way.
@@ -106,6 +109,9 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
 	dead := sign * int64(deadInCopies(row))
 	r.dead += dead
+	if r.purge.Awaits(row) {
+		r.unpurged += sign
+	}
 	r.backlog.count(row, sign)
 	r.freeable += sign * int64(freeableBytes(row, r.evictable, r.lasting))
 	if Pinned(r.backups, row) {

@@ -204,6 +204,9 @@ func (s *Space) Report() *messages.SpaceReport {
 	}
 	r.DeadBytes, r.FreeableBytes, r.PinnedBytes = uint64(rest.dead), uint64(rest.freeable), uint64(rest.pinned)
 	r.ByKind[messages.PinKind_PIN_BACKUP-1].Bytes = uint64(rest.pinned)
+	if rest.purge != 0 {
+		r.UnpurgedVolumes = new(uint64(rest.unpurged))
+	}
 	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
 		pin.Bytes += dead[volume]
@@ -213,6 +216,9 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 	}
 	for _, row := range s.Rows {
+		if rest.purge.Awaits(row) {
+			*r.UnpurgedVolumes++
+		}
 		dead[row.Id] = deadInCopies(row)
 		r.FreeableBytes += freeableBytes(row, s.Evictable, lasting)
 		wanted := s.freeable(row, Squeezed) && onShortDisk(row, s.Short)

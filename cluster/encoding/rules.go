@@ -23,6 +23,10 @@ const (
 	maxKeyNameBytes = 256
 )
 
+// MaxSchemes limits the erasure schemes in a tenant's rules. Each needs its own open volumes, and all tenants share the
+// limit on those.
+const MaxSchemes = 4
+
 // For returns the rule with the longest prefix of a path, or nil. The rules must be sorted by prefix. A staged file and
 // a file of a release get the rule of the path at which users see them.
 func For(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
@@ -157,6 +161,17 @@ func Bytes(rules []*messages.EncodingRule) (n int) {
 		n += len(r.Prefix) + len(r.KeyName)
 	}
 	return n
+}
+
+// Schemes returns the distinct erasure schemes of the rules, such as "4+2", in order.
+func Schemes(rules []*messages.EncodingRule) (schemes []string) {
+	for _, r := range rules {
+		if s := model.Scheme(r.Erasure); s.Coded() {
+			schemes = append(schemes, s.String())
+		}
+	}
+	slices.Sort(schemes)
+	return slices.Compact(schemes)
 }
 
 // Outdated returns the error for a write that has applied other rules than those with the current version.

@@ -177,6 +177,9 @@ func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 			Lock: lock.Portable(row.Lock), Digests: row.Digests, Public: row.Public,
 			Encryption: messages.StoredEncryption(row.Encryption.Request()),
 		}
+		if row.NeedsCustomerKey() && row.SizeBytes > 0 { // the content never follows, and checksums confirm a guess
+			out.Row.Crc32C, out.Row.Digests = 0, nil
+		}
 	}
 	return out
 }

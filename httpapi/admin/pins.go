@@ -23,6 +23,7 @@ func SpaceOf(report *messages.SpaceReport, withPaths bool) *api.StatusSpace {
 	s := &api.StatusSpace{
 		DeadBytes: int64(report.DeadBytes), PinnedBytes: int64(report.PinnedBytes), Pins: []api.Pin{},
 		PinnedBytesByKind: map[string]int64{api.PinDownload: 0, api.PinLink: 0, api.PinBackup: 0},
+		UnpurgedVolumes:   report.UnpurgedVolumes,
 	}
 	for _, p := range report.ByKind {
 		if kind, known := pinKinds[p.Kind]; known {

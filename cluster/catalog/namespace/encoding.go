@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
@@ -82,6 +83,9 @@ func (c *State) encodingsAfter(set *messages.SetEncoding) (*messages.EncodingRul
 	case len(next.Rules) > encoding.MaxRules || encoding.Bytes(next.Rules) > encoding.MaxRuleBytes:
 		return nil, refusal.New("encodings_full", "rules", strconv.Itoa(encoding.MaxRules),
 			"bytes", strconv.Itoa(encoding.MaxRuleBytes))
+	case len(encoding.Schemes(next.Rules)) > encoding.MaxSchemes:
+		return nil, refusal.New("schemes_full", "limit", strconv.Itoa(encoding.MaxSchemes),
+			"schemes", strings.Join(encoding.Schemes(old.GetRules()), ", "))
 	case old == nil && len(next.Rules) > 0 && len(c.Encodings) >= encoding.MaxTenants:
 		return nil, refusal.New("encoded_tenants_full", "tenants", strconv.Itoa(encoding.MaxTenants))
 	}

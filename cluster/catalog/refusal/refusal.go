@@ -62,6 +62,8 @@ var refusals = map[Reason]refusal{
 		"the tenant has {rules} versioning rules, which is the limit; remove one first"},
 	"encodings_full": {model.CodeConflict,
 		"a tenant can have at most {rules} encoding rules, with {bytes} bytes of prefixes; remove one first"},
+	"schemes_full": {model.CodeConflict,
+		"the rules of a tenant can have at most {limit} erasure schemes; use one of {schemes}, or remove its rules"},
 	"encoded_tenants_full": {model.CodeConflict, "at most {tenants} tenants can have encoding rules"},
 	"tier_not_coded": {model.CodeInvalidArgument,
 		"this prefix is in tier 3, which is never erasure-coded; leave out the scheme, or change the prefix's tier"},

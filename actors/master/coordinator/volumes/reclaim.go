@@ -35,6 +35,11 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "a backup holds it")
 		}
+		if compaction.PurgeOf(k.Cluster.GetSettings()).Awaits(row) && row.State == messages.VolumeState_OPEN &&
+			!sealing[row.Tier] {
+			sealing[row.Tier] = true
+			k.sealOpen(ctx, r, row, "deleted content is being purged")
+		}
 		if !compaction.SealToReclaim(row, end, disk, k.Cluster.GetSettings(), pressure) {
 			continue
 		}

@@ -82,6 +82,9 @@ func (s clusterStatus) table() string {
 	if space := s.Space; space != nil {
 		row("space", "%s dead, %s of it pinned", cli.Bytes(space.DeadBytes),
 			cli.Bytes(space.PinnedBytes))
+		if left := space.UnpurgedVolumes; left != nil {
+			row("purge", "%s left", cli.Count(int64(*left), "volume"))
+		}
 		for _, pin := range space.Pins {
 			row("pinned", "%s by %s", cli.Bytes(pin.Bytes), pinHolder(pin))
 		}
