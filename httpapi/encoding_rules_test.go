@@ -2,12 +2,14 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -68,4 +70,24 @@ func TestEncoding_OnlyAnAdminEndsEncryptionAndChangesAreAudited(t *testing.T) {
 			assert.Contains(t, (<-audited).Detail, "tenant=acme "+c.detail)
 		}
 	}
+}
+
+func TestCustomerKey_NoResponseRevealsTheChecksum(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.stored("/a", []byte("1234"))
+	plain := w.get("/a").header
+	_, crc, _ := strings.Cut(strings.Trim(plain.Get("ETag"), `"`), "-")
+	w.gw.files["default\x00/a"].row.Encryption = &messages.Encryption{Mode: uint32(model.WithCustomerKey)}
+	head := func(headers ...string) reply { return w.do("HEAD", storageURL+"/files/a", nil, headers...) }
+	for i, r := range []reply{
+		head(), w.do("GET", storageURL+"/files/a?receipt", nil), w.do("GET", storageURL+"/files?prefix=/", nil),
+		w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/a"]}`)),
+	} {
+		text := fmt.Sprint(r.header, string(r.body))
+		assert.Contains(t, text, "-00000000", i)
+		assert.NotContains(t, text, crc, i)
+		assert.NotContains(t, text, plain.Get("X-Checksum-Crc32c"), i)
+	}
+	assert.Equal(t, 412, head("If-Match: "+plain.Get("ETag")).status, "a condition does not confirm a guess")
+	assert.Equal(t, 200, head("If-Match: "+head().header.Get("ETag")).status)
 }

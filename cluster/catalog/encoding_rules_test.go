@@ -56,6 +56,20 @@ func TestSetEncoding_LimitsTheRulesOfATenant(t *testing.T) {
 	r.refusesFor("encodings_full", setScheme(long+"new", 0, 0))
 }
 
+func TestSetEncoding_LimitsTheSchemesOfATenant(t *testing.T) {
+	r := newRig(t)
+	for i, host := range "abcdef" {
+		r.mustDo(register(fmt.Sprint("w-", i), func(w *messages.WorkerRow) {
+			w.RaftId, w.Host = uint64(i+1), string(host)
+		}))
+	}
+	for i, s := range [][2]int{{2, 2}, {3, 2}, {4, 2}, {2, 3}, {4, 2}, {0, 0}} {
+		r.mustDo(setScheme(fmt.Sprint("/users/", i), s[0], s[1]))
+	}
+	assert.Contains(t, r.refuses(model.CodeConflict, setScheme("/users/new", 3, 3)).Message, "2+2, 2+3, 3+2, 4+2")
+	r.mustDo(setScheme("/users/0", 3, 3)) // replaces the only rule with 2+2
+}
+
 func TestAccount_CountsContentOnceByKey(t *testing.T) {
 	r := newRig(t)
 	const key = 1<<63 + 5

@@ -14,7 +14,8 @@ func TestEncodingSet_SendsTheRuleAndWarnsOfGapsInEncryption(t *testing.T) {
 	c.server.Say("PUT /encoding", said(rules))
 	for _, x := range []struct{ line, body, warning string }{
 		{"--erasure 4+2 --compress", `"erasure":"4+2","compress":true`, "no longer encrypted"},
-		{"--erasure none --encrypt", `"encrypt":true`, "/a/b/ has its own rule"},
+		{"--erasure none --encrypt", `"encrypt":true`, "warning: /a/b/ has its own rule"},
+		{"--erasure 4+2", `"erasure":"4+2"`, "note: /a/b/ has its own rule"},
 	} {
 		assert.Contains(t, c.must(strings.Fields("encoding set /a "+x.line)...), x.warning)
 		assert.JSONEq(t, `{"prefix":"/a/",`+x.body+"}", c.server.Asked[len(c.server.Asked)-1].Body)

@@ -5,3 +5,6 @@
 
 # Another directory must also be made writable for the service: see 'systemctl cat tiercel'.
 data-dir: /var/lib/tiercel
+
+# For encryption at rest: the same file on every node, with owner root:tiercel and mode 0640.
+#keyring: /etc/tiercel/keyring.yaml

@@ -101,8 +101,8 @@ func detailsOf(ctx context.Context, gw backend.Gateway, tenant, path string) (d 
 	row := stat.Row
 	d = api.FileDetails{
 		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier),
-		ETag:           string(parse.AppendETag(nil, row.VersionID(), row.Crc32C)),
-		ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
+		ETag:           string(parse.AppendETag(nil, row.VersionID(), row.VisibleCRC())),
+		ChecksumCRC32C: string(parse.AppendFileChecksum(nil, row)),
 		SHA256:         hex.EncodeToString(row.Digests.GetSha256()),
 		PartsSHA256:    hex.EncodeToString(row.Digests.GetPartsSha256()),
 		ContentType:    model.DecodeContentType(row.ContentType), Meta: map[string]string{}, InDoubt: inDoubt(stat),

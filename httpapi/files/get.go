@@ -183,7 +183,7 @@ func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], LastModified(row)))
 	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
 	h.SetCanonical(headerAcceptRanges, valueBytes)
-	if whole {
+	if whole && !row.NeedsCustomerKey() {
 		h.SetCanonical(headerChecksum, parse.AppendChecksum(buf[:0], row.Crc32C))
 	}
 	// The content comes from a client and shares its origin with the dashboard: a browser must neither guess its type

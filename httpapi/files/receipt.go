@@ -119,7 +119,7 @@ func (r *Receipt) Append(dst []byte) []byte {
 	dst = append(dst, `,"etag":`...)
 	dst = appendETagJSON(dst, r.row)
 	dst = append(dst, `,"checksum_crc32c":"`...)
-	dst = parse.AppendChecksum(dst, r.row.Crc32C)
+	dst = parse.AppendFileChecksum(dst, r.row)
 	dst = append(dst, `","tier":{"asked":`...)
 	dst = render.AppendJSONUint(dst, uint64(asked))
 	dst = append(dst, `,"achieved":`...)
@@ -172,7 +172,7 @@ func (r *Receipt) Append(dst []byte) []byte {
 // that it can be sent back in If-Match as it is.
 func appendETagJSON(dst []byte, row *messages.FileRow) []byte {
 	dst = append(dst, '"', '\\')
-	dst = parse.AppendETag(dst, row.VersionID(), row.Crc32C)
+	dst = parse.AppendETag(dst, row.VersionID(), row.VisibleCRC())
 	dst[len(dst)-1] = '\\'
 	return append(dst, '"', '"')
 }
@@ -211,7 +211,7 @@ func PutStatus(reply *messages.PutReply) int {
 func versionHeaders(c *request.Call, row *messages.FileRow) {
 	h := &c.HTTP.Response.Header
 	var buf [40]byte
-	h.SetCanonical(headerETag, parse.AppendETag(buf[:0], row.VersionID(), row.Crc32C))
+	h.SetCanonical(headerETag, parse.AppendETag(buf[:0], row.VersionID(), row.VisibleCRC()))
 	h.SetCanonical(headerVersion, strconv.AppendUint(buf[:0], row.Version, 10))
 }
 

@@ -35,7 +35,7 @@ type EntityTag struct {
 
 // is reports whether the tag names this version of a file.
 func (t EntityTag) is(row *messages.FileRow) bool {
-	return t.Ours && t.Version == row.VersionID() && t.crc32c == row.Crc32C
+	return t.Ours && t.Version == row.VersionID() && t.crc32c == row.VisibleCRC()
 }
 
 // TagList is a parsed If-Match, If-None-Match or If-Range field.
@@ -120,6 +120,14 @@ func parseOurTag(s []byte) (version uint64, crc32c uint32, ok bool) {
 		return 0, 0, false
 	}
 	return version, uint32(sum), true
+}
+
+// AppendFileChecksum appends the checksum of a file, or nothing if the file needs a customer's key.
+func AppendFileChecksum(dst []byte, row *messages.FileRow) []byte {
+	if row.NeedsCustomerKey() {
+		return dst
+	}
+	return AppendChecksum(dst, row.Crc32C)
 }
 
 // AppendChecksum appends a crc32c as X-Checksum-Crc32c writes it: base64 of its

@@ -136,5 +136,5 @@ func etagOf(row *messages.FileRow) string {
 	if etag := row.Digests.ETag(); etag != "" {
 		return `"` + etag + `"`
 	}
-	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)
+	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.VisibleCRC())
 }

@@ -49,6 +49,14 @@ func storedSum(row *messages.FileRow) sum {
 	return sum{checksum.CRC32C, base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, row.Crc32C))}
 }
 
+// visibleSum is storedSum for a request that may lack the customer's key. It returns no checksum then.
+func (r *request) visibleSum(row *messages.FileRow) sum {
+	if _, err := r.sse.Key(row.Encryption.Request()); err != nil {
+		return sum{}
+	}
+	return storedSum(row)
+}
+
 // setSum sets the headers of a checksum, unless it has no value. kind may be empty.
 func (r *request) setSum(s sum, kind string) {
 	if s.value != "" {

@@ -68,7 +68,7 @@ func (r *request) completeUpload() error {
 		Location, Bucket, Key, ETag string
 		Sum                         sum
 		ChecksumType                string
-	}{r.location(), r.bucket, r.key, etagOf(row), storedSum(row), storedSum(row).kind()})
+	}{r.location(), r.bucket, r.key, etagOf(row), r.visibleSum(row), storedSum(row).kind()})
 }
 
 func (r *request) readCompletion() (c *completion, err error) {

@@ -241,3 +241,13 @@ func TestBucketEncryption_OnlyAnAdminEndsAnOperatorsRuleAndChangesAreAudited(t *
 	s.want("", "admin", "DELETE /pail?encryption", "")
 	assert.Len(t, s.audited, 2)
 }
+
+func TestCustomerKey_IsNeededToSeeTheChecksumsOfAnUpload(t *testing.T) {
+	s, key := loopbackSite(t), withKey(1)
+	part, complete := s.beginA(append(key, "x-amz-checksum-algorithm: CRC64NVME")...)
+	list := s.sendPart(part, key...)
+	for _, r := range [][2]string{{strings.Replace(complete, "POST", "GET", 1)}, {complete, list}, {complete, list}} {
+		assert.NotContains(t, s.want("", "writer", r[0], r[1]), "<ChecksumCRC", r[0])
+		assert.Contains(t, s.want("", "writer", r[0], r[1], key...), "<ChecksumCRC", r[0])
+	}
+}

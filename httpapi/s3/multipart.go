@@ -294,7 +294,7 @@ func (r *request) listParts() error {
 			Size: part.Row.SizeBytes,
 		}
 		if out.ChecksumAlgorithm != "" {
-			entry.Sum = storedSum(part.Row)
+			entry.Sum = r.visibleSum(part.Row)
 		}
 		out.Part = append(out.Part, entry)
 	}

@@ -65,7 +65,7 @@ func describeUpload(ctx context.Context, u *multipart.Upload) (api.Upload, error
 func describePart(name string, row *messages.FileRow) api.UploadPart {
 	number, _ := strconv.Atoi(name) // only PutPart names these parts
 	return api.UploadPart{
-		Number: number, SizeBytes: int64(row.SizeBytes), ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
+		Number: number, SizeBytes: int64(row.SizeBytes), ChecksumCRC32C: string(parse.AppendFileChecksum(nil, row)),
 		SHA256: hex.EncodeToString(row.Digests.GetSha256()),
 	}
 }

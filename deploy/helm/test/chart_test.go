@@ -26,7 +26,7 @@ var update = flag.Bool("update", false, "rewrite the plain manifests")
 const everything = `
 image: {name: "registry.example/tiercel:v2", pullPolicy: Always, pullSecrets: [registry]}
 replicas: 100
-secrets: {links: links}
+secrets: {links: links, keyring: keyring}
 topology: {onePodPerMachine: false, zoneAs: dc}
 service: {type: LoadBalancer, annotations: {a: b}}
 s3: {enabled: true, service: {type: NodePort, annotations: {a: b}}}
@@ -68,6 +68,7 @@ func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 			out, err := check.CombinedOutput()
 			require.NoError(t, err, "%s", out)
 			assert.NotContains(t, r.text, "--insecure")
+			assert.Equal(t, values == everything, strings.Contains(r.text, "--keyring="))
 		})
 	}
 }

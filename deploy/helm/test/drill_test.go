@@ -15,7 +15,8 @@ import (
 
 func TestDrill_InstallUpdateRestartAndALostVolume(t *testing.T) {
 	d := drill{cluster: newCluster(t, fmt.Sprintf(
-		"{shutdownDelaySeconds: %v, s3: {enabled: true}, serviceMonitor: {enabled: true}, secrets: {links: links}}",
+		"{shutdownDelaySeconds: %v, s3: {enabled: true}, serviceMonitor: {enabled: true}, "+
+			"secrets: {links: links, keyring: keyring}}",
 		shutdownDelay.Seconds()))}
 	step := func(name string, do func()) {
 		began := time.Now()

@@ -114,7 +114,8 @@ const fakeKubectl = `kubectl() {
 `
 
 const optionalSecrets = `
-mkdir tiercel-metrics links
+mkdir tiercel-metrics links keyring
+tiercel keyring create keyring/keyring.yaml
 tiercel key create --file tiercel-tokens/tokens.yaml --name s3 --role read-write --cluster
 token=$(tiercel token create --file tiercel-tokens/tokens.yaml --name metrics --role read-only --cluster)
 printf %s "$token" > tiercel-metrics/token

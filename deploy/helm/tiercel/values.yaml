@@ -9,7 +9,7 @@ image:
 # One pod needs no licence. Three or more replace a dead master by themselves.
 replicas: 3
 
-# Names of secrets that you create. Pods see changed certificates and tokens without a restart.
+# Names of secrets that you create. Pods see changed certificates, tokens and keyrings without a restart.
 secrets:
   # Keys ca.crt, tls.crt and tls.key.
   tls: tiercel-tls
@@ -19,6 +19,8 @@ secrets:
   license: tiercel-license
   # Key link-secrets.yaml, for links to other clusters; "": none.
   links: ""
+  # Key keyring.yaml, from 'tiercel keyring create', for encryption at rest; "": none.
+  keyring: ""
 
 # A job that runs 'tiercel init'. It changes nothing once the cluster exists.
 init:

@@ -57,6 +57,7 @@ func TestEncryption(t *testing.T) {
 	before := d.readAll()
 
 	d.rotateAndRetire()
+	d.purge()
 	assert.Equal(t, before, d.readAll(), "versions, ETags and times")
 	_, err := d.pending.Complete(t.Context(), 1)
 	require.NoError(t, err)
@@ -247,6 +248,7 @@ func (d *encrypted) withoutKey(want string, flags ...string) {
 func (d *encrypted) rotateAndRetire() {
 	t := d.t
 	backup := d.backup()[1]
+	d.put("/sessions/late", plainMarker, 100) // too little dead content for ordinary compaction
 	d.keyring("rotate", d.ring)
 	d.c.Nodes[2].Hangup()
 	d.must("PUT", "/encoding", `{"prefix":"/","encrypt":true,"compress":true}`)
@@ -268,4 +270,17 @@ func (d *encrypted) rotateAndRetire() {
 	require.NoError(t, os.WriteFile(d.ring, rest, 0o600))
 	d.restartThird("--keyring", d.ring)
 	d.base = d.c.Nodes[2].Server()
+}
+
+// purge removes the plaintext that the rewrite has left, as docs/operations/secure.md describes.
+func (d *encrypted) purge() {
+	require.NotEmpty(d.t, d.search(plainMarker))
+	d.run("config", "set", "compaction.purge=true")
+	require.True(d.t, procs.Until(procs.Timeout, func() bool {
+		s := d.status().Space
+		return s != nil && s.UnpurgedVolumes != nil && *s.UnpurgedVolumes == 0
+	}), d.run("status"))
+	assert.Regexp(d.t, `purge +no volume left`, d.run("status"))
+	d.run("config", "set", "compaction.purge=false")
+	require.True(d.t, procs.Until(procs.Timeout, func() bool { return len(d.search(plainMarker)) == 0 }))
 }

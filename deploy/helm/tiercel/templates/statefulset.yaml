@@ -70,6 +70,9 @@ spec:
             {{- if .Values.secrets.links }}
             - --link-secrets=/etc/tiercel/links/link-secrets.yaml
             {{- end }}
+            {{- if .Values.secrets.keyring }}
+            - --keyring=/etc/tiercel/keyring/keyring.yaml
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}

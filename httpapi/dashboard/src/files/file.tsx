@@ -51,7 +51,7 @@ export function FilePage(file: FileRef) {
                   }),
                   ...encodingFacts(r.encoding),
                   Modified: time(r.modified_at),
-                  CRC32C: <span class="id">{r.checksum_crc32c}</span>,
+                  CRC32C: r.checksum_crc32c ? <span class="id">{r.checksum_crc32c}</span> : "Needs the customer's key",
                 }}
               />
             </Card>

@@ -69,7 +69,7 @@ export function TrafficCharts() {
             history={history}
             format={bytes}
             binary
-            series={{ "Including copies": (p) => p.used_bytes, Files: (p) => p.logical_bytes }}
+            series={{ "On disk": (p) => p.used_bytes, Files: (p) => p.logical_bytes }}
           />
         </>
       )}

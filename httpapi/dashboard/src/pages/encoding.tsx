@@ -1,5 +1,5 @@
 import type { Schema } from "../api/types";
-import { bytes, plural } from "../format";
+import { bytes, plural, words } from "../format";
 import { Card, Noted, Table } from "../ui";
 
 export const storedAs = (erasure?: string, compressed?: boolean, encrypted?: boolean) =>
@@ -35,6 +35,28 @@ export function Schemes({ of: { schemes, unconverted_bytes } }: { of: Schema<"St
           ["Survives now", (s) => survives(s.survives_losses)],
           ["Content", (s) => bytes(s.content_bytes), "number"],
           ["On disk", (s) => bytes(s.disk_bytes), "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Keys({ of: account }: { of: NonNullable<Schema<"ClusterStatus">["encryption"]> }) {
+  if (account.keys.length === 0 && account.customer_key_bytes === 0) return null;
+  return (
+    <Card
+      title="Encryption"
+      about={`Not encrypted: ${bytes(account.unencrypted_bytes)}. With customers' keys: ${bytes(account.customer_key_bytes)}.`}
+    >
+      <Table
+        label="Content by key"
+        rows={account.keys}
+        empty="There is no keyring."
+        columns={[
+          ["Key", (k) => k.name],
+          ["Version", (k) => k.version],
+          ["State", (k) => words(k.state)],
+          ["Content", (k) => bytes(k.content_bytes), "number"],
         ]}
       />
     </Card>

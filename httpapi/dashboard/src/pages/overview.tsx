@@ -6,7 +6,7 @@ import { bytes, count, messageOf, plural, time, until } from "../format";
 import { Action, Badge, Card, Icon, Loaded, Page, Prose, Stat, WorkerLink, type Question } from "../ui";
 import { Capacity } from "./capacity";
 import { TrafficCharts } from "./charts";
-import { Schemes } from "./encoding";
+import { Keys, Schemes } from "./encoding";
 import { Redundancy } from "./redundancy";
 
 type Status = Schema<"ClusterStatus">;
@@ -26,6 +26,7 @@ export function Overview() {
               <Redundancy />
             </div>
             {status.encoding && <Schemes of={status.encoding} />}
+            {status.encryption && <Keys of={status.encryption} />}
           </>
         )}
       </Loaded>
@@ -110,8 +111,8 @@ function Figures({ status: { files, capacity } }: { status: Status }) {
       <Stat label="Size of all files" value={bytes(files?.logical_bytes)}>
         {files && `in ${plural(files.count, "file")}`}
       </Stat>
-      <Stat label="Size including copies" value={bytes(files?.raw_bytes)}>
-        {factor > 0 && `${factor.toFixed(1)} times the size of the files`}
+      <Stat label="Size on disk" value={bytes(files?.raw_bytes)}>
+        {factor > 0 && `${factor.toFixed(2)} times the size of the files`}
       </Stat>
       <Stat label="Free disk space" value={bytes(capacity?.free_bytes)}>
         {capacity && `of ${bytes(capacity.total_bytes)} in total`}

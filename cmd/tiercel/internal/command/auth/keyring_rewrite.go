@@ -41,6 +41,9 @@ decrypts a file, and skips those with a customer's key (SSE-C).
 At the end it retires the versions that nothing uses, and says which are safe to remove from
 the keyring. It can be interrupted and run again; finished content is not rewritten.
 
+The old records stay on disk until compaction. To remove them all, run
+'tiercel config set compaction.purge=true' afterwards, and watch 'tiercel status'.
+
 Exit status: 1 if a file was skipped, or a replaced version is still in use.`,
 		Example: "  tiercel keyring rewrite\n  tiercel keyring rewrite --limit 100MiB",
 	}, func(c *cli.Call) (err error) {
@@ -74,6 +77,9 @@ func (r *rewriteRun) run(c *cli.Call) (err error) {
 	err = c.Show(r, nil, func() {
 		fmt.Fprintf(c, "rewrote %s, %s\n", cli.Count(r.Records, "record"), cli.Bytes(r.ContentBytes))
 		printKeyAccount(c, r.KeyAccount)
+		if r.Records > 0 {
+			fmt.Fprintln(c, "To remove the old records from the disks: tiercel config set compaction.purge=true")
+		}
 	})
 	switch {
 	case r.SkippedFiles > 0:

@@ -51,10 +51,11 @@ func setEncodingCommand() *cli.Command {
 		Use:   "set PREFIX",
 		Short: "Create or replace the encoding rule of a prefix",
 		Long: `Replaces the whole rule of PREFIX. It inherits nothing from rules with a shorter prefix.
+Rules with a longer prefix stay and override it; the command names those that differ.
 
 The scheme K+M needs K+M hosts, survives the loss of M, and stores (K+M)/K bytes for each
 byte. Small files stay replicated. Existing files are converted to the scheme in the
-background. Compression and encryption apply to new files.
+background. Compression and encryption apply to new files, not to renamed ones.
 
 ` + prefixHelp,
 		Example: `  tiercel encoding set /models --erasure 4+2 --compress --dry-run
@@ -90,17 +91,12 @@ func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
 		return err
 	}
 	summary := changeText(rule.Prefix, applyingRule(old, rule.Prefix), rule)
-	for _, r := range old.Rules {
-		if rule.Encrypt && !r.Encrypt && r.Prefix != rule.Prefix && strings.HasPrefix(r.Prefix, rule.Prefix) {
-			summary += fmt.Sprintf("warning: %s has its own rule, which does not encrypt\n", prefixArgument(r.Prefix))
-		}
-	}
 	if dryRun {
 		estimate, err := c.Conn.EncodingEstimate(c.Context(), rule)
-		return c.Result(estimate, err, "%s%s", summary, estimateTable(estimate))
+		return c.Result(estimate, err, "%s%s%s", summary, overridesText(old, rule), estimateTable(estimate))
 	}
 	rules, err := c.Conn.SetEncoding(c.Context(), rule)
-	return c.Result(rules, err, "%s", summary)
+	return c.Result(rules, err, "%s%s", summary, overridesText(rules, rule))
 }
 
 func removeEncodingCommand() *cli.Command {
@@ -156,6 +152,26 @@ func changeText(prefix string, old, rule api.EncodingRule) string {
 	}
 	if old.Encrypt && !rule.Encrypt {
 		text += "warning: new files with this prefix are no longer encrypted\n"
+	}
+	return text
+}
+
+// overridesText names the rules with a longer prefix that store files differently from a new rule.
+func overridesText(list api.EncodingRules, rule api.EncodingRule) (text string) {
+	for _, r := range list.Rules {
+		stored := cli.EncodingText(r)
+		if r.Prefix == rule.Prefix || !strings.HasPrefix(r.Prefix, rule.Prefix) || stored == cli.EncodingText(rule) {
+			continue
+		}
+		level := "note"
+		switch {
+		case rule.Encrypt && !r.Encrypt:
+			level, stored = "warning", stored+", not encrypted"
+		case rule.Encrypt && r.KeyName != rule.KeyName:
+			level, stored = "warning", stored+" (another key)"
+		}
+		text += fmt.Sprintf("%s: %s has its own rule, which overrides this one: %s\n", level, prefixArgument(r.Prefix),
+			stored)
 	}
 	return text
 }
