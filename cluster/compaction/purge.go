@@ -2,7 +2,7 @@ package compaction
 
 import "tiercel/messages"
 
-// volumeHeaderBytes is the part of a volume before its first record.
+// volumeHeaderBytes is the part of a volume before its first record: DataStart in store/volume.
 const volumeHeaderBytes = 32
 
 // Purge is the log index before which all deleted content must leave the disks, or 0. Later volumes are exempt, so a

@@ -7,11 +7,10 @@ import (
 
 	"tiercel/cluster/compaction"
 	"tiercel/messages"
-	stored "tiercel/store/volume"
 )
 
 func TestPurge_CompactsOlderVolumesWithAnyDeadRecord(t *testing.T) {
-	const end, full = 1 << 30, 1<<30 - stored.DataStart
+	const end, full = 1 << 30, 1<<30 - 32 // all but the header
 	clean, dirty, newer := volume(1, sealed, end, full), volume(2, sealed, end, full-1), volume(3, sealed, end, full-1)
 	dirty.LiveRecords, newer.CreatedAt = 1e6, 11
 	s := &compaction.Space{Rows: []*messages.VolumeRow{dirty, clean, newer, volume(4, open, 0, 0)}}

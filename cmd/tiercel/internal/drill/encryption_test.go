@@ -57,7 +57,6 @@ func TestEncryption(t *testing.T) {
 	before := d.readAll()
 
 	d.rotateAndRetire()
-	d.purge()
 	assert.Equal(t, before, d.readAll(), "versions, ETags and times")
 	_, err := d.pending.Complete(t.Context(), 1)
 	require.NoError(t, err)
@@ -66,6 +65,8 @@ func TestEncryption(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, types.ServerSideEncryptionAes256, head.ServerSideEncryption)
 
+	d.purge()
+	d.readAll()
 	assert.NotContains(t, string(d.must("GET", "/cluster/events?limit=1000", "")), "damage")
 	require.NoError(t, d.c.Stop())
 	assert.Empty(t, d.search(d.secrets...))
@@ -248,7 +249,6 @@ func (d *encrypted) withoutKey(want string, flags ...string) {
 func (d *encrypted) rotateAndRetire() {
 	t := d.t
 	backup := d.backup()[1]
-	d.put("/sessions/late", plainMarker, 100) // too little dead content for ordinary compaction
 	d.keyring("rotate", d.ring)
 	d.c.Nodes[2].Hangup()
 	d.must("PUT", "/encoding", `{"prefix":"/","encrypt":true,"compress":true}`)
@@ -272,9 +272,13 @@ func (d *encrypted) rotateAndRetire() {
 	d.base = d.c.Nodes[2].Server()
 }
 
-// purge removes the plaintext that the rewrite has left, as docs/operations/secure.md describes.
+// purge removes the plaintext that rewrites leave, as docs/operations/secure.md describes.
 func (d *encrypted) purge() {
+	d.must("PUT", "/encoding", `{"prefix":"/sessions/"}`)
+	d.put("/sessions/late", plainMarker, 100) // too little for ordinary compaction
 	require.NotEmpty(d.t, d.search(plainMarker))
+	d.must("DELETE", "/encoding?prefix=/sessions/", "")
+	d.run("keyring", "rewrite")
 	d.run("config", "set", "compaction.purge=true")
 	require.True(d.t, procs.Until(procs.Timeout, func() bool {
 		s := d.status().Space
