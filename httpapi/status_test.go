@@ -19,5 +19,6 @@ func TestStatus_NamesPinnedFilesOnlyToAnAdminOfTheCluster(t *testing.T) {
 		return string(w.do("GET", storageURL+"/cluster/status", nil, "Authorization: Bearer "+token).body)
 	}
 	assert.Contains(t, status("all-admin"), `"tenant":"acme","path":"/secret"`)
-	assert.Contains(t, status("all-rw"), `{"backup":0,"download":5,"link":0},"pins":[{"kind":"download","bytes":5}]`)
+	assert.Contains(t, status("all-rw"),
+		`{"backup":0,"download":5,"link":0,"replay":0},"pins":[{"kind":"download","bytes":5}]`)
 }

@@ -173,32 +173,20 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 	_, err := client.SetEncoding(t.Context(),
 		&messages.SetEncoding{Tenant: clientTenant, Rule: &messages.EncodingRule{Prefix: "/models/", Compress: true}})
 	require.NoError(t, err)
-	p.story.world.Run(time.Second)
-	others := []*host{p.story.other(master)}
-	others = append(others, p.story.other(master, others[0]))
-	old := []diskState{others[0].copyDisk(), others[1].copyDisk()}
 	paths := []string{"/models/text", "/models/secret", "/sessions/text", "/sessions/secret"}
-	for _, path := range paths {
-		body := strings.NewReader(strings.Repeat(path, 1000))
-		req := &model.PutRequest{Tenant: clientTenant, Path: path, Body: body, Size: body.Size()}
-		if strings.HasSuffix(path, "secret") {
-			req.Encryption = model.Encryption{Mode: model.WithCustomerKey, CustomerKey: key, Verifier: make([]byte, 32)}
+	p.loseEntries(func() {
+		for _, path := range paths {
+			body := strings.NewReader(strings.Repeat(path, 1000))
+			req := &model.PutRequest{Tenant: clientTenant, Path: path, Body: body, Size: body.Size()}
+			if strings.HasSuffix(path, "secret") {
+				req.Encryption = model.Encryption{Mode: model.WithCustomerKey, CustomerKey: key,
+					Verifier: make([]byte, 32)}
+			}
+			r, err := client.Put(t.Context(), req)
+			require.NoError(t, err)
+			require.True(t, r.Row.Extents[0].Encoding != nil || r.Volumes[0].Erasure != 0, path)
 		}
-		r, err := client.Put(t.Context(), req)
-		require.NoError(t, err)
-		require.True(t, r.Row.Extents[0].Encoding != nil || r.Volumes[0].Erasure != 0, path)
-	}
-	p.putMany("last", 5)
-	p.story.world.Run(time.Second)
-	for _, h := range p.story.hosts {
-		h.turnOff(false)
-	}
-	master.staleRaftID, p.story.watch = master.data.Dir.Identity().RaftID, newWatched()
-	for i, h := range others {
-		require.NoError(t, h.putBack(old[i].disk, "log", "snapshots"))
-		h.turnOn()
-	}
-	require.True(t, p.story.world.RunUntil(func() bool { return others[0].ready && others[1].ready }, time.Minute))
+	})
 	p.story.world.Run(5 * time.Second) // the sweep quarantines the coded volume
 	p.comeBackUnderAnotherID(master)
 
@@ -215,4 +203,25 @@ func TestStory_AReplayRestoresCodedAndEncodedFilesWithoutKeys(t *testing.T) {
 		assert.Equal(t, strings.Repeat(path, 1000), string(content))
 		assert.Equal(t, strings.HasSuffix(path, "secret"), s.Row.NeedsCustomerKey() && e.Encoding.GetKey() != 0, path)
 	}
+}
+
+// loseEntries makes changes, and restarts the two followers of three nodes with their logs from before.
+func (p *probe) loseEntries(change func()) {
+	t, master := p.t, p.story.master()
+	p.story.world.Run(time.Second)
+	others := []*host{p.story.other(master)}
+	others = append(others, p.story.other(master, others[0]))
+	old := []diskState{others[0].copyDisk(), others[1].copyDisk()}
+	change()
+	p.putMany("last", 5)
+	p.story.world.Run(time.Second)
+	for _, h := range p.story.hosts {
+		h.turnOff(false)
+	}
+	master.staleRaftID, p.story.watch = master.data.Dir.Identity().RaftID, newWatched()
+	for i, h := range others {
+		require.NoError(t, h.putBack(old[i].disk, "log", "snapshots"))
+		h.turnOn()
+	}
+	require.True(t, p.story.world.RunUntil(func() bool { return others[0].ready && others[1].ready }, time.Minute))
 }

@@ -63,7 +63,7 @@ func (w *Worker) gatherRecord(ctx *runtime.Context, number uint64) {
 	g.done = func(ctx *runtime.Context) {
 		r := &messages.ReadExtentReply{
 			Header: &messages.Header{Request: number}, Tenant: g.named.GetTenant(), Path: g.named.GetPath(),
-			Part: g.named.GetPart(),
+			Part: g.named.GetPart(), CopyOf: g.named.GetCopyOf(),
 		}
 		ctx.Offload(func() any {
 			if r.Error = messages.FromError(read.Finish()); r.Error == nil {
@@ -98,7 +98,11 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 	}
 	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body,
 		Encoding: m.Extent.Encoding}
-	item.NameOriginal(m.Extent)
+	if m.KeepOriginal && r.CopyOf != nil {
+		item.NameOriginal(r.CopyOf)
+	} else {
+		item.NameOriginal(m.Extent)
+	}
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
 		item.Tenant, item.Path = r.Tenant, r.Path
 	}

@@ -72,6 +72,7 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		return &messages.ReadExtentReply{
 			Header: messages.ReplyHeader(m.Header), Body: piece.Data, Node: node, Error: messages.FromError(err),
 			Tenant: name.Tenant, Path: name.Path, Part: name.Part,
+			CopyOf:         messages.OriginalOf(name.Session, name.Sequence, name.Parts),
 			BlockChecksums: piece.Checksums, DamagedBlocks: piece.Damaged,
 		}
 	})

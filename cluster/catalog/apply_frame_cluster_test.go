@@ -34,6 +34,11 @@ func (f *frame) anyEntry() {
 	}
 	for volume := range referenced {
 		f.may(volumeKey(volume), "live_bytes live_records content_bytes encrypted emptied_at committed_end gaps")
+		for _, used := range rowBefore[*messages.VolumeRow](f, volumeKey(volume)).GetEncrypted() {
+			for i, v := range f.cluster().GetKeys() {
+				f.mayIf(v.Id == used.Key && v.RetiredAt != 0, "c", "keys."+strconv.Itoa(i)+".retired_at")
+			}
+		}
 	}
 	f.reviews()
 	if f.cmd.GetExpire() != nil || f.cmd.GetMasterStarted() != nil { // they carry a reading of the master's clock

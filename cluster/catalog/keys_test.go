@@ -181,3 +181,19 @@ func TestChangeKey_RetiresNothingBeforeTheScanOfARecovery(t *testing.T) {
 	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
 	r.refusesFor("key_in_use", retireKey(11))
 }
+
+func TestRetiredKey_ReplayedContentIsUsableAndLaterBackupsNeedTheKey(t *testing.T) {
+	r := backupRig(t)
+	r.mustDo(activateKey(1, 11))
+	r.mustDo(retireKey(11))
+	r.mustDo(beginUpload(partOf("u", ""), "/f"))
+	part := r.putWithKey("/label", 11)
+	part.GetPutFile().File.Part, part.GetPutFile().File.ReplayOf = partOf("u", "1"), 1
+	r.mustDo(compose(file("/f", 10), &messages.ComposePart{Name: "1", Version: r.mustDo(part).Version}))
+	r.mustDo(r.copyOf("/f", "/g"))
+	r.mustDo(setPin(&messages.SetPin{}))
+	r.mustDo(r.put("/f", 10))
+	r.mustDo(r.put("/g", 10))
+	account := keys.AccountOf(&messages.ClusterStatusReply{Cluster: r.c.Cluster()})
+	assert.Equal(t, keys.StateInBackups, account.Versions[0].State)
+}

@@ -149,3 +149,30 @@ func TestScan_SkipsTheCopiedRecordsOfALargeFile(t *testing.T) {
 	assert.True(t,
 		stored(&messages.Extent{Volume: id, Offset: extents[69].Offset, HeaderCrc32C: ^extents[69].HeaderCrc32C}))
 }
+
+func TestScan_SkipsTheCopyOfARecordThatThisRecoveryHasScanned(t *testing.T) {
+	r, sealed := sealedRig(t)
+	r.mustDo(recoverTo(2))
+	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
+	r.mustDo(adoptVolume(sealed+2, "w-1", 51, 232))
+	stored := func(original uint64) bool {
+		found := putAt(fmt.Sprint("/lost+found/", r.index), sealed+2, 32)
+		put := found.GetPutFile()
+		put.FoundFor, put.FoundCopyOf = new("/a"), &messages.Extent{Volume: sealed + 1, Offset: original}
+		return r.mustDo(found).Created
+	}
+	verifyOriginal := func() {
+		cmd := verify(sealed+1, "w-1", 50, "digest")
+		cmd.GetVerifyMember().End = 232
+		r.mustDo(cmd)
+	}
+	r.mustDo(markScanned(sealed+1, 0, 132))
+	assert.True(t, stored(32), "not verified")
+	verifyOriginal()
+	assert.False(t, stored(32))
+	assert.True(t, stored(132), "not scanned")
+	assert.True(t, stored(232), "beyond the end")
+	r.mustDo(recoverTo(3))
+	verifyOriginal()
+	assert.True(t, stored(32), "its content may have moved to a volume that is gone")
+}

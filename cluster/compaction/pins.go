@@ -35,6 +35,12 @@ func Pinned(pins []*messages.BackupPin, row *messages.VolumeRow) bool {
 	return slices.ContainsFunc(pins, func(pin *messages.BackupPin) bool { return Holds(pin, row) })
 }
 
+// NewerThanBackups reports whether there are backups, and none refers to a volume. A restored catalog would then know
+// only the originals of the records that were copied to it.
+func (s *Space) NewerThanBackups(row *messages.VolumeRow) bool {
+	return len(s.Backups) > 0 && !Pinned(s.Backups, row)
+}
+
 // Emptied reports whether a volume has no live data and can get none. Only pins keep it from being dropped.
 func Emptied(row *messages.VolumeRow) bool {
 	return row.State == messages.VolumeState_RETIRING && row.LiveBytes == 0
@@ -98,6 +104,7 @@ func Advice(r *messages.SpaceReport) string {
 var pinAdvice = map[messages.PinKind]string{
 	messages.PinKind_PIN_DOWNLOAD: "downloads pin %d bytes of deleted content until they end, or stall for a minute",
 	messages.PinKind_PIN_LINK:     "links pin %d bytes of deleted content until they have sent it, or stall",
+	messages.PinKind_PIN_REPLAY:   "%d bytes of deleted content are pinned for nodes that may replay lost changes",
 	messages.PinKind_PIN_BACKUP: "backups pin %d bytes of deleted content " +
 		"(see 'tiercel backup ls', and free them with 'tiercel backup release ID')",
 }

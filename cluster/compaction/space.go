@@ -195,7 +195,7 @@ func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.
 func (s *Space) Report() *messages.SpaceReport {
 	r, read := &messages.SpaceReport{}, s.read()
 	r.Squeezed = slices.Sorted(maps.Keys(s.Squeezed))
-	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_BACKUP; kind++ {
+	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_REPLAY; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
 	lasting, rest := s.lasting(), s.Rest

@@ -13,6 +13,7 @@ var pinKinds = map[messages.PinKind]string{
 	messages.PinKind_PIN_DOWNLOAD: api.PinDownload,
 	messages.PinKind_PIN_LINK:     api.PinLink,
 	messages.PinKind_PIN_BACKUP:   api.PinBackup,
+	messages.PinKind_PIN_REPLAY:   api.PinReplay,
 }
 
 // SpaceOf returns nil without a report. The files that readers have pinned are named only if withPaths is set.
@@ -22,7 +23,7 @@ func SpaceOf(report *messages.SpaceReport, withPaths bool) *api.StatusSpace {
 	}
 	s := &api.StatusSpace{
 		DeadBytes: int64(report.DeadBytes), PinnedBytes: int64(report.PinnedBytes), Pins: []api.Pin{},
-		PinnedBytesByKind: map[string]int64{api.PinDownload: 0, api.PinLink: 0, api.PinBackup: 0},
+		PinnedBytesByKind: map[string]int64{api.PinDownload: 0, api.PinLink: 0, api.PinBackup: 0, api.PinReplay: 0},
 		UnpurgedVolumes:   report.UnpurgedVolumes,
 	}
 	for _, p := range report.ByKind {

@@ -5,6 +5,7 @@ const (
 	PinDownload = "download"
 	PinLink     = "link"
 	PinBackup   = "backup"
+	PinReplay   = "replay"
 )
 
 // StatusSpace is the disk space of deleted content. All copies are counted.
@@ -18,13 +19,13 @@ type StatusSpace struct {
 	UnpurgedVolumes *uint64 `json:"unpurged_volumes,omitempty"`
 }
 
-// Pin is a download, a link transfer or a backup that keeps deleted content on disk.
+// Pin is a download, a link transfer, a backup or a replay that keeps deleted content on disk.
 type Pin struct {
 	Kind       string     `json:"kind"`
 	Bytes      int64      `json:"bytes"`
 	BackupID   uint64     `json:"backup_id,omitempty"`
 	Until      *Timestamp `json:"until,omitempty"`     // of a backup
-	WorkerID   string     `json:"worker_id,omitempty"` // the node that serves the download or the link
+	WorkerID   string     `json:"worker_id,omitempty"` // the node that serves the download or the link, or replays
 	WorkerName string     `json:"worker_name,omitempty" names:"WorkerID"`
 	Tenant     string     `json:"tenant,omitempty"` // only for an admin of the cluster
 	Path       string     `json:"path,omitempty"`   // only for an admin of the cluster

@@ -105,7 +105,7 @@ var clusterFamilies = []metrics.Family[*figures]{
 				emit(float64(space.DeadBytes))
 			}
 		}),
-	metrics.Many("tiercel_cluster_pinned_bytes", "kind", "Dead bytes that pins hold: download, link, backup.",
+	metrics.Many("tiercel_cluster_pinned_bytes", "kind", "Dead bytes that pins hold: download, link, backup, replay.",
 		func(f *figures, emit metrics.Emit) {
 			if space := admin.SpaceOf(f.reply.Space, false); space != nil {
 				for kind, bytes := range space.PinnedBytesByKind {

@@ -121,6 +121,9 @@ type redoing struct {
 }
 
 func (r *redoing) redoAll(ctx context.Context) error {
+	if err := r.pinFragments(ctx, pinLease); err != nil {
+		return err
+	}
 	status, err := r.cluster.Cluster(ctx)
 	if err != nil {
 		return err
@@ -155,6 +158,9 @@ func (r *redoing) redoAll(ctx context.Context) error {
 		}
 		if len(r.waiting) == 0 {
 			if err := cmp.Or(r.storeUploads(ctx), r.writeNamed()); err != nil {
+				return err
+			}
+			if err := r.pinFragments(ctx, 0); err != nil {
 				return err
 			}
 			list := path.Join(r.dir, lostPartFile)
@@ -291,7 +297,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 // other files do not wait for it.
 func mustWait(err error) bool {
 	switch model.ReasonOf(err) {
-	case model.ReasonEncryptionRequired, model.ReasonNoKey, model.ReasonKeyMissing, "key_retired":
+	case model.ReasonNoKey, model.ReasonKeyMissing:
 		return true
 	}
 	return model.CodeOf(err) == model.CodeQuotaExceeded || model.CodeOf(err) == model.CodeClusterFull

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -45,6 +46,24 @@ func (k *fileSaver) keepSchemes(extents []*messages.Extent) {
 			k.part.Coded = append(k.part.Coded, row)
 		}
 	}
+}
+
+// pinLease is how long one attempt of a replay may take without losing its pin.
+const pinLease = 7 * 24 * time.Hour
+
+// pinFragments keeps compaction from dropping the coded volumes that the replay reads. A lease of 0 releases them.
+func (r *redoing) pinFragments(ctx context.Context, lease time.Duration) error {
+	pin := &messages.ReaderPin{ // the ids of other readers count up from 1
+		Id: pathHash("", r.dir), Kind: messages.PinKind_PIN_REPLAY, LeaseMs: uint64(lease.Milliseconds()),
+	}
+	for _, row := range r.part.Coded {
+		pin.Volumes = append(pin.Volumes, row.Id)
+	}
+	if len(pin.Volumes) == 0 {
+		return nil
+	}
+	_, err := r.cluster.Ask(ctx, &messages.UpdatePin{Pin: pin})
+	return err
 }
 
 func codedRow(part *messages.LostPart, volume uint64) *messages.VolumeRow {

@@ -85,7 +85,7 @@ func (r *redoing) storePart(ctx context.Context, u *multipart.Upload, p *message
 	away := r.bodyOf(ctx, p.Row)
 	req := &model.PutRequest{
 		Meta: p.Row.Meta, Size: int64(p.Row.SizeBytes), Checksum: &p.Row.Crc32C, MustNotExist: now == 0,
-		Digests: p.Row.Digests.Request(),
+		Digests: p.Row.Digests.Request(), ReplayOf: p.Row.WriteID(),
 	}
 	setBody(req, p.Row, away)
 	if now != 0 {

@@ -149,6 +149,8 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.space.Rows = c.view.Due()
 	c.askReaders(ctx, c.space.Rows)
 	c.space.Readers = c.readerPins()
+	c.readers.replays.Observe(ctx.Now(), &c.space, c.nodes, c.workers)
+	c.readers.forReplays = c.readers.replays.Pin(&c.space, c.cluster.GetTermStarts())
 	needs := c.space.Needs(c.nodes)
 	evicting := s.Evictable && c.evict(ctx, needs)
 	c.space.Squeezed = make(map[string]bool)

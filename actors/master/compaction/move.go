@@ -182,7 +182,8 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			},
 			Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
 			Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
-			Holders: m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
+			KeepOriginal: c.space.NewerThanBackups(m.row),
+			Holders:      m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
 		})
 	}
 }

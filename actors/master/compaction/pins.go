@@ -33,6 +33,9 @@ type readers struct {
 	askedAt time.Time
 	nodes   map[string]*pinsOf
 
+	replays    rules.Replays
+	forReplays []uint64 // volumes that it has pinned
+
 	lookup     uint64           // number of the newest lookup of quotas
 	tenants    []string         // that it is about
 	allowances map[string]int64 // of those that have a quota
@@ -162,6 +165,9 @@ func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 // dropUnpinned drops the emptied volumes for which every node has answered without a pin, or is silent.
 func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 	answered, pinned := c.next, make(map[uint64]bool)
+	for _, id := range c.readers.forReplays {
+		pinned[id] = true
+	}
 	for _, n := range c.readers.nodes { // a minimum and a set: the order does not matter
 		if !n.silent(ctx.Now()) {
 			answered = min(answered, n.request)

@@ -16,8 +16,9 @@ import (
 
 // scan is one page of a volume that is being read or stored. It starts over after orderAgain.
 type scan struct {
-	request, from uint64
-	since         time.Time
+	request, from, below uint64
+	since                time.Time
+	original             *messages.Extent // of the record at from, while the scan waits for it
 }
 
 // predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery.
@@ -112,14 +113,41 @@ func undecided(m *messages.VolumeMember) bool {
 	return !m.Verified && (m.Unreported || !m.Damaged && m.Job == 0 && !m.Absent)
 }
 
+// How long after the start of a master a copied record waits for the volume of its original.
+const (
+	awaitWorkers      = 10 * time.Minute
+	awaitVerification = 24 * time.Hour // on workers that have joined
+)
+
+// awaitsOriginal reports whether the original of a copied record, which may be nil, is yet to be verified or scanned.
+// Until then the catalog cannot tell whether the copy is a duplicate. Originals are older, so waits form no cycle.
+func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent) bool {
+	row, waited := r.rows[original.GetVolume()], ctx.WallClock().Sub(time.UnixMilli(r.cluster().GetMasterSinceUnixMs()))
+	if row == nil || waited > awaitVerification {
+		return false
+	}
+	expected := func(m *messages.VolumeMember) bool {
+		return (m.Verified || undecided(m)) && (r.reached(m.Node) || waited < awaitWorkers)
+	}
+	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
+	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
+}
+
 // scanVolumes requests the next page of volumes with unscanned ranges. It waits until verified members can read a
 // volume, unless the others are damaged.
 func (r *Repair) scanVolumes(ctx *runtime.Context) {
 	now := ctx.Now()
-	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain.Get(ctx) })
+	waiting := 0
+	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool {
+		if r.awaitsOriginal(ctx, s.original) {
+			waiting++
+			return false
+		}
+		return s.original != nil || now.Sub(s.since) > orderAgain.Get(ctx)
+	})
 	for _, row := range r.due {
 		from, below, ok := row.NextUnscanned()
-		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans.Get(ctx) {
+		if !ok || r.scans[row.Id] != nil || len(r.scans)-waiting >= maxScans.Get(ctx) {
 			continue
 		}
 		damaged := !slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetVerified)
@@ -157,12 +185,22 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 	if m.Skipped > 0 {
 		ctx.Log().Error("damaged records cannot be stored under /lost+found", "volume", m.Volume, "records", m.Skipped)
 	}
-	s.request, s.since = 0, ctx.Now()
-	left := len(m.Records)
+	s.request, s.since, s.below = 0, ctx.Now(), m.Below
+	records := m.Records
+	switch i := slices.IndexFunc(records, func(rec *messages.ScanVolumeReply_Record) bool {
+		return r.awaitsOriginal(ctx, rec.CopyOf)
+	}); {
+	case i == 0:
+		s.original = records[0].CopyOf
+		return
+	case i > 0:
+		records, s.below = records[:i], records[i].Extent.GetOffset()
+	}
+	left := len(records)
 	if left == 0 {
 		r.markScanned(ctx, s, m)
 	}
-	for _, rec := range m.Records {
+	for _, rec := range records {
 		// TierAsked stays unset, because the tier may not be licensed.
 		file := &messages.FileAttributes{
 			Tenant: rec.Tenant, Tier: row.Tier, SizeBytes: rec.Extent.ContentBytes(), Crc32C: rec.Crc32C,
@@ -184,7 +222,7 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 
 func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolumeReply) {
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_MarkScanned{MarkScanned: &messages.MarkScanned{
-		Volume: m.Volume, From: s.from, Below: m.Below,
+		Volume: m.Volume, From: s.from, Below: s.below,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if took(ctx, "mark a range as scanned", o) {
 			delete(r.scans, m.Volume)

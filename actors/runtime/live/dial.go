@@ -136,7 +136,9 @@ func (s *outStream) SendMsg(m any) error {
 	case s.broken != nil:
 		return nil // lost, as a network loses it
 	case !s.greeted:
-		s.broken = s.stream.SendMsg(m) // RecvMsg reports the error
+		if err := s.stream.SendMsg(m); !errors.Is(err, io.EOF) { // after io.EOF, only receiving returns the cause
+			s.broken = err // RecvMsg reports it
+		}
 		return nil
 	}
 	return s.stream.SendMsg(m)

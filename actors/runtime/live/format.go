@@ -48,7 +48,7 @@ func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInf
 	if err := checkFormat("the connecting node", header); err != nil {
 		from, _ := peer.FromContext(stream.Context())
 		n.countDrop(&n.counters.RefusedFrames, from.Addr.String(), err.Error())
-		// Wait for the first message. A peer that is rejected while it sends that gets io.EOF instead of the cause.
+		// Wait for the first message. Otherwise a program before format 17 may report io.EOF instead of the cause.
 		_ = stream.RecvMsg(&remote.RemoteMessage{})
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}

@@ -20,6 +20,16 @@ import (
 // CheckEncryption rejects the content of a new file or part if its key is retired, or if it lacks the encryption that
 // its rule requires. The replay of a lost write is always accepted.
 func (c *State) CheckEncryption(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
+	for _, e := range extents {
+		if refused := c.CheckKey(e); refused != nil && file.ReplayOf == 0 {
+			return refused
+		}
+	}
+	return c.CheckEncryptionRule(file, extents)
+}
+
+// CheckEncryptionRule is CheckEncryption for the records of existing files or parts, whose key may be retired.
+func (c *State) CheckEncryptionRule(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
 	if len(c.ClusterRow.Keys) == 0 || file.ReplayOf != 0 {
 		return nil
 	}
@@ -29,9 +39,6 @@ func (c *State) CheckEncryption(file *messages.FileAttributes, extents []*messag
 	}
 	rule := c.EncodingFor(file.Tenant, path)
 	for _, e := range extents {
-		if refused := c.CheckKey(e); refused != nil {
-			return refused
-		}
 		if rule.GetEncrypt() && e.Encoding.GetKey() == 0 && e.ContentBytes() > 0 {
 			return refusal.New(model.ReasonEncryptionRequired, "prefix", rule.Prefix)
 		}

@@ -78,7 +78,7 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	case len(put.Extents) > 0:
 		return refusal.BadField("extents")
 	}
-	if refused := c.CheckEncryption(file, c.extentsFrom(source, 0)); refused != nil {
+	if refused := c.CheckEncryptionRule(file, c.extentsFrom(source, 0)); refused != nil {
 		return refused
 	}
 	row := c.NewRow(e, file)

@@ -24,7 +24,7 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
 	case c.FileAt(key) != nil, c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put),
-		c.hasLive(put.FoundCopyOf):
+		c.hasLive(put.FoundCopyOf), c.WasScanned(put.FoundCopyOf):
 		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
 	row := c.NewRow(e, file)

@@ -71,3 +71,13 @@ func (c *State) CheckKey(e *messages.Extent) *messages.CommandResult {
 	}
 	return nil
 }
+
+// postponeRetirement records that content has used a version until now. A replay or a scan can bring back content of a
+// retired version, and the backups since then need that version.
+func (c *State) postponeRetirement(id model.KeyID) {
+	if keys.Find(c.ClusterRow.Keys, id).GetRetiredAt() != 0 {
+		cluster := c.NextCluster()
+		keys.Find(cluster.Keys, id).RetiredAt = c.Applying
+		c.SetCluster(cluster)
+	}
+}

@@ -86,7 +86,11 @@ func (c *State) AddLive(r LiveRecord, sign int64) {
 	if sign < 0 {
 		c.SetWanted(r.Record, v.Row.Scheme())
 	}
+	keysBefore := len(v.Row.Encrypted)
 	r.AddTo(v.Row, sign)
+	if len(v.Row.Encrypted) < keysBefore {
+		c.postponeRetirement(model.KeyID(r.KeyID))
+	}
 	c.noteCommitted(v.Row, r.Record)
 	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {
 		v.Row.EmptiedAt = c.Applying

@@ -182,3 +182,22 @@ func (c *State) MarkScanned(mark *messages.MarkScanned) *messages.CommandResult 
 	c.VolumeChanged(v)
 	return volumeResult(v.Row)
 }
+
+// Unscanned reports whether the scan must still read the record at an offset.
+func Unscanned(row *messages.VolumeRow, offset uint64) bool {
+	return slices.ContainsFunc(row.GetUnscanned(),
+		func(r *messages.VolumeRange) bool { return r.From <= offset && offset < min(r.Below, row.SealedEnd) })
+}
+
+// WasScanned reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume
+// that the catalog did not know. It has then stored the record, or found that the catalog has its content.
+func (c *State) WasScanned(x *messages.Extent) bool {
+	v, unknown := c.VolumeByID[x.GetVolume()], c.ClusterRow.SetAside
+	if v == nil || len(unknown) == 0 || x.Volume < unknown[len(unknown)-1].From {
+		return false
+	}
+	row := v.Row
+	return row.Recovered && x.Offset < row.SealedEnd && !Unscanned(row, x.Offset) && len(row.Lost) == 0 &&
+		row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 &&
+		!slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.DamagedAt != 0 })
+}

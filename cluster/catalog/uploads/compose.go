@@ -50,7 +50,7 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 		return refused
 	}
 	// A link would send the same parts again without end.
-	if refused := c.CheckEncryption(file, s.added); refused != nil && file.LinkStamp == nil {
+	if refused := c.CheckEncryptionRule(file, s.added); refused != nil && file.LinkStamp == nil {
 		return refused
 	}
 	res := c.ReplaceFile(e, file, key, old, c.takeAssembly(u, s, c.NewRow(e, file)))

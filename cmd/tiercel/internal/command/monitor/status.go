@@ -175,6 +175,9 @@ func pinHolder(pin api.Pin) string {
 		return fmt.Sprintf("backup %d until %s; to free it: tiercel backup release %[1]d", pin.BackupID,
 			cmp.Or(cli.Text(pin.Until), "unknown"))
 	}
+	if pin.Kind == api.PinReplay {
+		return cmp.Or(pin.WorkerName, pin.WorkerID) + ", which may have changes to replay"
+	}
 	holder := fmt.Sprintf("a %s on %s", pin.Kind, cmp.Or(pin.WorkerName, pin.WorkerID))
 	if pin.Path != "" {
 		holder += fmt.Sprintf(": %s of the tenant %s", pin.Path, pin.Tenant)

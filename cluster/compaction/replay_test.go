@@ -1,0 +1,45 @@
+package compaction
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+func TestReplays_PinOlderCodedVolumesForAnAbsentNode(t *testing.T) {
+	type worker = messages.WorkerRow
+	for name, c := range map[string]struct {
+		after  time.Duration
+		change func(*Space, *worker)
+		want   []uint64
+	}{
+		"absent":           {time.Hour, func(*Space, *worker) {}, []uint64{1}},
+		"absent for a day": {awaitReplays, func(*Space, *worker) {}, nil},
+		"just back":        {time.Second, func(s *Space, _ *worker) { s.Offline = nil }, []uint64{1}},
+		"back":             {time.Minute, func(s *Space, _ *worker) { s.Offline = nil }, nil},
+		"removed":          {0, func(_ *Space, w *worker) { w.State = messages.WorkerState_LEFT }, nil},
+		"replaying": {time.Hour, func(s *Space, _ *worker) {
+			s.Offline, s.Readers["a"] = nil, []*messages.ReaderPin{{Kind: messages.PinKind_PIN_REPLAY}}
+		}, []uint64{1}},
+		"a full disk": {0, func(s *Space, _ *worker) {
+			s.Settings = &messages.Settings{FullUsedShare: 0.9}
+			s.Workers = map[string]*messages.WorkerView{"b": {Report: &messages.CapacityReport{TotalBytes: 1 << 30}}}
+		}, nil},
+	} {
+		coded, state := uint32(model.SchemeOf(2, 1)), messages.VolumeState_RETIRING
+		s := &Space{Offline: map[string]bool{"a": true}, Readers: map[string][]*messages.ReaderPin{}}
+		s.Rows = []*messages.VolumeRow{
+			{Id: 1, State: state, Erasure: coded, Members: []*messages.VolumeMember{{Node: "b"}}},
+			{Id: 2, State: state}, {Id: 3, State: state, Erasure: coded, CreatedAt: 11},
+		}
+		r, start, workers := Replays{}, time.Unix(1, 0), []*worker{{}}
+		r.Observe(start, s, []string{"a"}, workers)
+		c.change(s, workers[0])
+		r.Observe(start.Add(c.after), s, []string{"a"}, workers)
+		assert.Equal(t, c.want, r.Pin(s, []*messages.TermStart{{Index: 10}}), name)
+	}
+}
