@@ -162,7 +162,8 @@ RANDOM_SEEDS := sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100
 sim-random:
 	@echo $(RANDOM_SEEDS) | \
-		xargs -t -n 2 -P 2 make -s SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
+		xargs -t -n 2 -P 2 make -s TIERCEL_ENCODING=half \
+			SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
 
 # A network namespace cannot reach the module proxy.
 .PHONY: modules

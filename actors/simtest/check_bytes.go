@@ -178,7 +178,7 @@ func (s *story) covers(h *host, e *messages.Extent) bool {
 // faults may have destroyed the only durable copy that its tier promises.
 func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 	tier := model.Tier(v.Tier)
-	if tier == model.TierRebuildable && (s.powerCut || s.replaced) {
+	if tier == model.TierRebuildable && (s.powerCut || s.lostDisks > 0) {
 		s.count("tier 3 content lost")
 		return true
 	}
@@ -208,6 +208,9 @@ func (s *story) checkState() {
 	}
 	c := s.catalogAt(0)
 	for g := range groups {
+		if row, ok := c.Stat(clientTenant, stripedPath(g)); ok {
+			s.checkBytes(c, stripedPath(g), row)
+		}
 		for p := range groups[g].paths {
 			if row, ok := c.Stat(clientTenant, pathOf(g, p)); ok {
 				s.checkBytes(c, pathOf(g, p), row)

@@ -66,6 +66,9 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 		}
 	}
 	s.count("coded record read")
+	if scheme.MemberBytes(e.BodyBytes) > erasure.BlockBytes {
+		s.count("several stripes read")
+	}
 	return body, err
 }
 

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"context"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -19,15 +17,21 @@ type encodingMix struct {
 	on      bool
 	encrypt bool // all content, from the start
 	hosts   int  // that a cluster has instead of three, so that tier 1 can be coded
+
+	rewrites bool // keys are rotated and retired, and records are rewritten
+	toggles  bool // rules switch encryption on and off
 }
 
-// drawEncoding gives rules to a quarter of the seeds. TIERCEL_ENCODING=all or none overrides that.
+// drawEncoding gives rules to a quarter of the seeds. TIERCEL_ENCODING=all, half or none overrides that.
 func drawEncoding(seed uint64) encodingMix {
 	random, forced := rand.New(rand.NewPCG(seed, 0x656e636f)), os.Getenv("TIERCEL_ENCODING")
-	if random.IntN(4) != 0 && forced != "all" || forced == "none" {
+	if random.IntN(4) >= map[string]int{"": 1, "half": 2, "all": 4}[forced] {
 		return encodingMix{}
 	}
-	return encodingMix{on: true, encrypt: random.IntN(3) > 0, hosts: [...]int{3, 4, 4, 5, 5, 6}[random.IntN(6)]}
+	return encodingMix{
+		on: true, encrypt: random.IntN(3) > 0, hosts: [...]int{3, 4, 4, 5, 5, 6}[random.IntN(6)],
+		rewrites: random.IntN(3) > 0,
+	}
 }
 
 // nodes returns the size of a cluster that would have that many nodes without rules.
@@ -36,22 +40,6 @@ func (m encodingMix) nodes(usual int) int {
 		return m.hosts
 	}
 	return usual
-}
-
-// siteKeys is a keyring with one key, which differs between sites.
-type siteKeys struct{ model.Key }
-
-func (s *site) keys() siteKeys {
-	return siteKeys{model.Key{ID: model.KeyID(s.name[0]), Secret: &[32]byte{s.name[0]}}}
-}
-
-func (k siteKeys) Active(context.Context, string, string) (model.Key, error) { return k.Key, nil }
-
-func (k siteKeys) ByID(id model.KeyID) (model.Key, error) {
-	if id != k.ID {
-		return model.Key{}, model.Errorf(model.CodeUnavailable, "read", "key %d belongs to another site", id)
-	}
-	return k.Key, nil
 }
 
 // startRules gives each directory a rule, and changes its scheme and compression up to twice within spaceHorizon.
@@ -66,14 +54,17 @@ func (s *site) startRules(dirs ...*directory) {
 			return err
 		}
 	}
+	s.must(func(n *siteNode) error { return n.activateKey(0) })
 	if mix.encrypt {
-		s.must(s.activateKey)
 		s.must(setting(&messages.EncodingRule{Prefix: "/", Encrypt: true}))
 	}
 	for _, d := range dirs {
 		for change := range 1 + random.IntN(3) {
 			rule := &messages.EncodingRule{Prefix: d.prefix, Encrypt: mix.encrypt, Compress: !d.raw &&
 				random.IntN(2) == 0}
+			if mix.toggles && !d.raw {
+				rule.Encrypt = random.IntN(2) == 0
+			}
 			if random.IntN(4) > 0 {
 				rule.Erasure = uint32(drawScheme(random, tier.NewTable(tier.DefaultRows()).For(d.prefix), s.machines()))
 			}
@@ -86,15 +77,6 @@ func (s *site) startRules(dirs ...*directory) {
 		}
 	}
 	s.keepSearchingDisks()
-}
-
-func (s *site) activateKey(n *siteNode) error {
-	key := &messages.KeyVersion{Name: model.DefaultKeyName, Version: 1, Id: uint64(s.keys().ID)}
-	_, err := n.Ask(n.ctx, n.Local(gatewayPath), &messages.EditKeys{
-		Header: &messages.Header{BudgetMs: 30_000},
-		Kind:   &messages.EditKeys_Key{Key: &messages.ChangeKey{Activate: key}},
-	})
-	return err
 }
 
 func TestSpace_NoDiskHasEncryptedContentInClear(t *testing.T) {

@@ -3,10 +3,13 @@ package simtest
 import (
 	"math/rand/v2"
 	"path"
+	"slices"
 	"time"
 
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/erasure"
 )
 
 // erasureMinBytes is the setting erasure.min_record_bytes with Params.Erasure. Most records of clients are larger.
@@ -48,13 +51,28 @@ func (s *story) erasureOf(file string) uint32 { return uint32(s.schemes[dirOf(fi
 
 func dirOf(file string) string { return path.Dir(file) + "/" }
 
-// scheduleSchemes gives tiers 1 and 2 a scheme, and changes or removes it up to twice.
+// scheduleSchemes gives tiers 1 and 2 a scheme, and changes or removes it up to twice. Some seeds also get a
+// large file, and some lose two disks.
 func (s *story) scheduleSchemes(horizon time.Duration) {
 	if !s.params.Erasure {
 		return
 	}
 	random := rand.New(rand.NewPCG(s.params.Seed, 0x65726173))
+	losesTwo := s.machines() >= 5 && s.params.FaultCount > 0 && random.IntN(2) == 0
+	if losesTwo {
+		s.world.At(s.duration(horizon/4, horizon*3/4), func() {
+			if s.world.Elapsed() >= s.noFaultsUntil && len(s.corruptedOn) == 0 {
+				s.replace()
+			}
+		})
+	}
+	if g := random.IntN(4); g < 2 && !s.quotas { // it would use up the limit
+		s.world.At(s.duration(time.Millisecond, horizon/4), func() { s.putStriped(g) })
+	}
 	for g, t := range []model.Tier{model.TierCritical, model.TierImportant} {
+		if losesTwo {
+			t = model.TierCritical // for two parity fragments
+		}
 		for change := range 1 + random.IntN(3) {
 			var at time.Duration
 			scheme := drawScheme(random, t, s.machines())
@@ -65,4 +83,57 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 			s.world.At(at, func() { s.sendRequest(s.useScheme(s.header(), dirOf(pathOf(g, 0)), scheme)) })
 		}
 	}
+}
+
+func stripedPath(group int) string { return dirOf(pathOf(group, 0)) + "striped" }
+
+// putStriped stores a record of two stripes. No client overwrites it, so it is repaired, moved and converted.
+func (s *story) putStriped(group int) {
+	file, random := stripedPath(group), s.world.Rand()
+	scheme := model.Scheme(s.erasureOf(file))
+	if !scheme.Coded() {
+		return
+	}
+	content := blob(file, scheme.Data()*erasure.BlockBytes+1+random.IntN(erasure.BlockBytes>>random.IntN(16)))
+	s.values.add(file, content)
+	s.sendRequest(&messages.Put{Header: s.header(), Body: content, File: &messages.FileAttributes{
+		Tenant: clientTenant, Path: file, SizeBytes: uint64(len(content)), Crc32C: crcOf(content),
+		Erasure: uint32(scheme),
+	}})
+}
+
+// destroyAnother destroys a second machine before or during the repair of the first, if invariant 1 covers that.
+func (s *story) destroyAnother() {
+	if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil {
+		return
+	}
+	victims := slices.DeleteFunc(s.currentHosts(), func(h *host) bool { return !s.survivesWithout(h) })
+	if len(victims) > 0 {
+		s.count("second disk destroyed")
+		s.destroy(victims[s.world.Rand().IntN(len(victims))])
+	}
+}
+
+// survivesWithout reports whether the other hosts have a majority of the log, and a replica or k fragments of each
+// volume of tiers 1 and 2.
+func (s *story) survivesWithout(victim *host) bool {
+	c := s.catalogAt(0)
+	stays := func(h *host) bool { return h != nil && h != victim && !h.gone }
+	votes := func(id uint64) bool {
+		return slices.ContainsFunc(s.hosts, func(h *host) bool {
+			return stays(h) && h.data != nil && h.data.Dir.Identity().RaftID == id
+		})
+	}
+	lacksQuorum := func(h *host) bool { return h.node.Up() && h.catalog != nil && !logconf.Quorum(h.conf(), votes) }
+	if c == nil || slices.ContainsFunc(s.currentHosts(), lacksQuorum) {
+		return false
+	}
+	return !slices.ContainsFunc(c.Volumes(), func(row *messages.VolumeRow) bool {
+		needed := model.Tier(row.Tier) != model.TierRebuildable &&
+			(row.LiveBytes > 0 || row.State == messages.VolumeState_OPEN)
+		return needed && row.Tolerates(func(m *messages.VolumeMember) bool {
+			return stays(s.hostOf(m.Node)) && s.corruptedOn[row.Id] != m.Node && !m.Damaged &&
+				(m.Verified || m.Job == 0 && !m.Absent)
+		}) < 0
+	})
 }

@@ -278,14 +278,20 @@ func (s *story) jumpClock() {
 }
 
 // replace destroys a machine and adds an empty one with a new identity. It does so at most once in a run, and only if a
-// quorum and a second copy remain. Otherwise it crashes a node.
+// quorum and a second copy remain. Otherwise it crashes a node. With erasure coding, a second machine may follow.
 func (s *story) replace() {
-	if s.replaced || s.fragile || len(s.currentHosts()) < 4 {
+	if s.lostDisks > 0 || s.fragile || len(s.currentHosts()) < 4 {
 		s.crash(s.anyHost(), false)
 		return
 	}
-	s.replaced = true
-	h := s.anyHost()
+	s.destroy(s.anyHost())
+	if s.params.Erasure {
+		s.world.At(s.duration(0, 4*time.Second>>s.world.Rand().IntN(8)), s.destroyAnother)
+	}
+}
+
+func (s *story) destroy(h *host) {
+	s.lostDisks++
 	h.gone = true
 	h.node.Crash(true)
 	s.world.At(s.duration(100*time.Millisecond, 2*time.Second), func() { s.addHost() })

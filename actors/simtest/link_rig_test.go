@@ -76,6 +76,7 @@ type site struct {
 	clock    time.Duration       // by how much its wall clocks are wrong
 	troubled bool                // its nodes have had a fault
 	due      map[*edit]string    // the edits that it must have, and why
+	keyring  siteKeys
 }
 
 // siteNode holds the components that a process runs in addition to its actors.

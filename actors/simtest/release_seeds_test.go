@@ -103,6 +103,7 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w := newReleaseSeed(t, seed, drawEncoding(seed))
 	w.insist(func(c releaseClient) error { return c.n.setQuota(w.quota) })
 	w.startClients()
+	w.startRewrites()
 	if w.on.faults {
 		w.startFaults()
 		w.repeat(spaceHorizon, func(then func(error)) {
@@ -137,6 +138,8 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w.stopped = true
 	w.a.heal()
 	w.until("all requests have ended", func() bool { return len(w.calls) == 0 && w.a.serving() })
+	w.a.keys().pruned = true
+	w.finishRewrites()
 	w.a.troubled = true
 	w.a.crashAll(true)
 	w.checkAtRest()

@@ -38,7 +38,7 @@ func (s *story) restoreLog() {
 	old := h.copyDisk()
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() {
 		if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil || h.gone || !h.votes() || !s.serving() ||
-			s.hanging() ||
+			s.hanging() || s.lostDisks > 1 || // the remaining voters may be a bare majority
 			h.node.Incarnation() != old.incarnation {
 			return
 		}

@@ -45,12 +45,16 @@ func playSeeds(t *testing.T, play func(t *testing.T, seed uint64) map[string]int
 	}
 	require.NotEmpty(t, seeds, "neither %s nor TIERCEL_SEEDS selects a seed", seedList)
 
+	env := ""
+	if share := os.Getenv("TIERCEL_ENCODING"); share != "" {
+		env = "TIERCEL_ENCODING=" + share + " "
+	}
 	sum := played{fired: map[string]int{}}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("replay with: TIERCEL_SEED=%d go test ./actors/simtest -run '^%s$' -v", seed, suite)
+					t.Logf("replay with: %sTIERCEL_SEED=%d go test ./actors/simtest -run '^%s$' -v", env, seed, suite)
 				}
 			})
 			for name, n := range play(t, seed) {

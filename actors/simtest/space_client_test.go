@@ -3,12 +3,14 @@ package simtest
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
+	"tiercel/store/codec"
 )
 
 // fileRequest is a client's request, with its effect on the reference model.
@@ -44,6 +46,8 @@ func (w *spaceWorld) submit(r *fileRequest, then func(error)) {
 			}
 		case code == model.CodeClusterFull:
 			w.rejected(r.tier, began, err)
+		case w.mix.toggles && r.name == "multipart upload" && model.ReasonOf(err) == model.ReasonEncryptionRequired:
+			// Its first parts were stored before the rule changed.
 		case code == model.CodeNotFound || code == model.CodeConflict:
 			if code == model.CodeConflict && r.lockedUntil != 0 {
 				w.a.count("locked version kept")
@@ -81,6 +85,9 @@ func (w *spaceWorld) newPayload(size int) *payload {
 		copy(p.body[at:], seed[:])
 	}
 	w.encoding.mark(p.body)
+	if size > codec.BlockBytes { // so that it stays large if it is compressed
+		_, _ = rand.NewChaCha8(seed).Read(p.body[size/4:])
+	}
 	p.crc = crcOf(p.body)
 	w.model.payloads[p.crc] = p
 	return p
@@ -193,7 +200,7 @@ func (w *spaceWorld) copy(from, to string) *fileRequest {
 	r.send = func(n *siteNode) (*messages.CommandResult, error) {
 		v.writes++
 		reply, err := n.edge.Copy(n.ctx, clientTenant, from, to, true)
-		if err == nil && !w.a.troubled && model.Tier(reply.Result.Tier) == v.tier {
+		if err == nil && !w.a.troubled && !w.mix.toggles && model.Tier(reply.Result.Tier) == v.tier {
 			v.writes-- // it must share the records of its source
 		}
 		return reply.GetResult(), err

@@ -71,8 +71,10 @@ func drawCombination(seed uint64) combination {
 			c.filler = &directory{prefix: "/tmp/", tier: 3, evict: lifecycle && !oneIn(3)}
 		}
 		c.filler.raw, c.mix.hosts = true, min(c.mix.hosts, 4) // more disks take too long to fill
+		c.mix.rewrites = c.mix.rewrites && oneIn(3)           // and full ones to rewrite
 		c.dirs = append(c.dirs, c.filler)
 	}
+	c.mix.toggles = c.mix.on && !c.mix.encrypt && oneIn(2)
 	return c
 }
 
@@ -115,6 +117,7 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	s.stopped = true
 	s.a.heal()
 	s.until("all requests have ended", func() bool { return len(s.calls) == 0 && s.a.serving() })
+	s.a.keys().pruned = true
 	if on.restore && len(s.backups) > 0 {
 		s.restore(s.backups[s.world.Rand().IntN(len(s.backups))])
 		return s.spaceWorld
@@ -124,6 +127,7 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 			_ = s.do(r) // the reference model has the outcome
 		}
 	}
+	s.finishRewrites()
 	s.settle()
 	return s.spaceWorld
 }
@@ -160,7 +164,7 @@ func TestSpaceSeeds(t *testing.T) {
 		"put", "delete", "move", "copy", "rollback", "delete of a version", "multipart upload", "upload expired",
 		"linked file", "backup of an emptied volume", "restore", "download from an emptied volume", "file expired",
 		"version expired", "file moved by a rule", "file evicted", "tier 1 rejected", "tier 3 rejected", "upgrade",
-		"volume dropped", "outcome unknown",
+		"volume dropped", "outcome unknown", "large file", "record rewritten", "key retired",
 	}
 	for _, fault := range spaceFaults {
 		features = append(features, fault.name)

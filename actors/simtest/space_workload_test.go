@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
+	"tiercel/store/erasure"
 )
 
 // spaceSeed is a world in which a combination is played.
@@ -12,6 +14,7 @@ type spaceSeed struct {
 	*spaceWorld
 	on      combination
 	fillers []string
+	striped bool // the large file was written
 }
 
 // idleFile draws a path that no request is changing, or returns nil.
@@ -59,10 +62,26 @@ func (s *spaceSeed) drawRequest() *fileRequest {
 	if f.dir.prefix == linkedDir && s.link { // which sends it in pieces of pieceBytes
 		return s.put(f.path, 100+random.IntN(hugeBytes))
 	}
+	if s.mix.on && s.disk == largeDisk && f.dir.tier != model.TierRebuildable && !s.striped && random.IntN(8) == 0 {
+		return s.putStriped(f.path)
+	}
 	if size := 100 + random.IntN(16<<10); size > 8<<10 || size < 1<<10 {
 		return s.put(f.path, size)
 	}
 	return s.put(f.path, chunkBytes)
+}
+
+// putStriped stores a file whose records have several blocks, and in narrow schemes several stripes. Larger writes
+// would pass through the edge's backlog, which uses real time.
+func (s *spaceSeed) putStriped(path string) *fileRequest {
+	s.striped = true
+	s.a.count("large file")
+	random := s.world.Rand()
+	size := placement.LargeWriteBytes - random.IntN(2)*random.IntN(2*erasure.BlockBytes)
+	if random.IntN(3) == 0 {
+		return s.multipart(path, 2, size)
+	}
+	return s.put(path, size)
 }
 
 // removeFiller returns nil if the file cannot be deleted now.
@@ -82,16 +101,19 @@ func (s *spaceSeed) repeat(longestPause time.Duration, work func(then func(error
 	})
 }
 
+func (s *spaceSeed) submitAny(then func(error)) {
+	if r := s.drawRequest(); r != nil {
+		s.submit(r, then)
+	} else {
+		then(nil)
+	}
+}
+
 func (s *spaceSeed) startClients() {
 	for range spaceClients {
-		s.repeat(time.Second, func(then func(error)) {
-			if r := s.drawRequest(); r != nil {
-				s.submit(r, then)
-			} else {
-				then(nil)
-			}
-		})
+		s.repeat(time.Second, s.submitAny)
 	}
+	s.startRewrites()
 	onNode := func(on bool, longestPause time.Duration, f func(*siteNode) error) {
 		if on {
 			s.repeat(longestPause, func(then func(error)) { s.call(f, then) })
@@ -112,6 +134,9 @@ func (s *spaceSeed) startClients() {
 		return err
 	})
 }
+
+// instantFaults is the number of crashes at the beginning of spaceFaults.
+const instantFaults = 4
 
 // spaceFaults leave every node with less than the 15 seconds of silence after which its readers lose their pins. Each
 // returns how long it lasts.

@@ -1,0 +1,159 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tiercel/cluster/keys"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// maxRotations limits how often a seed rewrites all its content.
+const maxRotations = 2
+
+// siteKeys is the keyring of all nodes of a site. A fingerprint has the site in its low byte, and above it the number
+// of earlier versions.
+type siteKeys struct {
+	site      byte
+	rotations int           // that the cluster has acknowledged
+	known     int           // rotations of which writers have learned
+	obsolete  []model.KeyID // the status has said that they may leave the keyring
+	pruned    bool          // they have left it, which would break older downloads
+}
+
+func (s *site) keys() *siteKeys {
+	s.keyring.site = s.name[0]
+	return &s.keyring
+}
+
+func (k *siteKeys) id(rotations int) model.KeyID { return model.KeyID(rotations<<8 | int(k.site)) }
+
+func (k *siteKeys) Active(context.Context, string, string) (model.Key, error) {
+	return keyOf(k.id(k.known)), nil
+}
+
+func (k *siteKeys) ByID(id model.KeyID) (model.Key, error) {
+	if byte(id) != k.site || k.pruned && slices.Contains(k.obsolete, id) {
+		return model.Key{}, model.Errorf(model.CodeUnavailable, "read", "key %v is not in the keyring", id).
+			With(model.DetailReason, model.ReasonKeyMissing)
+	}
+	return keyOf(id), nil
+}
+
+func keyOf(id model.KeyID) model.Key {
+	return model.Key{ID: id, Secret: &[32]byte{byte(id), byte(id >> 8)}}
+}
+
+func (n *siteNode) activateKey(rotations int) error {
+	return n.edge.ChangeKey(n.ctx, &messages.ChangeKey{Activate: &messages.KeyVersion{
+		Name: model.DefaultKeyName, Version: uint32(1 + rotations), Id: uint64(n.site.keys().id(rotations)),
+	}})
+}
+
+// rotateKey activates the next version. Writers learn of it later, so their commits race with the retirement.
+func (n *siteNode) rotateKey() error {
+	s, k := n.site, n.site.keys()
+	err := n.activateKey(k.rotations + 1)
+	if err == nil {
+		k.rotations++
+		s.count("key rotated")
+		s.world.At(s.duration(0, time.Second), func() { k.known++ })
+	}
+	return err
+}
+
+// rewriteAll does what `tiercel keyring rewrite` does, and notes each version that may then leave the keyring.
+func (n *siteNode) rewriteAll() (failed error) {
+	s, k := n.site, n.site.keys()
+	for cursor, more := "", true; more; more = cursor != "" {
+		step, err := n.edge.Rewrite(n.ctx, cursor)
+		s.fired["record rewritten"] += int(step.Records)
+		if err != nil {
+			s.count("rewrite interrupted")
+			failed = err
+			break // the cluster must reject a premature retirement
+		}
+		for _, f := range step.Unreadable {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", f.Path, f.Err))
+			if !s.troubled {
+				s.violate("a rewrite cannot read %s: %v", f.Path, f.Err)
+			}
+		}
+		cursor = step.Next
+	}
+	for old := range k.rotations {
+		failed = errors.Join(failed, n.edge.ChangeKey(n.ctx, &messages.ChangeKey{Retire: uint64(k.id(old))}))
+	}
+	status, err := n.edge.Cluster(n.ctx)
+	for _, u := range keys.AccountOf(status).Versions {
+		if id := model.KeyID(u.Id); u.State == keys.StateRetired && !slices.Contains(k.obsolete, id) {
+			k.obsolete = append(k.obsolete, id)
+			s.count("key retired")
+		}
+	}
+	s.checkRetired()
+	return errors.Join(failed, err)
+}
+
+// checkRetired checks that no live record has a retired key.
+func (s *site) checkRetired() {
+	c := s.newestCatalog()
+	if c == nil {
+		return
+	}
+	for _, named := range allExtents(c) {
+		if v := keys.Find(c.Cluster().GetKeys(), named.Extent.Encoding.Model().Key); v.GetRetiredAt() != 0 {
+			s.violate("%s has a record with the retired key %v", named.Path, v)
+		}
+	}
+}
+
+// startRewrites rotates, rewrites and retires while the clients work. A fault may follow within milliseconds.
+func (s *spaceSeed) startRewrites() {
+	if !s.mix.rewrites {
+		return
+	}
+	s.repeat(12*time.Second, func(then func(error)) {
+		s.call(func(n *siteNode) error {
+			if s.a.keys().rotations < maxRotations {
+				if err := n.rotateKey(); err != nil {
+					return err
+				}
+			}
+			if s.on.faults && s.world.Rand().IntN(2) == 0 {
+				s.world.At(s.a.duration(0, 50*time.Millisecond), s.crashSomething)
+			}
+			for range s.world.Rand().IntN(8) {
+				s.world.At(s.a.duration(0, 30*time.Millisecond), s.race)
+			}
+			return n.rewriteAll()
+		}, then)
+	})
+}
+
+// crashSomething injects one of the faults that do not last.
+func (s *spaceSeed) crashSomething() {
+	if !s.stopped {
+		s.a.troubled = true
+		spaceFaults[s.world.Rand().IntN(instantFaults)].do(s)
+	}
+}
+
+// race sends one more request, if the seed has a reference model of files.
+func (s *spaceSeed) race() {
+	if !s.stopped && s.model.files != nil {
+		s.submitAny(func(error) {})
+	}
+}
+
+// finishRewrites checks that all replaced versions can be retired once the faults have ended. That needs room.
+func (s *spaceSeed) finishRewrites() {
+	s.t.Helper()
+	if s.mix.rewrites && s.disk == largeDisk {
+		s.eventually(time.Minute, func() string { return problemOf(s.a.try((*siteNode).rewriteAll)) })
+	}
+}
