@@ -54,14 +54,18 @@ func (n *siteNode) activateKey(rotations int) error {
 	}})
 }
 
-// rotateKey activates the next version. Writers learn of it later, so their commits race with the retirement.
+// rotateKey activates the next version. After a fault, writers may learn of it only after the retirement.
 func (n *siteNode) rotateKey() error {
 	s, k := n.site, n.site.keys()
 	err := n.activateKey(k.rotations + 1)
 	if err == nil {
 		k.rotations++
 		s.count("key rotated")
-		s.world.At(s.duration(0, time.Second), func() { k.known++ })
+		var lag time.Duration
+		if s.troubled {
+			lag = s.duration(0, time.Second)
+		}
+		s.world.At(lag, func() { k.known++ })
 	}
 	return err
 }

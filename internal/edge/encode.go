@@ -50,10 +50,11 @@ func lacksKey(reason string) bool {
 	return reason == model.ReasonNoKey || reason == model.ReasonKeyMissing
 }
 
-// dependsOnRules reports whether a write that failed for a reason has stored nothing, and may succeed under newer
-// rules.
+// dependsOnRules reports whether a write that failed for a reason has stored nothing, and may succeed with newer rules
+// or keys.
 func dependsOnRules(reason string) bool {
-	return reason == model.ReasonRulesChanged || reason == model.ReasonEncryptionRequired || lacksKey(reason)
+	return reason == model.ReasonRulesChanged || reason == model.ReasonEncryptionRequired || reason == "key_retired" ||
+		lacksKey(reason)
 }
 
 // applyRule sets the attributes that follow from the rule of a file, and returns how its content is encoded. Of req it

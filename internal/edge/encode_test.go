@@ -61,6 +61,7 @@ type recordRig struct {
 	files          map[string]*messages.FileRow
 	last           *messages.FileAttributes
 	rejections     int // of the next checks of a version, as if other rules kept changing
+	retired        model.KeyID
 	trips, fetched int
 }
 
@@ -133,6 +134,10 @@ func (r *recordRig) checkRules(f *messages.FileAttributes) *messages.Error {
 func (r *recordRig) onPut(m *messages.Put) *messages.PutReply {
 	if m.Shares != nil {
 		return r.commit(m.File, r.files[m.Shares.Path].Extents...)
+	}
+	if r.retired != 0 && m.Encoding.Model().Key == r.retired {
+		r.keys[""] = r.keys["hr"] // the node has learned of the next version meanwhile
+		return &messages.PutReply{Error: because(model.CodeUnavailable, "key_retired")}
 	}
 	if err := r.checkRules(m.File); err != nil {
 		return &messages.PutReply{Error: err}
@@ -321,6 +326,13 @@ func TestPut_SucceedsWhileTheRulesKeepChanging(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, replies[1].Error)
 	r.expect(t.Context(), "/r/c", []byte("c"), 10)
+}
+
+func TestPut_EncryptsAgainIfItsKeyIsRetiredMeanwhile(t *testing.T) {
+	r := newRecordRig(t)
+	r.retired = 10
+	r.store(model.PutRequest{Path: "/a", Encryption: model.Encryption{Mode: model.WithDefaultKey}}, uneven(100))
+	r.expect(t.Context(), "/a", uneven(100), 11)
 }
 
 func TestPutGroup_FailsSingleFilesAndKeepsTheOrderOfAPath(t *testing.T) {
