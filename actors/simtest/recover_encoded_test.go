@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
 	"tiercel/internal/recovery"
 	"tiercel/messages"
@@ -20,7 +19,6 @@ func TestStory_CodedRecordsOfLostEntriesOutlastCompaction(t *testing.T) {
 	p.host = master
 	id := p.large("/sessions/old", "value of /sessions/renamed", 4000).Volumes[0].Id
 	p.loseEntries(func() {
-		p.putMany("first", archive.Margin) // after a delete, the first entries are not known to be lost
 		require.Equal(t, id, p.large("/sessions/new", "value of /sessions/new", 4000).Volumes[0].Id)
 		p.move("/sessions/old", "/sessions/renamed")
 	})

@@ -40,7 +40,7 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 		return Leave
 	case untouched && sure:
 		return Replace
-	case now == nil && g.RemovedAt < g.From:
+	case now == nil && g.RemovedAt < min(g.From, kept.Version):
 		return Create
 	}
 	return Aside
@@ -50,10 +50,10 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 // logs a few entries before that.
 const Margin = 8
 
-// lostEarly reports whether a version within the Margin is provably not in the cluster's log.
+// lostEarly reports whether a version within the Margin may be missing from the cluster's log. If a client
+// may have deleted it instead, Store sets it aside.
 func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
-	return kept.Version+Margin >= g.From && now.GetVersion() < kept.Version &&
-		(now != nil || g.RemovedAt < kept.Version)
+	return kept.Version+Margin >= g.From && now.GetVersion() < kept.Version
 }
 
 // Missing returns the action for a current file that did not exist at the end of the lost part.

@@ -53,7 +53,8 @@ func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
 // the cluster's.
 func TestGap_AFileStoredRightAfterTheLogsPartedIsStoredAgain(t *testing.T) {
 	gap := archive.Gap{From: 100, Common: 103, RemovedAt: 200}
-	assert.Equal(t, archive.Leave, gap.Store(&messages.FileRow{Version: 99}, nil, true))
+	assert.Equal(t, archive.Leave, gap.Store(&messages.FileRow{Version: 91}, nil, true))
+	assert.Equal(t, archive.Aside, gap.Store(&messages.FileRow{Version: 92}, nil, true))
 	assert.Equal(t, archive.Aside, gap.Store(&messages.FileRow{Version: 100}, nil, true))
 	assert.Equal(t, archive.Aside, gap.Store(&messages.FileRow{Version: 102}, nil, true))
 }
@@ -64,5 +65,5 @@ func TestGap_ReplaysWritesThatTheFirstEntriesOfANewMasterReplaced(t *testing.T) 
 	assert.Equal(t, archive.Replace, gap.Store(kept, &messages.FileRow{Version: 30}, true))
 	assert.Equal(t, archive.Leave, gap.Store(kept, &messages.FileRow{Version: 50}, true))
 	gap.RemovedAt = 50
-	assert.Equal(t, archive.Leave, gap.Store(kept, nil, true), "a client may have deleted it")
+	assert.Equal(t, archive.Aside, gap.Store(kept, nil, true), "a client may have deleted it")
 }
