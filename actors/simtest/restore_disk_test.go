@@ -1,10 +1,12 @@
 package simtest
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/store/vfs"
 )
 
 // restoreDisk puts an earlier state back onto the disk of a host that is off.
@@ -37,6 +39,11 @@ func (h *host) cutLog() error {
 			}
 			continue
 		}
+		content := make([]byte, size)
+		if err := vfs.ReadFull(f, content, 0); err != nil {
+			return err
+		}
+		size = int64(len(bytes.TrimRight(content, "."))) // up to half of a segment is padding
 		h.story.count("log cut off")
 		return errors.Join(f.Truncate(size/2), f.Sync(), f.Close())
 	}
