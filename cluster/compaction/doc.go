@@ -2,12 +2,13 @@
 // volumes with too much dead content, small volumes that can be merged, and volumes that are damaged in every copy. The
 // master's compactor moves their readable content and drops them.
 //
-// It has no state: the same rows and settings give the same choice. It leaves out volumes that could not be emptied.
+// The same rows and settings give the same choice. It leaves out volumes that could not be emptied.
 // Imports cluster/license, cluster/model, cluster/placement (which disks are short of space), cluster/tier and
 // messages.
 //
 // space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
 // target.go says which scheme a moved record gets, and conversion.go when records are moved to change their scheme.
+// yield.go says how moves yield to clients.
 //
 // Invariants: for each worker, tier and scheme, no volume is chosen beyond MaxRetiring with MaxRetiringBytes, plus
 // as many coded ones that repair cannot restore, and MaxSalvage damaged ones. Any other volume that is not verified

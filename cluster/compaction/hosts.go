@@ -57,7 +57,7 @@ func (s *Space) SetWorkers(cluster *messages.ClusterRow, nodes []string, rows []
 // crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
 // cause neither evictions nor rejected writes.
 func (s *Space) crowded(node string) bool {
-	return s.shortfall(node, -int64(placement.Plenty(s.Workers[node].GetReport().GetTotalBytes()))) > 0
+	return placement.Spare(s.Workers[node].GetReport(), s.Settings.GetFullUsedShare()) < 0
 }
 
 // form is a scheme in a tier.

@@ -18,13 +18,8 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 	}
 	switch kind {
 	case messages.JobKind_DRAIN:
-		in.Rows, in.Workers = slices.Clone(in.Rows), slices.Clone(in.Workers)
-		for i := range in.Workers {
-			if w := &in.Workers[i]; slices.Contains(subjects, w.Node) {
-				w.Draining = true
-				in.Rows = append(in.Rows, in.restingOn(w.Node)...)
-			}
-		}
+		in = whileDraining(in, subjects)
+		moves, _ = newPlanner(in).toReplicas(subjects)
 	case messages.JobKind_REBALANCE:
 	default:
 		return nil, 0, []string{"only a drain or a rebalance has a dry run"}
@@ -41,7 +36,6 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 		moves = append(moves, Move{
 			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: s.Job, Why: s.Why,
 		})
-		bytes += s.Bytes
 	}
 	for _, v := range out.Jobs {
 		for _, why := range v.Blockers {
@@ -51,12 +45,24 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 		}
 	}
 	for _, subject := range subjects { // a rebalance has no worker, and so no open volumes
-		for _, m := range openMoves(&in, JobKey{Kind: kind, Subject: subject}) {
-			moves = append(moves, m)
-			bytes += m.Bytes
-		}
+		moves = append(moves, openMoves(&in, JobKey{Kind: kind, Subject: subject})...)
+	}
+	for _, m := range moves {
+		bytes += m.Bytes
 	}
 	return moves, bytes, blockers
+}
+
+// whileDraining returns the input as it would be during a drain of some workers.
+func whileDraining(in Input, subjects []string) Input {
+	in.Rows, in.Workers = slices.Clone(in.Rows), slices.Clone(in.Workers)
+	for i := range in.Workers {
+		if w := &in.Workers[i]; slices.Contains(subjects, w.Node) {
+			w.Draining = true
+			in.Rows = append(in.Rows, in.restingOn(w.Node)...)
+		}
+	}
+	return in
 }
 
 // openMoves returns the open volumes with a copy on a worker to be drained. Each is sealed before it is moved, so the

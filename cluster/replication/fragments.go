@@ -87,6 +87,13 @@ func (p *planner) noHostFor(v *volume) string {
 	if p.spread(taken).hosts < p.hosts {
 		return ""
 	}
-	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; add a host, or compaction moves the "+
-		"content to replicas once the worker is decommissioned or draining", v.row.Scheme(), len(v.all), p.hosts)
+	next := "compaction moves the content to replicas"
+	switch {
+	case !p.roomForReplicas(v.row):
+		next = noRoomForReplicas + "; add a host or delete files"
+	case len(p.spare) >= len(v.all):
+		next = "add a host, or " + next + " once the worker is decommissioned or draining"
+	}
+	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; %s", v.row.Scheme(), len(v.all), p.hosts,
+		next)
 }

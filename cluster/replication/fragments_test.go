@@ -103,3 +103,20 @@ func TestPlan_CodedVolumesConvergeAndLoseNoFragment(t *testing.T) {
 		}
 	}
 }
+
+func TestDryRun_CountsTheReplicasOfContentThatCannotStayCoded(t *testing.T) {
+	for spare, fits := range map[[3]int64]bool{{gib, gib, gib}: true, {1, gib, gib}: false, {9 * gib, 1, 1}: false} {
+		i := input(workers(worker("a"), worker("b"), worker("c"), worker("d")), volume(1, "a b c d", coded, tierOf(1)))
+		for n, bytes := range spare {
+			i.Workers[n].Spare = bytes
+		}
+		_, bytes, _ := replication.DryRun(ranked(i), drain, "d")
+		assert.EqualValues(t, 2*gib, bytes)
+		warnings := replication.DrainWarnings(i, "d")
+		assert.Contains(t, warnings[0], "6.0 GiB of disk instead of 4.0 GiB")
+		assert.Equal(t, fits, len(warnings) == 1, spare)
+
+		i.Workers = append(i.Workers, worker("e", in(unreachable)))
+		assert.Empty(t, replication.DrainWarnings(i, "d"))
+	}
+}

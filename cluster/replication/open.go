@@ -45,6 +45,9 @@ func (p *planner) openOnDraining() {
 				continue
 			}
 			why := fmt.Sprintf("%d open volumes of the %s tier are to be sealed first", o.volumes, t.Name())
+			if !p.workers[node].Reached {
+				why = awaitsDeadWorker(node)
+			}
 			if p.hosts < o.least {
 				why = fmt.Sprintf("%d open volumes of the %s tier must stay open here: "+
 					"its writes need %d workers on separate hosts, but only %d can take them; "+

@@ -41,6 +41,7 @@ type planner struct {
 	hosts   int                // of the workers that can hold copies
 	onHost  map[string]int     // how many of those workers each host has
 	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
+	spare   map[string]int64   // see spareByHost
 	jobs    jobs
 	// unfinished has the size of the copies that each worker is writing. free counts their written part twice, because
 	// the worker's report includes it already.
@@ -58,7 +59,7 @@ type planner struct {
 func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64),
-		incoming: make(map[string]int), unfinished: make(map[string]float64),
+		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Workers),
 	}
 	p.jobs = newJobs(in.Jobs)
 	p.onHost = make(map[string]int)

@@ -26,7 +26,7 @@ func (p *planner) remove(v *volume) {
 		if w := p.workers[m.Node]; w != nil && w.Draining {
 			r := drainReason(m.Node)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
-			p.block(r.key, fmt.Sprintf("worker %s cannot be reached", m.Node))
+			p.block(r.key, awaitsDeadWorker(m.Node))
 		}
 	}
 	if v.changing() {
@@ -38,6 +38,12 @@ func (p *planner) remove(v *volume) {
 	if !p.removeLeaving(v) && !p.removeUnfinished(v) {
 		p.removeSurplus(v)
 	}
+}
+
+// awaitsDeadWorker is the blocker of a drain whose worker does not answer. Its copies are kept while it may return.
+func awaitsDeadWorker(node string) string {
+	return fmt.Sprintf("worker %s cannot be reached: the drain ends only after it returns, or is decommissioned "+
+		"(10 missed heartbeats, outside maintenance)", node)
 }
 
 // removeCancelled gives up a copy that a cancelled or failed job has not finished.

@@ -18,6 +18,8 @@ type Worker struct {
 	Outdated bool
 	// Unswept is true until this master has compared its copies with the catalog.
 	Unswept bool
+	// Spare is the result of placement.Spare for its disk.
+	Spare int64
 }
 
 // Copy names one member of one volume.

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -39,6 +40,9 @@ type Compactor struct {
 	moves                  []*move // of all passes, oldest first
 	advancing              bool    // advance is running
 	window                 uint64  // bytes that all passes may have in flight
+	yield                  rules.Yield
+	urgent                 bool                   // a due volume is Urgent, so compaction does not yield
+	incoming               map[string]pace.Bucket // by node, under its bandwidth limit
 	compaction, conversion work
 	loggedUnreadable       map[uint64]bool // versions of the unreadable files already logged
 	space                  rules.Space     // as of the newest rows
@@ -58,7 +62,7 @@ type due struct{}
 func New(cfg Config) *Compactor {
 	view := inventory.NewView()
 	return &Compactor{
-		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(),
+		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(), incoming: make(map[string]pace.Bucket),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
 		readers: readers{nodes: make(map[string]*pinsOf)}, conversion: work{backoffs: make(map[uint64]backoff)},
 	}
@@ -87,6 +91,10 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onBegun(ctx, m)
 	case beginAgain:
 		c.onBeginAgain(ctx, m)
+	case copyDue:
+		c.orderCopy(ctx, m.grant)
+	case *messages.VolumesInUse:
+		c.yield.SlowWrites(ctx.Now())
 	case *messages.Progress:
 		c.onProgress(ctx, m)
 	case *messages.CopyRecordReply:
@@ -213,6 +221,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow
 			}
 		}
 	}
+	c.urgent = slices.ContainsFunc(due, c.space.Urgent)
 	w.backoffs, c.busy = retiring, len(due) > 0 || slices.ContainsFunc(rows, rules.Emptied)
 	if w.job.GetState() == messages.JobState_PAUSED {
 		c.stopPasses(ctx, w)

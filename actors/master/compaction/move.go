@@ -16,6 +16,7 @@ type moveStep uint8
 const (
 	moveWaiting   moveStep = iota // for bandwidth
 	moveBeginning                 // a volume is being asked for
+	moveDelayed                   // by the bandwidth limit of a member of that volume
 	moveCopying                   // a worker reads and appends it
 	moveProving                   // until every member has fsynced it
 	moveCommitting
@@ -28,6 +29,7 @@ type move struct {
 	named    *messages.NamedExtent
 	step     moveStep
 	began    time.Time           // when its bandwidth was granted, or it last made progress
+	ordered  time.Time           // when the copy was ordered; zero once it is measured
 	since    time.Time           // of the step
 	row      *messages.VolumeRow // of the volume that it leaves
 	form     rules.Target
@@ -153,7 +155,7 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	}
 }
 
-// onBegun orders the primary of the granted volume to copy the record.
+// onBegun continues with the moves that got a suitable volume.
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
@@ -172,20 +174,30 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			c.end(ctx, m)
 			continue
 		}
-		source := c.sourcesOf(m, g.Primary)[0]
-		m.target, m.replicas, m.tried = g.Volume, g.Members, append(m.tried, source)
-		c.to(ctx, m, moveCopying)
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
-			Header: &messages.Header{
-				Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
-				BudgetMs: readLimit.Milliseconds(),
-			},
-			Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
-			Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
-			KeepOriginal: c.space.NewerThanBackups(m.row),
-			Holders:      m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
-		})
+		c.awaitMembers(ctx, m, g)
 	}
+}
+
+// orderCopy orders the primary of the granted volume to copy the record.
+func (c *Compactor) orderCopy(ctx *runtime.Context, g *messages.BeginGrant) {
+	m := c.moveOf(g.Item, moveDelayed)
+	if m == nil {
+		return
+	}
+	m.began, m.ordered = ctx.Now(), ctx.Now()
+	source := c.sourcesOf(m, g.Primary)[0]
+	m.replicas, m.tried = g.Members, append(m.tried, source)
+	c.to(ctx, m, moveCopying)
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
+		Header: &messages.Header{
+			Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
+			BudgetMs: readLimit.Milliseconds(),
+		},
+		Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
+		Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
+		KeepOriginal: c.space.NewerThanBackups(m.row),
+		Holders:      m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
+	})
 }
 
 // onProgress restarts the timeouts of copies that are advancing.
@@ -214,6 +226,9 @@ func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) 
 		c.end(ctx, m)
 	default:
 		m.extent, m.proven = r.Extent, r.DurableOn
+		if len(m.replicas) == 1 { // the transfer has ended, and tier 3 syncs late
+			c.measure(ctx, m)
+		}
 		c.proceed(ctx, m)
 	}
 }
@@ -225,6 +240,7 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 		c.prove(ctx, m)
 		return
 	}
+	c.measure(ctx, m)
 	c.to(ctx, m, moveCommitting)
 	cmd := &messages.Command{Kind: &messages.Command_MoveRecord{
 		MoveRecord: &messages.MoveRecord{From: m.named.Extent, To: m.extent},

@@ -38,6 +38,7 @@ const (
 type pass struct {
 	rules.Pass
 	*work
+	window   rules.Window
 	reserved bool   // of a conversion: as in rules.Target
 	after    string // where the next page begins
 	page     uint64 // request of the page in flight, 0: none
@@ -146,7 +147,10 @@ func (c *Compactor) nextToMove(ctx *runtime.Context) int {
 		}
 	}
 	return slices.IndexFunc(c.passes, func(p *pass) bool {
-		window := min(passBytes, c.window/uint64(len(c.passes)))
+		if urgent := p.reserved || p.work == &c.compaction && c.urgent; !urgent && c.yield.Paused(ctx.Now()) {
+			return false
+		}
+		window := min(p.window.Bytes(), c.window/uint64(len(c.passes)))
 		return waiting[p.work] < passWaiting.Get(ctx) && len(p.found) > 0 && p.moves < passMoves.Get(ctx) &&
 			(p.bytes == 0 || p.bytes+p.found[0].Extent.GetBodyBytes() <= window)
 	})
@@ -202,7 +206,7 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 	c.advance(ctx)
 	for _, m := range slices.Clone(c.moves) {
 		switch age := now.Sub(m.since); {
-		case m.step == moveWaiting && age < waitLimit:
+		case (m.step == moveWaiting || m.step == moveDelayed) && age < waitLimit:
 		case m.step == moveProving && now.Sub(m.began) < moveTimeout.Get(ctx):
 			if age >= compactProof.Get(ctx) {
 				c.prove(ctx, m)

@@ -162,6 +162,9 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onReleaseQuota(m)
 	case *messages.DescribeReserved:
 		c.onDescribeReserved(ctx, m)
+	case *messages.VolumesInUse:
+		c.volumes.Receive(ctx, m)
+		ctx.Send(ctx.Runtime().Local(messages.CompactionPath), m)
 	default:
 		c.volumes.Receive(ctx, msg)
 	}

@@ -35,7 +35,7 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 	}
 	reply, left := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}, len(host.Nodes)
 	if !m.Cancel {
-		reply.Warnings = r.lacksWithout(host.Nodes...)
+		reply.Warnings = r.lacksWithout(ctx, host.Nodes...)
 	}
 	for _, node := range host.Nodes {
 		cmd := cancelDrain(node)

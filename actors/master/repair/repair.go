@@ -267,6 +267,7 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		row := r.status.Workers[i]
 		w := replication.Worker{Worker: placement.WorkerOf(node, row, r.scores.GetWorkers()[node], r.cluster())}
 		_, w.Outdated = r.behind[node]
+		w.Spare = placement.Spare(r.scores.GetWorkers()[node].GetReport(), in.Settings.GetFullUsedShare())
 		w.Unswept = !r.swept(node, now)
 		if t := row.Transitions; len(t) > 0 {
 			w.ChangedAt = t[len(t)-1].Index

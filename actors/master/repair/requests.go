@@ -117,7 +117,7 @@ func (r *Repair) draft(
 	moves, bytes, blockers := replication.DryRun(r.input(ctx), kind, subjects...)
 	reply := &messages.StartJobReply{
 		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)),
-		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(subjects...),
+		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(ctx, subjects...),
 	}
 	for _, mv := range firstOf(moves, maxPlanShown) {
 		reply.Plan = append(reply.Plan, &messages.PlannedMove{
@@ -135,7 +135,7 @@ func (r *Repair) draft(
 }
 
 // lacksWithout returns the additional shortages that draining workers would cause.
-func (r *Repair) lacksWithout(nodes ...string) []string {
+func (r *Repair) lacksWithout(ctx *runtime.Context, nodes ...string) []string {
 	workers := slices.Clone(r.status.Workers)
 	for i, node := range r.status.WorkerNodes {
 		if slices.Contains(nodes, node) {
@@ -143,7 +143,8 @@ func (r *Repair) lacksWithout(nodes ...string) []string {
 			workers[i].Draining = true
 		}
 	}
-	return shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers)))
+	return append(shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers))),
+		replication.DrainWarnings(r.input(ctx), nodes...)...)
 }
 
 // lacks returns the cluster's current shortages.
@@ -167,7 +168,7 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 			func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })
 	default:
 		job := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node}
-		r.logJob(ctx, to, m.Header, job, r.lacksWithout(m.Node))
+		r.logJob(ctx, to, m.Header, job, r.lacksWithout(ctx, m.Node))
 	}
 }
 

@@ -33,7 +33,8 @@ For a reboot, use 'tiercel maintenance' instead.
 
 If too few hosts would remain for the copies of a tier, or for failover, the command says so
 and, on a terminal, starts nothing. With --yes, or in a script, it warns and drains anyway,
-and leaves one copy on each remaining host.`,
+and leaves one copy on each remaining host. The same applies if too few hosts would remain
+for an erasure scheme: its content moves to replicas, which take more space.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
   tiercel drain store-2 --cancel`,

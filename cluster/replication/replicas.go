@@ -1,0 +1,94 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// If fewer hosts stay than a scheme needs, cluster/compaction moves its content to replicas. This file forecasts that.
+
+// stays reports whether a worker remains in the cluster, even if it is unreachable now.
+func stays(w *Worker) bool { return w.State < messages.WorkerState_DECOMMISSIONED && !w.Draining }
+
+// spareByHost returns the sum of Worker.Spare for each host that stays.
+func spareByHost(workers []Worker) map[string]int64 {
+	spare := make(map[string]int64)
+	for i := range workers {
+		if w := &workers[i]; stays(w) {
+			spare[w.Machine()] += max(0, w.Spare)
+		}
+	}
+	return spare
+}
+
+// replicasOf returns how many replicas the content of a coded volume gets.
+func (p *planner) replicasOf(row *messages.VolumeRow) int {
+	return max(1, min(len(p.spare), tier.Wanted(p.in.Tiers, model.Tier(row.Tier), p.in.ReplicationFactor)))
+}
+
+// roomForReplicas reports whether content of a coded volume can move to replicas now.
+func (p *planner) roomForReplicas(row *messages.VolumeRow) bool {
+	roomy := 0
+	for _, bytes := range p.spare { // a count: the order does not matter
+		roomy += one(bytes > 0)
+	}
+	return roomy >= p.replicasOf(row)
+}
+
+// toReplicas returns the coded volumes whose content a drain of subjects moves to replicas, and warnings about the
+// space that this takes.
+func (p *planner) toReplicas(subjects []string) (moves []Move, warnings []string) {
+	var content, before, after, room int64
+	freed, starts := make(map[string]int64), true
+	for _, row := range p.in.Rows {
+		from := slices.IndexFunc(subjects, func(node string) bool { return row.MemberOn(node) != nil })
+		if from < 0 || !row.Scheme().Coded() || row.Scheme().Fragments() <= len(p.spare) || row.LiveBytes <= 0 {
+			continue
+		}
+		bytes, length := row.LiveBytes*int64(row.Scheme().Data()), int64(max(row.SealedEnd, row.CommittedEnd))
+		content, after = content+bytes, after+bytes*int64(p.replicasOf(row))
+		starts = starts && p.roomForReplicas(row)
+		for _, m := range row.Members {
+			before += length
+			if w := p.workers[m.Node]; w != nil && stays(w) {
+				freed[w.Machine()] += length
+			}
+		}
+		moves = append(moves, Move{
+			Volume: row.Id, Tier: model.Tier(row.Tier), Bytes: uint64(bytes), From: subjects[from],
+			Job: drainReason(subjects[from]).key,
+			Why: fmt.Sprintf("too few hosts remain for %v: its content moves to replicas", row.Scheme()),
+		})
+	}
+	if len(moves) == 0 {
+		return nil, nil
+	}
+	for host, bytes := range p.spare { // a sum: the order does not matter
+		room += min(bytes+freed[host], content) // a host takes only one replica
+	}
+	warnings = []string{fmt.Sprintf("%d hosts are too few for erasure-coded content, which moves to replicas and "+
+		"then takes %s of disk instead of %s; add a host first to avoid that", len(p.spare), size(after), size(before))}
+	if room < after || !starts {
+		warnings = append(warnings, noRoomForReplicas+", so the drain cannot finish; add a host or delete files")
+	}
+	return moves, warnings
+}
+
+const noRoomForReplicas = "the remaining hosts have too little room for replicas of the coded content"
+
+func size(bytes int64) string {
+	if bytes < 1<<30 {
+		return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+	}
+	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+}
+
+// DrainWarnings says what a drain of the workers of one host does to coded content, if it cannot stay coded.
+func DrainWarnings(in Input, subjects ...string) []string {
+	_, warnings := newPlanner(whileDraining(in, subjects)).toReplicas(subjects)
+	return warnings
+}
