@@ -59,12 +59,17 @@ func (p *planner) openOnDraining() {
 	}
 }
 
-// strandedOnDraining keeps the drain of a dead worker active while it has content that no running worker has. The
-// operator would otherwise conclude that its disk can be erased.
+// strandedOnDraining keeps the drain of a dead worker active while it has content that no running worker has, or
+// copies that are not replaced yet. The operator would otherwise conclude that its disk can be erased.
 func (p *planner) strandedOnDraining() {
 	for _, node := range p.nodes {
 		if w := p.workers[node]; !w.Draining || w.State != messages.WorkerState_DECOMMISSIONED {
 			continue
+		}
+		if evacuation := p.jobs.found[p.goneReason(node).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
+			r := drainReason(node)
+			p.noteWork(r.key, r.cause, 0, evacuation.RemainingBytes)
+			p.block(r.key, "it ends with the evacuation of the worker; 'tiercel jobs' shows that job")
 		}
 		for _, row := range p.in.Rows {
 			if row.LiveBytes != 0 && row.MemberOn(node) != nil && !p.fragmentsOf(row)[0].readable() {

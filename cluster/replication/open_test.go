@@ -11,6 +11,8 @@ func TestPlan_TheDrainOfADeadWorkerWaitsWhileItHasTheOnlyCopy(t *testing.T) {
 	open := func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN }
 	dropped := func(r *messages.VolumeRow) { r.LiveBytes = 0 }
 	runStories(t, []story{
+		{name: "it waits for the evacuation", workers: dead, jobs: job, rows: rows(volume(1, "a b")),
+			views: []string{"EVACUATION a", "DRAIN a"}, blocked: "ends with the evacuation"},
 		{name: "it says that it waits for the decommissioning", workers: abcd(drained, in(unreachable)), jobs: job,
 			rows: rows(volume(1, "a b c")), views: []string{"DRAIN a"}, blocked: "or is decommissioned"},
 		{name: "sealed", workers: dead, rows: rows(volume(1, "a", tierOf(3))), jobs: job, views: []string{"DRAIN a"},

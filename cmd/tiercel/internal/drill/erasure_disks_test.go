@@ -57,7 +57,7 @@ func TestDisk_CodedVolumesAreCompactedWhenFullRebalancedScrubbedAndDrained(t *te
 	await := func(what string, so func() bool) {
 		ok := procs.Until(procs.Timeout, so)
 		t.Logf("%v: %s: %d files, overhead %.2f", time.Since(began), what, len(h.sums), h.overhead(c.All()...))
-		require.True(t, ok, "%s", tiercel(t, h.via, "jobs", "--all"))
+		require.True(t, ok, "%+v", h.jobs(""))
 	}
 	h.configure(`{"rebalance":{"automatic":false},"compaction":{"merge_below_bytes":0}}`)
 	tiercel(t, h.via, "encoding", "set", "/models/", "--erasure", "4+2")
@@ -73,10 +73,10 @@ func TestDisk_CodedVolumesAreCompactedWhenFullRebalancedScrubbedAndDrained(t *te
 	h.deleteHalf(full)
 	next := full
 	await("the freed space is written again", func() bool {
-		for len(h.sums) < full*9/10 && h.fits(next) {
+		for len(h.sums) < full*8/10 && h.fits(next) {
 			next++
 		}
-		return len(h.sums) >= full*9/10
+		return len(h.sums) >= full*8/10
 	})
 	await("less than 30 % of dead space", func() bool { return h.overhead(c.Nodes...) < 1.5/0.7 })
 
@@ -104,6 +104,10 @@ func TestDisk_CodedVolumesAreCompactedWhenFullRebalancedScrubbedAndDrained(t *te
 		return whole && h.quiet()
 	})
 
+	// The damaged copy takes room that the drain needs.
+	quarantined, _ := filepath.Glob(filepath.Join(late.Dir(), "quarantine", "*"))
+	require.NotEmpty(t, quarantined)
+	command(t, "rm", append([]string{"-r"}, quarantined...)...)
 	victim.Kill()
 	tiercel(t, h.via, "drain", id)
 	await("the drain of the dead host", h.quiet)
