@@ -12,7 +12,7 @@ import (
 	"tiercel/store/codec"
 )
 
-// maxRuleTries limits how often a write is sent. A third try is needed only if the encryption of its own path changes.
+// maxRuleTries limits how often a write is sent. A third try is needed only if the encryption of its path changes.
 const maxRuleTries = 4
 
 // writeRules are the encoding rules that a write applies.

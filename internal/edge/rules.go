@@ -57,7 +57,7 @@ func (c *Client) rulesAfter(ctx context.Context, tenant string, cause error) (*m
 	if cached := c.rules.get(tenant); encoding.IsCurrent(cached.GetVersion(), cause) {
 		return cached, nil // another write has refreshed them
 	}
-	// A change rejects many writes at once. They wait for one read, and read for themselves only if it did not help.
+	// A change rejects many writes. They wait for one read, and read for themselves only if it did not help.
 	done := make(chan struct{})
 	if c.rules.refreshing.CompareAndSwap(nil, &done) {
 		defer func() { close(*c.rules.refreshing.Swap(nil)) }()
