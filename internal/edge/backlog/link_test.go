@@ -24,7 +24,10 @@ const (
 	socketBytes = 2 * packetBytes // arrive even if an upload is not read
 )
 
-func (l *sharedLink) carry(bytes int64, arrived func(int)) {
+// carry sends bytes on a connection. Connections that start at the same instant queue by their number. Otherwise Go's
+// scheduler would decide the results.
+func (l *sharedLink) carry(connection int, bytes int64, arrived func(int)) {
+	l.elapse(time.Duration(1 + connection))
 	for ; bytes > 0 && l.ctx.Err() == nil; bytes -= packetBytes {
 		l.link <- struct{}{}
 		l.elapse(time.Duration(packetBytes * int64(time.Second) / l.rate))
@@ -33,25 +36,26 @@ func (l *sharedLink) carry(bytes int64, arrived func(int)) {
 	}
 }
 
-func (l *sharedLink) put(size int64, patience time.Duration) (completed bool) {
+func (l *sharedLink) put(number int, size int64, patience time.Duration) (completed bool) {
 	deadline, u := time.Now().Add(patience), l.Open("", size)
 	defer func() { u.Close(completed) }()
 	var parts sync.WaitGroup
 	defer parts.Wait()
-	parts.Go(func() { l.carry(socketBytes, func(int) {}) })
+	connection := len(l.lanes) + 2*number
+	parts.Go(func() { l.carry(connection, socketBytes, func(int) {}) })
 	for left := size; left > 0; {
 		bytes, err := u.Await(l.ctx, min(8*mib, int64(1)<<bits.Len64(uint64(left-1))))
 		if err != nil || time.Now().After(deadline) {
 			return false
 		}
 		bytes = min(bytes, left) // as in package edge, parts are powers of two, except for the last
-		l.carry(bytes, u.Received)
+		l.carry(connection+1, bytes, u.Received)
 		left -= bytes
 		done := u.Send(bytes)
 		parts.Go(func() {
 			var copies sync.WaitGroup
-			for _, lane := range l.lanes {
-				copies.Go(func() { lane <- struct{}{}; l.carry(bytes, func(int) {}); <-lane })
+			for i, lane := range l.lanes {
+				copies.Go(func() { lane <- struct{}{}; l.carry(i, bytes, func(int) {}); <-lane })
 			}
 			copies.Wait()
 			done(true)
@@ -63,7 +67,9 @@ func (l *sharedLink) put(size int64, patience time.Duration) (completed bool) {
 
 // On a full link, uploads slow each other. If that made them count as slow clients, ever more would be admitted.
 func TestGoodputLevelsOffOnALinkThatClientsShareWithReplication(t *testing.T) {
-	const files = 40 // that the link can carry during the test
+	// Both are durations, in files that the link can carry. Files in flight are not counted, so a measurement that
+	// begins on an empty link understates the goodput.
+	const warmUp, files = 10, 40
 	for _, megabits := range []int64{10, 20, 40, 100} {
 		for _, size := range []int64{4 * mib, 8 * mib, 16 * mib} {
 			t.Run(fmt.Sprintf("%d Mbit, %d MiB", megabits, size/mib), func(t *testing.T) {
@@ -72,15 +78,22 @@ func TestGoodputLevelsOffOnALinkThatClientsShareWithReplication(t *testing.T) {
 						[2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
 					fileTime := time.Duration(3 * size * int64(time.Second) / l.rate)
 					var completed atomic.Int64
-					for range 10 * files {
+					var early int64
+					for number := range 10 * (warmUp + files) {
+						switch number {
+						case 10 * warmUp:
+							early = completed.Load()
+						case 10 * files:
+							assert.Greater(t, completed.Load(), int64(files*3/4), "from the start")
+						}
 						n.Go(func() {
-							if l.put(size, max(4*fileTime, 20*time.Second)) {
+							if l.put(number, size, max(4*fileTime, 20*time.Second)) {
 								completed.Add(1)
 							}
 						})
 						n.elapse(fileTime / 10)
 					}
-					assert.GreaterOrEqual(t, completed.Load(), int64(files*8/10))
+					assert.GreaterOrEqual(t, completed.Load()-early, int64(files*85/100), "after the warm-up")
 				})
 			})
 		}
