@@ -216,6 +216,7 @@ type Command struct {
 	//	*Command_MoveDirectory
 	//	*Command_SetMaintenance
 	//	*Command_SetEncoding
+	//	*Command_ChangeAccess
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -859,6 +860,15 @@ func (x *Command) GetSetEncoding() *SetEncoding {
 	return nil
 }
 
+func (x *Command) GetChangeAccess() *ChangeAccess {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeAccess); ok {
+			return x.ChangeAccess
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1099,6 +1109,10 @@ type Command_SetEncoding struct {
 	SetEncoding *SetEncoding `protobuf:"bytes,230,opt,name=set_encoding,json=setEncoding,proto3,oneof"`
 }
 
+type Command_ChangeAccess struct {
+	ChangeAccess *ChangeAccess `protobuf:"bytes,260,opt,name=change_access,json=changeAccess,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1216,6 +1230,8 @@ func (*Command_MoveDirectory) isCommand_Kind() {}
 func (*Command_SetMaintenance) isCommand_Kind() {}
 
 func (*Command_SetEncoding) isCommand_Kind() {}
+
+func (*Command_ChangeAccess) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -5379,7 +5395,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc9\x1f\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x8b \n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5461,7 +5477,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\rchangeRelease\x12B\n" +
 	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x12E\n" +
 	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12=\n" +
-	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncodingB\x06\n" +
+	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncoding\x12@\n" +
+	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccessB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -5947,25 +5964,26 @@ var file_messages_commands_proto_goTypes = []any{
 	(*ChangeRelease)(nil),       // 68: tiercel.v1.ChangeRelease
 	(*MoveDirectory)(nil),       // 69: tiercel.v1.MoveDirectory
 	(*SetEncoding)(nil),         // 70: tiercel.v1.SetEncoding
-	(*TierRow)(nil),             // 71: tiercel.v1.TierRow
-	(*Settings)(nil),            // 72: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 73: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 74: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 75: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 76: tiercel.v1.Digests
-	(*Encryption)(nil),          // 77: tiercel.v1.Encryption
-	(*Extent)(nil),              // 78: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 79: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 80: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 81: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 82: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 83: tiercel.v1.Election
-	(WorkerState)(0),            // 84: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 85: tiercel.v1.StormBrake
-	(JobKind)(0),                // 86: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 87: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 88: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 89: tiercel.v1.LicenseRow
+	(*ChangeAccess)(nil),        // 71: tiercel.v1.ChangeAccess
+	(*TierRow)(nil),             // 72: tiercel.v1.TierRow
+	(*Settings)(nil),            // 73: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 74: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 75: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 76: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 77: tiercel.v1.Digests
+	(*Encryption)(nil),          // 78: tiercel.v1.Encryption
+	(*Extent)(nil),              // 79: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 80: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 81: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 82: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 83: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 84: tiercel.v1.Election
+	(WorkerState)(0),            // 85: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 86: tiercel.v1.StormBrake
+	(JobKind)(0),                // 87: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 88: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 89: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 90: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -6027,61 +6045,62 @@ var file_messages_commands_proto_depIdxs = []int32{
 	69,  // 56: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
 	46,  // 57: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
 	70,  // 58: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	71,  // 59: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	72,  // 60: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	51,  // 61: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	73,  // 62: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 63: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 64: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	74,  // 65: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	75,  // 66: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	76,  // 67: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	77,  // 68: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 69: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	78,  // 70: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 71: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	78,  // 72: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 73: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 74: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 75: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	73,  // 76: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 77: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	73,  // 78: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 79: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 80: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 81: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	79,  // 82: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	80,  // 83: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	81,  // 84: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 85: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	61,  // 86: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	75,  // 87: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	62,  // 88: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	78,  // 89: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 90: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	82,  // 91: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	83,  // 92: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	84,  // 93: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	84,  // 94: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	85,  // 95: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 96: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 97: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	78,  // 98: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	78,  // 99: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	78,  // 100: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	78,  // 101: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	86,  // 102: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	87,  // 103: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	88,  // 104: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	72,  // 105: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	71,  // 106: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	89,  // 107: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 108: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	109, // [109:109] is the sub-list for method output_type
-	109, // [109:109] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	71,  // 59: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	72,  // 60: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	73,  // 61: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	51,  // 62: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	74,  // 63: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 64: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 65: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	75,  // 66: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	76,  // 67: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	77,  // 68: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	78,  // 69: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 70: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	79,  // 71: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 72: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	79,  // 73: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 74: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 75: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 76: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	74,  // 77: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 78: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	74,  // 79: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 80: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 81: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 82: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	80,  // 83: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	81,  // 84: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	82,  // 85: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 86: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	61,  // 87: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	76,  // 88: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	62,  // 89: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	79,  // 90: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 91: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	83,  // 92: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	84,  // 93: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	85,  // 94: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	85,  // 95: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	86,  // 96: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 97: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 98: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	79,  // 99: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	79,  // 100: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	79,  // 101: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	79,  // 102: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	87,  // 103: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	88,  // 104: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	89,  // 105: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	73,  // 106: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	72,  // 107: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	90,  // 108: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 109: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	110, // [110:110] is the sub-list for method output_type
+	110, // [110:110] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6089,6 +6108,7 @@ func file_messages_commands_proto_init() {
 	if File_messages_commands_proto != nil {
 		return
 	}
+	file_messages_access_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
@@ -6158,6 +6178,7 @@ func file_messages_commands_proto_init() {
 		(*Command_MoveDirectory)(nil),
 		(*Command_SetMaintenance)(nil),
 		(*Command_SetEncoding)(nil),
+		(*Command_ChangeAccess)(nil),
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Role says what a token may do.
+// Role is a preset of grants.
 type Role string
 
 // The roles, from the least to the most.
@@ -19,6 +19,9 @@ const (
 // RoleLink is the role of another cluster. It may only make the calls of a link, and is not one of Roles.
 const RoleLink Role = "link"
 
+// RoleMetrics may only read the metrics.
+const RoleMetrics Role = "metrics"
+
 // Roles lists the roles of clients. Each includes the ones before it.
 var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 
@@ -26,7 +29,7 @@ var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 func (r Role) rank() int { return slices.Index(Roles[:], r) + 1 }
 
 // Valid reports whether r is one of Roles, or RoleLink.
-func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink }
+func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink || r == RoleMetrics }
 
 // Includes reports whether r has all rights of needed. An invalid role has none.
 func (r Role) Includes(needed Role) bool {
@@ -36,13 +39,34 @@ func (r Role) Includes(needed Role) bool {
 	return needed.Valid() && r.rank() >= needed.rank()
 }
 
-// Principal identifies the sender of a request: a token's name, role and scope.
+// Principal is the sender of a request, and how it has authenticated. It is never modified.
 type Principal struct {
-	Name    string
-	Role    Role
-	Tenant  string    // empty: bound to the cluster
-	Expires time.Time // zero: never
+	Name   string
+	Role   Role    // may be empty
+	Grants []Grant // in addition to the role
+	Tenant string  // empty: bound to the cluster
+	ID     uint64  // of its row; 0 if it is not in the log
+
+	Source       CredentialSource
+	Credential   string    // the name of the token, key or issuer; of a session, the one that it was made with
+	CredentialID uint64    // of that row; 0 if it is not in the log
+	Subject      string    // the person or job, as an issuer or a session names it
+	Expires      time.Time // zero: never
+	// SessionPolicy narrows the rights of a session. It is an IAM policy in JSON, or empty.
+	SessionPolicy string
 }
+
+// CredentialSource says where a credential is defined.
+type CredentialSource string
+
+// The sources of credentials.
+const (
+	SourceCluster CredentialSource = "cluster" // the log
+	SourceFile    CredentialSource = "file"    // the node's token file
+	SourceNode    CredentialSource = "node"    // the node's local token
+	SourceIssuer  CredentialSource = "oidc"
+	SourceSession CredentialSource = "sts"
+)
 
 // TokenPrefix begins every token, so that people and loggers can recognize one.
 const TokenPrefix = "tiercel_"
@@ -61,7 +85,7 @@ func (p *Principal) TenantFor(named string) (string, error) {
 	switch {
 	case named == "" || named == own:
 		return own, nil
-	case p.Cluster() && p.Role.Includes(RoleAdmin):
+	case p.Granted("/")&ActionManage != 0:
 		return named, nil
 	}
 	return "", Errorf(CodeNotFound, "find tenant",
