@@ -35,6 +35,7 @@ var (
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{},
 		api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
+		api.Grant{},
 		api.VersionListing{}, api.VersioningRules{}, api.InitResult{},
 		api.LifecycleRule{}, api.LifecycleRules{}, api.LifecycleEffect{}, api.FileCount{}, api.BackupList{},
 		api.EncodingRule{}, api.EncodingRules{}, api.EncodingEstimate{}, api.FileEncoding{}, api.StatusEncoding{},

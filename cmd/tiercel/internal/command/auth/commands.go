@@ -5,6 +5,7 @@ import "tiercel/cmd/tiercel/internal/cli"
 // Commands returns the commands of this package.
 func Commands() []*cli.Command {
 	return []*cli.Command{
-		tokenCommand(), keyCommand(), keyringCommand(), certsCommand(), auditCommand(), whoamiCommand(),
+		accessCommand(), tokenCommand(), keyCommand(), keyringCommand(), certsCommand(), auditCommand(),
+		whoamiCommand(),
 	}
 }

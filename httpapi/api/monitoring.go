@@ -1,5 +1,30 @@
 package api
 
+// EventList is one page of the cluster's events.
+type EventList struct {
+	Events   []Event `json:"events"`    // oldest first
+	OldestID uint64  `json:"oldest_id"` // of the events that the cluster still keeps; 0: there is none
+	NewestID uint64  `json:"newest_id"` // 0: there is none
+	// There is no master, and newer events may exist that this node does not know.
+	Unchecked bool `json:"unchecked,omitempty"`
+}
+
+// Event is something that happened to the cluster.
+type Event struct {
+	ID uint64    `json:"id"` // counts from 1 without gaps, the same on every node
+	At Timestamp `json:"at"` // by the clock of the master
+	// master, worker, job, brake, volume, config, license, link, cluster
+	Kind       string `json:"kind"`
+	Severity   string `json:"severity"`                 // info, warning, critical
+	Text       string `json:"text" names:""`            // what happened
+	Cause      string `json:"cause,omitempty" names:""` // why
+	WorkerID   string `json:"worker_id,omitempty"`      // the worker that it is about
+	WorkerName string `json:"worker_name,omitempty" names:"WorkerID"`
+	JobID      string `json:"job_id,omitempty"` // the job that it is about
+	// Of an election: the time from the last message of the old master until the new one started.
+	WritesWaitedMs int64 `json:"writes_waited_ms,omitempty"`
+}
+
 // History is the main figures of the cluster over the last hour or day.
 type History struct {
 	StepSeconds int            `json:"step_seconds"` // length of a point
@@ -35,4 +60,19 @@ type RequestRates struct {
 	P50Ms           *float64 `json:"p50_ms"`            // median time until the answer began; null: no request
 	P99Ms           *float64 `json:"p99_ms"`            // null: there was no request
 	MaxMs           *float64 `json:"max_ms"`            // the longest that a client waited; null: no request
+}
+
+// Actors is the response of GET /cluster/actors.
+type Actors struct {
+	Actors      []Actor  `json:"actors"`
+	Unreachable []string `json:"unreachable" names:""`
+}
+
+// Actor is one running actor.
+type Actor struct {
+	Node     string `json:"node"`
+	NodeName string `json:"node_name,omitempty" names:"Node"`
+	Path     string `json:"path"`
+	Restarts uint64 `json:"restarts"`
+	Mailbox  uint64 `json:"mailbox"`
 }
