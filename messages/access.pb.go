@@ -102,6 +102,7 @@ type AccessRow struct {
 	CreatedBy     string                 `protobuf:"bytes,6,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	ExpiresUnixMs int64                  `protobuf:"varint,7,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"` // 0: never
 	Suspended     bool                   `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`                                // by a restore or a recovery, which may have lost its revocation
+	RemoveAtMs    uint64                 `protobuf:"varint,9,opt,name=remove_at_ms,json=removeAtMs,proto3" json:"remove_at_ms,omitempty"`          // of a credential that expires, on the clock of ExpiryRow; set by the catalog
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*AccessRow_Principal
@@ -201,6 +202,13 @@ func (x *AccessRow) GetSuspended() bool {
 		return x.Suspended
 	}
 	return false
+}
+
+func (x *AccessRow) GetRemoveAtMs() uint64 {
+	if x != nil {
+		return x.RemoveAtMs
+	}
+	return 0
 }
 
 func (x *AccessRow) GetKind() isAccessRow_Kind {
@@ -827,6 +835,7 @@ func (x *ClaimMatch) GetPattern() string {
 type JoinTokenRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Rejoin        bool                   `protobuf:"varint,2,opt,name=rejoin,proto3" json:"rejoin,omitempty"` // it also gives a new certificate to a node that is a member already
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -868,12 +877,20 @@ func (x *JoinTokenRow) GetSha256() []byte {
 	return nil
 }
 
+func (x *JoinTokenRow) GetRejoin() bool {
+	if x != nil {
+		return x.Rejoin
+	}
+	return false
+}
+
 // A certificate authority that the cluster manages. Nodes trust all of them.
 type AuthorityRow struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	CertificateDer []byte                 `protobuf:"bytes,1,opt,name=certificate_der,json=certificateDer,proto3" json:"certificate_der,omitempty"`
 	SealedKey      []byte                 `protobuf:"bytes,2,opt,name=sealed_key,json=sealedKey,proto3" json:"sealed_key,omitempty"`
 	Signs          bool                   `protobuf:"varint,3,opt,name=signs,proto3" json:"signs,omitempty"`
+	CrossSignedDer []byte                 `protobuf:"bytes,4,opt,name=cross_signed_der,json=crossSignedDer,proto3" json:"cross_signed_der,omitempty"` // the same authority, signed by its predecessor; empty for the first one
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -927,6 +944,13 @@ func (x *AuthorityRow) GetSigns() bool {
 		return x.Signs
 	}
 	return false
+}
+
+func (x *AuthorityRow) GetCrossSignedDer() []byte {
+	if x != nil {
+		return x.CrossSignedDer
+	}
+	return nil
 }
 
 // A key that encrypts the secrets of other rows, and session tokens.
@@ -1038,9 +1062,10 @@ func (x *AuditRuleRow) GetWatched() []*AccessGrant {
 // Changes rows atomically. Deleting a principal also deletes its credentials.
 type ChangeAccess struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Put           []*AccessRow           `protobuf:"bytes,1,rep,name=put,proto3" json:"put,omitempty"`         // `version` is the expected one; 0: the row must not exist
-	Delete        []*AccessRow           `protobuf:"bytes,2,rep,name=delete,proto3" json:"delete,omitempty"`   // as they were read; the id must match
-	Require       []*AccessRow           `protobuf:"bytes,3,rep,name=require,proto3" json:"require,omitempty"` // these must still have their id and version
+	Put           []*AccessRow           `protobuf:"bytes,1,rep,name=put,proto3" json:"put,omitempty"`                                  // `version` is the expected one; 0: the row must not exist
+	Delete        []*AccessRow           `protobuf:"bytes,2,rep,name=delete,proto3" json:"delete,omitempty"`                            // as they were read; the id must match
+	Require       []*AccessRow           `protobuf:"bytes,3,rep,name=require,proto3" json:"require,omitempty"`                          // these must still have their id and version
+	SuspendAll    bool                   `protobuf:"varint,4,opt,name=suspend_all,json=suspendAll,proto3" json:"suspend_all,omitempty"` // instead: suspends all credentials and issuers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1096,6 +1121,219 @@ func (x *ChangeAccess) GetRequire() []*AccessRow {
 	return nil
 }
 
+func (x *ChangeAccess) GetSuspendAll() bool {
+	if x != nil {
+		return x.SuspendAll
+	}
+	return false
+}
+
+// Sums over the access table. Each change of a row takes the next version.
+type AccessTotals struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Version        uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Digest         uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`                                      // the sum of the digests of all rows
+	SuspendedBelow uint64                 `protobuf:"varint,3,opt,name=suspended_below,json=suspendedBelow,proto3" json:"suspended_below,omitempty"` // credentials and issuers of a lower version are suspended
+	RestrictedAt   uint64                 `protobuf:"varint,4,opt,name=restricted_at,json=restrictedAt,proto3" json:"restricted_at,omitempty"`       // log index of the newest command that replaced or deleted a row
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *AccessTotals) Reset() {
+	*x = AccessTotals{}
+	mi := &file_messages_access_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessTotals) ProtoMessage() {}
+
+func (x *AccessTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessTotals.ProtoReflect.Descriptor instead.
+func (*AccessTotals) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *AccessTotals) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AccessTotals) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *AccessTotals) GetSuspendedBelow() uint64 {
+	if x != nil {
+		return x.SuspendedBelow
+	}
+	return 0
+}
+
+func (x *AccessTotals) GetRestrictedAt() uint64 {
+	if x != nil {
+		return x.RestrictedAt
+	}
+	return 0
+}
+
+type AccessUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          int64                  `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessUsage) Reset() {
+	*x = AccessUsage{}
+	mi := &file_messages_access_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessUsage) ProtoMessage() {}
+
+func (x *AccessUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessUsage.ProtoReflect.Descriptor instead.
+func (*AccessUsage) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AccessUsage) GetRows() int64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *AccessUsage) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// The changes of the access table after a version. Old deletions are missing; a reader notices that by the digest.
+type AccessPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          []*AccessRow           `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`                // as they are stored, by version
+	Deleted       []uint64               `protobuf:"fixed64,2,rep,packed,name=deleted,proto3" json:"deleted,omitempty"` // ids; they apply before the rows
+	Through       uint64                 `protobuf:"varint,3,opt,name=through,proto3" json:"through,omitempty"`         // the version after which the next page begins; that of the totals on the last page
+	Totals        *AccessTotals          `protobuf:"bytes,4,opt,name=totals,proto3" json:"totals,omitempty"`
+	LeaseSeconds  uint64                 `protobuf:"varint,5,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
+	Nodes         uint32                 `protobuf:"varint,6,opt,name=nodes,proto3" json:"nodes,omitempty"` // of the cluster
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessPage) Reset() {
+	*x = AccessPage{}
+	mi := &file_messages_access_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessPage) ProtoMessage() {}
+
+func (x *AccessPage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessPage.ProtoReflect.Descriptor instead.
+func (*AccessPage) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AccessPage) GetRows() []*AccessRow {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *AccessPage) GetDeleted() []uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *AccessPage) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+func (x *AccessPage) GetTotals() *AccessTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *AccessPage) GetLeaseSeconds() uint64 {
+	if x != nil {
+		return x.LeaseSeconds
+	}
+	return 0
+}
+
+func (x *AccessPage) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
 // Edge -> the root actor of any node: a call of a service that runs outside of the actors.
 type CallNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1108,7 +1346,7 @@ type CallNode struct {
 
 func (x *CallNode) Reset() {
 	*x = CallNode{}
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1358,7 @@ func (x *CallNode) String() string {
 func (*CallNode) ProtoMessage() {}
 
 func (x *CallNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1371,7 @@ func (x *CallNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNode.ProtoReflect.Descriptor instead.
 func (*CallNode) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{14}
+	return file_messages_access_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CallNode) GetHeader() *Header {
@@ -1168,7 +1406,7 @@ type CallNodeReply struct {
 
 func (x *CallNodeReply) Reset() {
 	*x = CallNodeReply{}
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1418,7 @@ func (x *CallNodeReply) String() string {
 func (*CallNodeReply) ProtoMessage() {}
 
 func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1431,7 @@ func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNodeReply.ProtoReflect.Descriptor instead.
 func (*CallNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{15}
+	return file_messages_access_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CallNodeReply) GetHeader() *Header {
@@ -1222,7 +1460,7 @@ var File_messages_access_proto protoreflect.FileDescriptor
 const file_messages_access_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/access.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\"\xa7\x05\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\"\xc9\x05\n" +
 	"\tAccessRow\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1232,7 +1470,9 @@ const file_messages_access_proto_rawDesc = "" +
 	"\n" +
 	"created_by\x18\x06 \x01(\tR\tcreatedBy\x12&\n" +
 	"\x0fexpires_unix_ms\x18\a \x01(\x03R\rexpiresUnixMs\x12\x1c\n" +
-	"\tsuspended\x18\b \x01(\bR\tsuspended\x128\n" +
+	"\tsuspended\x18\b \x01(\bR\tsuspended\x12 \n" +
+	"\fremove_at_ms\x18\t \x01(\x04R\n" +
+	"removeAtMs\x128\n" +
 	"\tprincipal\x18\n" +
 	" \x01(\v2\x18.tiercel.v1.PrincipalRowH\x00R\tprincipal\x12,\n" +
 	"\x05token\x18\v \x01(\v2\x14.tiercel.v1.TokenRowH\x00R\x05token\x12(\n" +
@@ -1280,25 +1520,45 @@ const file_messages_access_proto_rawDesc = "" +
 	"\n" +
 	"ClaimMatch\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x18\n" +
-	"\apattern\x18\x02 \x01(\tR\apattern\"&\n" +
+	"\apattern\x18\x02 \x01(\tR\apattern\">\n" +
 	"\fJoinTokenRow\x12\x16\n" +
-	"\x06sha256\x18\x01 \x01(\fR\x06sha256\"l\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x16\n" +
+	"\x06rejoin\x18\x02 \x01(\bR\x06rejoin\"\x96\x01\n" +
 	"\fAuthorityRow\x12'\n" +
 	"\x0fcertificate_der\x18\x01 \x01(\fR\x0ecertificateDer\x12\x1d\n" +
 	"\n" +
 	"sealed_key\x18\x02 \x01(\fR\tsealedKey\x12\x14\n" +
-	"\x05signs\x18\x03 \x01(\bR\x05signs\"l\n" +
+	"\x05signs\x18\x03 \x01(\bR\x05signs\x12(\n" +
+	"\x10cross_signed_der\x18\x04 \x01(\fR\x0ecrossSignedDer\"l\n" +
 	"\rSealingKeyRow\x12 \n" +
 	"\vfingerprint\x18\x01 \x01(\fR\vfingerprint\x12\x1f\n" +
 	"\vkeyring_key\x18\x02 \x01(\x06R\n" +
 	"keyringKey\x12\x18\n" +
 	"\awrapped\x18\x03 \x01(\fR\awrapped\"A\n" +
 	"\fAuditRuleRow\x121\n" +
-	"\awatched\x18\x01 \x03(\v2\x17.tiercel.v1.AccessGrantR\awatched\"\x97\x01\n" +
+	"\awatched\x18\x01 \x03(\v2\x17.tiercel.v1.AccessGrantR\awatched\"\xb8\x01\n" +
 	"\fChangeAccess\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x15.tiercel.v1.AccessRowR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x15.tiercel.v1.AccessRowR\x06delete\x12/\n" +
-	"\arequire\x18\x03 \x03(\v2\x15.tiercel.v1.AccessRowR\arequire\"j\n" +
+	"\arequire\x18\x03 \x03(\v2\x15.tiercel.v1.AccessRowR\arequire\x12\x1f\n" +
+	"\vsuspend_all\x18\x04 \x01(\bR\n" +
+	"suspendAll\"\x8e\x01\n" +
+	"\fAccessTotals\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\x12'\n" +
+	"\x0fsuspended_below\x18\x03 \x01(\x04R\x0esuspendedBelow\x12#\n" +
+	"\rrestricted_at\x18\x04 \x01(\x04R\frestrictedAt\"7\n" +
+	"\vAccessUsage\x12\x12\n" +
+	"\x04rows\x18\x01 \x01(\x03R\x04rows\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xd8\x01\n" +
+	"\n" +
+	"AccessPage\x12)\n" +
+	"\x04rows\x18\x01 \x03(\v2\x15.tiercel.v1.AccessRowR\x04rows\x12\x18\n" +
+	"\adeleted\x18\x02 \x03(\x06R\adeleted\x12\x18\n" +
+	"\athrough\x18\x03 \x01(\x04R\athrough\x120\n" +
+	"\x06totals\x18\x04 \x01(\v2\x18.tiercel.v1.AccessTotalsR\x06totals\x12#\n" +
+	"\rlease_seconds\x18\x05 \x01(\x04R\fleaseSeconds\x12\x14\n" +
+	"\x05nodes\x18\x06 \x01(\rR\x05nodes\"j\n" +
 	"\bCallNode\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -1334,7 +1594,7 @@ func file_messages_access_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_access_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_messages_access_proto_goTypes = []any{
 	(AccessKind)(0),       // 0: tiercel.v1.AccessKind
 	(*AccessRow)(nil),     // 1: tiercel.v1.AccessRow
@@ -1351,10 +1611,13 @@ var file_messages_access_proto_goTypes = []any{
 	(*SealingKeyRow)(nil), // 12: tiercel.v1.SealingKeyRow
 	(*AuditRuleRow)(nil),  // 13: tiercel.v1.AuditRuleRow
 	(*ChangeAccess)(nil),  // 14: tiercel.v1.ChangeAccess
-	(*CallNode)(nil),      // 15: tiercel.v1.CallNode
-	(*CallNodeReply)(nil), // 16: tiercel.v1.CallNodeReply
-	(*Header)(nil),        // 17: tiercel.v1.Header
-	(*Error)(nil),         // 18: tiercel.v1.Error
+	(*AccessTotals)(nil),  // 15: tiercel.v1.AccessTotals
+	(*AccessUsage)(nil),   // 16: tiercel.v1.AccessUsage
+	(*AccessPage)(nil),    // 17: tiercel.v1.AccessPage
+	(*CallNode)(nil),      // 18: tiercel.v1.CallNode
+	(*CallNodeReply)(nil), // 19: tiercel.v1.CallNodeReply
+	(*Header)(nil),        // 20: tiercel.v1.Header
+	(*Error)(nil),         // 21: tiercel.v1.Error
 }
 var file_messages_access_proto_depIdxs = []int32{
 	4,  // 0: tiercel.v1.AccessRow.principal:type_name -> tiercel.v1.PrincipalRow
@@ -1373,14 +1636,16 @@ var file_messages_access_proto_depIdxs = []int32{
 	1,  // 13: tiercel.v1.ChangeAccess.put:type_name -> tiercel.v1.AccessRow
 	1,  // 14: tiercel.v1.ChangeAccess.delete:type_name -> tiercel.v1.AccessRow
 	1,  // 15: tiercel.v1.ChangeAccess.require:type_name -> tiercel.v1.AccessRow
-	17, // 16: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
-	17, // 17: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
-	18, // 18: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	1,  // 16: tiercel.v1.AccessPage.rows:type_name -> tiercel.v1.AccessRow
+	15, // 17: tiercel.v1.AccessPage.totals:type_name -> tiercel.v1.AccessTotals
+	20, // 18: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
+	20, // 19: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
+	21, // 20: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_messages_access_proto_init() }
@@ -1405,7 +1670,7 @@ func file_messages_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_access_proto_rawDesc), len(file_messages_access_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -770,21 +770,22 @@ func (x *DescribeArchiveReply) GetStoredBytes() uint64 {
 // Describes a part of the log that this node had and the cluster has lost. It is stored with the files that were
 // committed in that part (internal/recovery giveup.go), and shows which files that part removed.
 type LostPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`              // log index from which the cluster's log differs
-	Committed     uint64                 `protobuf:"varint,2,opt,name=committed,proto3" json:"committed,omitempty"`    // entries up to here are known to be committed
-	Cluster       *ClusterRow            `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`         // as of committed
-	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file and release that was there, ascending
-	Away          []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`               // committed in that part; their content is not on this node
-	Unsure        []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`           // removed by entries that are not known to be committed
-	Uploads       []*LostUpload          `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`        // all as of committed, and again as of the end of the log
-	Buckets       []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`        // all as of committed, then those that later entries have changed
-	Releases      []*ListedRelease       `protobuf:"bytes,9,rep,name=releases,proto3" json:"releases,omitempty"`       // published, changed or activated in that part
-	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
-	Coded         []*VolumeRow           `protobuf:"bytes,210,rep,name=coded,proto3" json:"coded,omitempty"`           // the coded volumes with content of away and uploads
-	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	From             uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`                                                   // log index from which the cluster's log differs
+	Committed        uint64                 `protobuf:"varint,2,opt,name=committed,proto3" json:"committed,omitempty"`                                         // entries up to here are known to be committed
+	Cluster          *ClusterRow            `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`                                              // as of committed
+	Paths            []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`                                         // hashes of the tenant and path of every file and release that was there, ascending
+	Away             []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`                                                    // committed in that part; their content is not on this node
+	Unsure           []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`                                                // removed by entries that are not known to be committed
+	Uploads          []*LostUpload          `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`                                             // all as of committed, and again as of the end of the log
+	Buckets          []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`                                             // all as of committed, then those that later entries have changed
+	Releases         []*ListedRelease       `protobuf:"bytes,9,rep,name=releases,proto3" json:"releases,omitempty"`                                            // published, changed or activated in that part
+	Volumes          []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                                      // created in that part; their copies are quarantined
+	Coded            []*VolumeRow           `protobuf:"bytes,210,rep,name=coded,proto3" json:"coded,omitempty"`                                                // the coded volumes with content of away and uploads
+	Tenants          []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`                                              // as of committed
+	AccessRestricted bool                   `protobuf:"varint,260,opt,name=access_restricted,json=accessRestricted,proto3" json:"access_restricted,omitempty"` // that part may have revoked a credential or a grant
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LostPart) Reset() {
@@ -899,6 +900,13 @@ func (x *LostPart) GetTenants() []*NamedTenant {
 		return x.Tenants
 	}
 	return nil
+}
+
+func (x *LostPart) GetAccessRestricted() bool {
+	if x != nil {
+		return x.AccessRestricted
+	}
+	return false
 }
 
 // parts are those of the lost part of the log, with all their extents.
@@ -1090,7 +1098,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xf3\x03\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xa1\x04\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +
@@ -1103,7 +1111,8 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\breleases\x18\t \x03(\v2\x19.tiercel.v1.ListedReleaseR\breleases\x12\x18\n" +
 	"\avolumes\x18\a \x03(\x04R\avolumes\x12,\n" +
 	"\x05coded\x18\xd2\x01 \x03(\v2\x15.tiercel.v1.VolumeRowR\x05coded\x121\n" +
-	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"\x82\x01\n" +
+	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\x12,\n" +
+	"\x11access_restricted\x18\x84\x02 \x01(\bR\x10accessRestricted\"\x82\x01\n" +
 	"\n" +
 	"LostUpload\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +

@@ -97,6 +97,7 @@ const (
 	List_RELEASE_DIRECTORIES List_Of = 10  // no files, but as prefixes the first directories with releases at and below the prefix
 	List_RELEASE_ROWS        List_Of = 11  // no files, but the release rows of all directories
 	List_ENCODING            List_Of = 230 // no files, but all encoding rules; with `encoding`, as they would be after it
+	List_ACCESS              List_Of = 260 // no files, but the changes of the access table after after_version
 )
 
 // Enum value maps for List_Of.
@@ -120,6 +121,7 @@ var (
 		10:  "RELEASE_DIRECTORIES",
 		11:  "RELEASE_ROWS",
 		230: "ENCODING",
+		260: "ACCESS",
 	}
 	List_Of_value = map[string]int32{
 		"FILES":               0,
@@ -140,6 +142,7 @@ var (
 		"RELEASE_DIRECTORIES": 10,
 		"RELEASE_ROWS":        11,
 		"ENCODING":            230,
+		"ACCESS":              260,
 	}
 )
 
@@ -845,6 +848,7 @@ type ListReply struct {
 	Releases      []*Release       `protobuf:"bytes,13,rep,name=releases,proto3" json:"releases,omitempty"`
 	ReleaseRows   []*ListedRelease `protobuf:"bytes,14,rep,name=release_rows,json=releaseRows,proto3" json:"release_rows,omitempty"`
 	Encoding      *EncodingRules   `protobuf:"bytes,230,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Access        *AccessPage      `protobuf:"bytes,260,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1001,6 +1005,13 @@ func (x *ListReply) GetReleaseRows() []*ListedRelease {
 func (x *ListReply) GetEncoding() *EncodingRules {
 	if x != nil {
 		return x.Encoding
+	}
+	return nil
+}
+
+func (x *ListReply) GetAccess() *AccessPage {
+	if x != nil {
+		return x.Access
 	}
 	return nil
 }
@@ -5160,7 +5171,7 @@ var File_messages_catalog_proto protoreflect.FileDescriptor
 const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/catalog.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -5207,7 +5218,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xc7\x06\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xd4\x06\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -5226,7 +5237,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x124\n" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingR\bencoding\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x87\x02\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x94\x02\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -5248,7 +5259,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x13RELEASE_DIRECTORIES\x10\n" +
 	"\x12\x10\n" +
 	"\fRELEASE_ROWS\x10\v\x12\r\n" +
-	"\bENCODING\x10\xe6\x01\"\xa9\x06\n" +
+	"\bENCODING\x10\xe6\x01\x12\v\n" +
+	"\x06ACCESS\x10\x84\x02\"\xda\x06\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -5269,7 +5281,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
 	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\x12<\n" +
 	"\frelease_rows\x18\x0e \x03(\v2\x19.tiercel.v1.ListedReleaseR\vreleaseRows\x126\n" +
-	"\bencoding\x18\xe6\x01 \x01(\v2\x19.tiercel.v1.EncodingRulesR\bencoding\"\x7f\n" +
+	"\bencoding\x18\xe6\x01 \x01(\v2\x19.tiercel.v1.EncodingRulesR\bencoding\x12/\n" +
+	"\x06access\x18\x84\x02 \x01(\v2\x16.tiercel.v1.AccessPageR\x06access\"\x7f\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -5708,27 +5721,28 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*Release)(nil),              // 75: tiercel.v1.Release
 	(*ListedRelease)(nil),        // 76: tiercel.v1.ListedRelease
 	(*EncodingRules)(nil),        // 77: tiercel.v1.EncodingRules
-	(*EncodingRule)(nil),         // 78: tiercel.v1.EncodingRule
-	(*LinkRef)(nil),              // 79: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 80: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 81: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 82: tiercel.v1.EventQuery
-	(*ContentByScheme)(nil),      // 83: tiercel.v1.ContentByScheme
-	(*ContentByKey)(nil),         // 84: tiercel.v1.ContentByKey
-	(*ClusterRow)(nil),           // 85: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 86: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 87: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 88: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 89: tiercel.v1.Warning
-	(*EventPage)(nil),            // 90: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 91: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 92: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 93: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 94: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 95: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 96: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 97: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 98: tiercel.v1.ReaderPin
+	(*AccessPage)(nil),           // 78: tiercel.v1.AccessPage
+	(*EncodingRule)(nil),         // 79: tiercel.v1.EncodingRule
+	(*LinkRef)(nil),              // 80: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 81: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 82: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 83: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 84: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 85: tiercel.v1.ContentByKey
+	(*ClusterRow)(nil),           // 86: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 87: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 88: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 89: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 90: tiercel.v1.Warning
+	(*EventPage)(nil),            // 91: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 92: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 93: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 94: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 95: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 96: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 97: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 98: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 99: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	61,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5762,117 +5776,118 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	75,  // 28: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
 	76,  // 29: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
 	77,  // 30: tiercel.v1.ListReply.encoding:type_name -> tiercel.v1.EncodingRules
-	63,  // 31: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	78,  // 32: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	66,  // 33: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	61,  // 34: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	79,  // 35: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	80,  // 36: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	61,  // 37: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	62,  // 38: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	81,  // 39: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	64,  // 40: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 41: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 42: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	14,  // 43: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	82,  // 44: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	15,  // 45: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	15,  // 46: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	60,  // 47: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	83,  // 48: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
-	84,  // 49: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
-	61,  // 50: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	62,  // 51: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	85,  // 52: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	86,  // 53: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	64,  // 54: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	87,  // 55: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	88,  // 56: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	89,  // 57: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	90,  // 58: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	91,  // 59: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	19,  // 60: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	17,  // 61: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	16,  // 62: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	92,  // 63: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	93,  // 64: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	94,  // 65: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	95,  // 66: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	61,  // 67: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	22,  // 68: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	65,  // 69: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	61,  // 70: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	62,  // 71: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	24,  // 72: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	25,  // 73: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	61,  // 74: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	61,  // 75: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	62,  // 76: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	28,  // 77: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	86,  // 78: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	61,  // 79: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	61,  // 80: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	62,  // 81: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	20,  // 82: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	32,  // 83: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	96,  // 84: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	97,  // 85: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	96,  // 86: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	62,  // 87: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	61,  // 88: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	61,  // 89: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	62,  // 90: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	62,  // 91: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	62,  // 92: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	61,  // 93: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	49,  // 94: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	85,  // 95: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 96: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 97: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 98: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	13,  // 99: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	52,  // 100: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	55,  // 101: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	21,  // 102: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	26,  // 103: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	29,  // 104: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	57,  // 105: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	11,  // 106: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	61,  // 107: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	51,  // 108: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 109: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 110: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 111: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	18,  // 112: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	53,  // 113: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	56,  // 114: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	23,  // 115: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	27,  // 116: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	30,  // 117: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	58,  // 118: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	12,  // 119: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	61,  // 120: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	61,  // 121: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	62,  // 122: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	54,  // 123: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	66,  // 124: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	61,  // 125: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	98,  // 126: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	61,  // 127: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	62,  // 128: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	64,  // 129: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 130: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 131: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	61,  // 132: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	62,  // 133: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	59,  // 134: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 135: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 136: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	137, // [137:137] is the sub-list for method output_type
-	137, // [137:137] is the sub-list for method input_type
-	137, // [137:137] is the sub-list for extension type_name
-	137, // [137:137] is the sub-list for extension extendee
-	0,   // [0:137] is the sub-list for field type_name
+	78,  // 31: tiercel.v1.ListReply.access:type_name -> tiercel.v1.AccessPage
+	63,  // 32: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	79,  // 33: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	66,  // 34: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	61,  // 35: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	80,  // 36: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	81,  // 37: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	61,  // 38: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	62,  // 39: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	82,  // 40: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	64,  // 41: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 42: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	61,  // 43: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	14,  // 44: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	83,  // 45: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	15,  // 46: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	15,  // 47: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	60,  // 48: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	84,  // 49: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	85,  // 50: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	61,  // 51: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	62,  // 52: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	86,  // 53: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	87,  // 54: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	64,  // 55: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	88,  // 56: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	89,  // 57: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	90,  // 58: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	91,  // 59: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	92,  // 60: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	19,  // 61: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	17,  // 62: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	16,  // 63: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	93,  // 64: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	94,  // 65: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	95,  // 66: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	96,  // 67: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	61,  // 68: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	22,  // 69: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	65,  // 70: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	61,  // 71: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	62,  // 72: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	24,  // 73: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	25,  // 74: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	61,  // 75: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	61,  // 76: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	62,  // 77: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	28,  // 78: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	87,  // 79: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	61,  // 80: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	61,  // 81: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	62,  // 82: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	20,  // 83: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	32,  // 84: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	97,  // 85: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	98,  // 86: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	97,  // 87: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	62,  // 88: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	61,  // 89: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	61,  // 90: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	62,  // 91: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	62,  // 92: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	62,  // 93: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	61,  // 94: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	49,  // 95: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	86,  // 96: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 97: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 98: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 99: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	13,  // 100: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	52,  // 101: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	55,  // 102: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	21,  // 103: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	26,  // 104: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	29,  // 105: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	57,  // 106: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	11,  // 107: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	61,  // 108: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	51,  // 109: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 110: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 111: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 112: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	18,  // 113: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	53,  // 114: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	56,  // 115: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	23,  // 116: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	27,  // 117: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	30,  // 118: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	58,  // 119: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	12,  // 120: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	61,  // 121: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	61,  // 122: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	62,  // 123: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	54,  // 124: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	66,  // 125: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	61,  // 126: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	99,  // 127: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	61,  // 128: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	62,  // 129: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	64,  // 130: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 131: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	61,  // 132: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	61,  // 133: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	62,  // 134: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	59,  // 135: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 136: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 137: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	138, // [138:138] is the sub-list for method output_type
+	138, // [138:138] is the sub-list for method input_type
+	138, // [138:138] is the sub-list for extension type_name
+	138, // [138:138] is the sub-list for extension extendee
+	0,   // [0:138] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5880,6 +5895,7 @@ func file_messages_catalog_proto_init() {
 	if File_messages_catalog_proto != nil {
 		return
 	}
+	file_messages_access_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_coordinator_proto_init()
 	file_messages_encoding_proto_init()

@@ -1604,6 +1604,7 @@ type EditKeys struct {
 	//
 	//	*EditKeys_Key
 	//	*EditKeys_Mark
+	//	*EditKeys_Access
 	Kind          isEditKeys_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1671,6 +1672,15 @@ func (x *EditKeys) GetMark() *MarkEncrypted {
 	return nil
 }
 
+func (x *EditKeys) GetAccess() *ChangeAccess {
+	if x != nil {
+		if x, ok := x.Kind.(*EditKeys_Access); ok {
+			return x.Access
+		}
+	}
+	return nil
+}
+
 type isEditKeys_Kind interface {
 	isEditKeys_Kind()
 }
@@ -1683,9 +1693,15 @@ type EditKeys_Mark struct {
 	Mark *MarkEncrypted `protobuf:"bytes,3,opt,name=mark,proto3,oneof"`
 }
 
+type EditKeys_Access struct {
+	Access *ChangeAccess `protobuf:"bytes,4,opt,name=access,proto3,oneof"`
+}
+
 func (*EditKeys_Key) isEditKeys_Kind() {}
 
 func (*EditKeys_Mark) isEditKeys_Kind() {}
+
+func (*EditKeys_Access) isEditKeys_Kind() {}
 
 // Replaces a record by one with the same content in another encoding. Answered by MutationReply.
 type RewriteRecord struct {
@@ -1777,7 +1793,7 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1900,11 +1916,12 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04held\x18\x02 \x03(\x06R\x04held\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12\x1b\n" +
-	"\tis_master\x18\x04 \x01(\bR\bisMaster\"\x9a\x01\n" +
+	"\tis_master\x18\x04 \x01(\bR\bisMaster\"\xce\x01\n" +
 	"\bEditKeys\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12)\n" +
 	"\x03key\x18\x02 \x01(\v2\x15.tiercel.v1.ChangeKeyH\x00R\x03key\x12/\n" +
-	"\x04mark\x18\x03 \x01(\v2\x19.tiercel.v1.MarkEncryptedH\x00R\x04markB\x06\n" +
+	"\x04mark\x18\x03 \x01(\v2\x19.tiercel.v1.MarkEncryptedH\x00R\x04mark\x122\n" +
+	"\x06access\x18\x04 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\x06accessB\x06\n" +
 	"\x04kind\"\xed\x01\n" +
 	"\rRewriteRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12&\n" +
@@ -1975,7 +1992,8 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*KeyVersion)(nil),      // 44: tiercel.v1.KeyVersion
 	(*ChangeKey)(nil),       // 45: tiercel.v1.ChangeKey
 	(*MarkEncrypted)(nil),   // 46: tiercel.v1.MarkEncrypted
-	(*Extent)(nil),          // 47: tiercel.v1.Extent
+	(*ChangeAccess)(nil),    // 47: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 48: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2034,15 +2052,16 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 53: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
 	45, // 54: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
 	46, // 55: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	24, // 56: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	47, // 57: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 58: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 59: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	47, // 56: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 57: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	48, // 58: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 59: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 60: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2050,6 +2069,7 @@ func file_messages_gateway_proto_init() {
 	if File_messages_gateway_proto != nil {
 		return
 	}
+	file_messages_access_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
@@ -2072,6 +2092,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),
 		(*EditKeys_Mark)(nil),
+		(*EditKeys_Access)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -3947,6 +3947,7 @@ type Settings struct {
 	UploadExpirySeconds          uint64                 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
 	BackupKeepSeconds            uint64                 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
 	ErasureMinBytes              uint64                 `protobuf:"varint,93,opt,name=erasure_min_bytes,json=erasureMinBytes,proto3" json:"erasure_min_bytes,omitempty"`
+	AccessLeaseSeconds           uint64                 `protobuf:"varint,260,opt,name=access_lease_seconds,json=accessLeaseSeconds,proto3" json:"access_lease_seconds,omitempty"`
 	unknownFields                protoimpl.UnknownFields
 	sizeCache                    protoimpl.SizeCache
 }
@@ -4124,6 +4125,13 @@ func (x *Settings) GetBackupKeepSeconds() uint64 {
 func (x *Settings) GetErasureMinBytes() uint64 {
 	if x != nil {
 		return x.ErasureMinBytes
+	}
+	return 0
+}
+
+func (x *Settings) GetAccessLeaseSeconds() uint64 {
+	if x != nil {
+		return x.AccessLeaseSeconds
 	}
 	return 0
 }
@@ -5512,7 +5520,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xd1\x1b\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xe6\x1d\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -5558,7 +5566,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa1\x01\xe2\xf4\x18\x9c\x01\n" +
 	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\x12\xa8\x01\n" +
 	"\x11erasure_min_bytes\x18] \x01(\x04B|\xe2\xf4\x18x\n" +
-	"\x18erasure.min_record_bytes\x12TRecords that are smaller than this stay replicated under a rule with erasure coding.\x1a\x06262144R\x0ferasureMinBytes\"\x97\x05\n" +
+	"\x18erasure.min_record_bytes\x12TRecords that are smaller than this stay replicated under a rule with erasure coding.\x1a\x06262144R\x0ferasureMinBytes\x12\x92\x02\n" +
+	"\x14access_lease_seconds\x18\x84\x02 \x01(\x04B\xde\x01\xe2\xf4\x18\xd9\x01\n" +
+	"\x14access.lease_seconds\x12\xbc\x01How long a node that cannot reach a quorum still accepts the credentials of the cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those above 604800 as 604800.\x1a\x0260R\x12accessLeaseSeconds\"\x97\x05\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +

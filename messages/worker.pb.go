@@ -767,6 +767,7 @@ type CapacityReport struct {
 	OutboundBytesPerSecond uint64        `protobuf:"varint,44,opt,name=outbound_bytes_per_second,json=outboundBytesPerSecond,proto3" json:"outbound_bytes_per_second,omitempty"`
 	SlowDisks              []string      `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`           // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
 	MetadataRoom           *MetadataRoom `protobuf:"bytes,100,opt,name=metadata_room,json=metadataRoom,proto3" json:"metadata_room,omitempty"` // empty: the disk has no reserve
+	TokenFile              uint64        `protobuf:"fixed64,260,opt,name=token_file,json=tokenFile,proto3" json:"token_file,omitempty"`        // digest of the node's token file; 0: the node has no authentication
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
 }
@@ -974,6 +975,13 @@ func (x *CapacityReport) GetMetadataRoom() *MetadataRoom {
 		return x.MetadataRoom
 	}
 	return nil
+}
+
+func (x *CapacityReport) GetTokenFile() uint64 {
+	if x != nil {
+		return x.TokenFile
+	}
+	return 0
 }
 
 // How many more bytes metadata may take on a disk. The numbers may be negative.
@@ -3563,7 +3571,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xd9\b\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xf9\b\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -3601,7 +3609,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x19outbound_bytes_per_second\x18, \x01(\x04R\x16outboundBytesPerSecond\x12\x1d\n" +
 	"\n" +
 	"slow_disks\x18\x14 \x03(\tR\tslowDisks\x12=\n" +
-	"\rmetadata_room\x18d \x01(\v2\x18.tiercel.v1.MetadataRoomR\fmetadataRoom\"P\n" +
+	"\rmetadata_room\x18d \x01(\v2\x18.tiercel.v1.MetadataRoomR\fmetadataRoom\x12\x1e\n" +
+	"\n" +
+	"token_file\x18\x84\x02 \x01(\x06R\ttokenFile\"P\n" +
 	"\fMetadataRoom\x12\x1b\n" +
 	"\tlog_bytes\x18\x01 \x01(\x12R\blogBytes\x12#\n" +
 	"\rarchive_bytes\x18\x02 \x01(\x12R\farchiveBytes\"R\n" +

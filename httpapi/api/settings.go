@@ -4,6 +4,7 @@ package api
 
 // Config is the configuration of the cluster.
 type Config struct {
+	Access ConfigAccess `json:"access"`
 	// Bytes per second for all background jobs together; 0: no limit.
 	BackgroundBytesPerSecond int64            `json:"background_bytes_per_second"`
 	Backup                   ConfigBackup     `json:"backup"`
@@ -109,4 +110,12 @@ type ConfigBackup struct {
 type ConfigErasure struct {
 	// Records that are smaller than this stay replicated under a rule with erasure coding.
 	MinRecordBytes int64 `json:"min_record_bytes"`
+}
+
+// ConfigAccess has the settings below access.
+type ConfigAccess struct {
+	// How long a node that cannot reach a quorum still accepts the credentials of the
+	// cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those
+	// above 604800 as 604800.
+	LeaseSeconds int64 `json:"lease_seconds"`
 }
