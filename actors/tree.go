@@ -67,6 +67,8 @@ type Options struct {
 	DiskBusy func() (time.Duration, bool)
 	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
 	HeldKeys func() []uint64
+	// TokenFile, if not nil, returns the digest of the node's token file.
+	TokenFile func() uint64
 	// Notices, if not nil, returns messages about this node for operators, in addition to those from startup.
 	Notices func() []*messages.Warning
 	// Traffic returns the requests that the node has answered since the last call. Nil: the node keeps no history.
@@ -176,7 +178,7 @@ func (t *tree) children() []node.Child {
 				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
 				ReportEvery: opt.ReportEvery, KeepBallast: data.Dir.KeepBallast,
 				DiskBusy: opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
-				UpdateNode: data.Dir.UpdateNode, Notices: t.notices,
+				UpdateNode: data.Dir.UpdateNode, Notices: t.notices, TokenFile: opt.TokenFile,
 			})
 		}},
 		{Name: "gateway", Producer: func() runtime.Actor {

@@ -23,6 +23,9 @@ func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 	if mark := m.GetMark(); mark != nil {
 		cmd.Kind = &messages.Command_MarkEncrypted{MarkEncrypted: mark}
 	}
+	if change := m.GetAccess(); change != nil {
+		cmd.Kind = &messages.Command_ChangeAccess{ChangeAccess: change}
+	}
 	g.admitChecked(ctx, m.Header, mutation(cmd, ""), checkFits("key", cmd))
 }
 

@@ -79,7 +79,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	if r.item.GetStatus() != nil {
 		timeout = min(timeout, queryTimeout)
 	}
-	if err == nil && g.reads.count >= maxReads {
+	if err == nil && g.reads.count >= maxReads && !r.renewsLease() {
 		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are in flight; try again", g.reads.count)
 	}
 	g.reads.count++
@@ -88,9 +88,17 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		return
 	}
 	r.checked, r.arrived, r.budget, r.deadline = h.GetCheckedOnly(), g.now, timeout, g.now.Add(timeout)
-	g.reads.waiting = append(g.reads.waiting, r)
+	if r.renewsLease() {
+		g.reads.waiting = append([]*read{r}, g.reads.waiting...)
+	} else {
+		g.reads.waiting = append(g.reads.waiting, r)
+	}
 	g.flushReads(ctx)
 }
+
+// renewsLease reports whether r reads the access table. A node has one such read at a time, and all its clients depend
+// on it, so it is never shed and overtakes the other reads.
+func (r *read) renewsLease() bool { return r.item.GetList().GetOf() == messages.List_ACCESS }
 
 func checkName(tenant, path string) error {
 	if err := model.CheckTenant(tenant); err != nil {
@@ -124,7 +132,7 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 	switch {
 	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
 		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
-	case m.Of == messages.List_DUE_MOVES, m.Of == messages.List_RECORDS:
+	case m.Of == messages.List_DUE_MOVES, m.Of == messages.List_RECORDS, m.Of == messages.List_ACCESS:
 		return nil
 	}
 	if err := model.CheckTenant(m.Tenant); err != nil {

@@ -206,6 +206,9 @@ func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []
 	if m.err == nil {
 		report.MetadataRoom = w.reserve.MetadataRoom(wholeFree, total, free)
 	}
+	if w.cfg.TokenFile != nil {
+		report.TokenFile = w.cfg.TokenFile()
+	}
 	if w.cfg.Notices != nil {
 		warning.AddTo(report, w.cfg.Notices())
 	}

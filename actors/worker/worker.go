@@ -37,6 +37,8 @@ type Config struct {
 	DiskBusy func() (time.Duration, bool)
 	// AppendTimeout is how long a primary waits for a follower's acknowledgement.
 	AppendTimeout time.Duration
+	// TokenFile, if not nil, returns the digest of the node's token file.
+	TokenFile func() uint64
 	// Notices, if not nil, returns messages about this node for operators. It must not block.
 	Notices func() []*messages.Warning
 	// Epoch is the highest epoch accepted so far. UpdateNode makes a higher one durable.

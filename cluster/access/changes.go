@@ -62,8 +62,18 @@ func (c Changes) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// may describes the role and scope of a token.
-func (e *Entry) may() string { return string(e.Role) + " of " + e.reach() }
+// may describes the rights and scope of a token.
+func (e *Entry) may() string {
+	rights := strings.Fields(string(e.Role))
+	for _, g := range e.Grants {
+		rights = append(rights, fmt.Sprintf("%s on %q", g.Actions, g.Prefix))
+	}
+	text := strings.Join(rights, " and ") + " of " + e.reach()
+	if e.PrincipalName != "" {
+		text += " as " + e.PrincipalName
+	}
+	return text
+}
 
 func (e *Entry) reach() string {
 	if e.Cluster {

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-	"time"
 
 	"tiercel/cluster/model"
 )
@@ -49,8 +48,8 @@ func (k Key) hashed() Key {
 func (k *Key) Check() []error {
 	entry := k.hashed().Entry
 	problems := entry.Check()
-	if k.Role == model.RoleLink {
-		problems = append(problems, fmt.Errorf("role: %s is for tokens; links do not use S3", k.Role))
+	if k.Role == model.RoleLink || k.Role == model.RoleMetrics {
+		problems = append(problems, fmt.Errorf("role: %s is for tokens; links and metrics do not use S3", k.Role))
 	}
 	if !isKeyText(k.Access, 3) {
 		problems = append(problems, fmt.Errorf("access_key: must have 3 to %d letters, digits, - and _", maxKeyBytes))
@@ -70,19 +69,13 @@ func isKeyText(s string, least int) bool {
 	return len(s) >= least && len(s) <= maxKeyBytes
 }
 
-// Key returns the secret key and the principal of an access key, or unauthenticated if it is unknown or expired.
-func (t *Table) Key(access string, now time.Time) (secret string, who *model.Principal, err error) {
-	const op = "authenticate"
-	k := t.keys[access]
-	switch {
-	case k == nil:
-		return "", nil, model.Errorf(model.CodeUnauthenticated, op, "the access key is not known to this node")
-	case k.Expired(now):
-		return "", nil, model.Errorf(model.CodeUnauthenticated, op,
-			"the key %q has expired at %s; ask for a new one", k.Name, k.Expires.UTC().Format(time.RFC3339))
+// unguessable returns the part of a key pair that goes into the digest of its file. A secret that is shorter than ours
+// is left out: a person may have chosen it, and the digest would confirm a guess.
+func (k *Key) unguessable() string {
+	if len(k.Secret) < base64.RawURLEncoding.EncodedLen(secretKeyBytes) {
+		return k.Access
 	}
-	p := k.Principal()
-	return k.Secret, &p, nil
+	return k.Hash.String()
 }
 
 // Keys lists the keys in the order in which they were given.

@@ -37,10 +37,11 @@ func NewSecret(random io.Reader) (string, error) {
 // HashOf hashes a secret. It returns invalid_argument unless the secret has the format of NewSecret, because other
 // secrets may be guessable.
 func HashOf(secret string) (Hash, error) {
-	encoded, ok := strings.CutPrefix(secret, SecretPrefix)
-	if ok && len(secret) == secretLength {
-		if _, err := base64.RawURLEncoding.Strict().DecodeString(encoded); err == nil {
-			return sha256.Sum256([]byte(secret)), nil
+	if strings.HasPrefix(secret, SecretPrefix) && len(secret) == secretLength {
+		var raw [secretBytes]byte
+		text := append(make([]byte, 0, 2*secretBytes), secret...) // on the stack
+		if _, err := base64.RawURLEncoding.Strict().Decode(raw[:], text[len(SecretPrefix):]); err == nil {
+			return sha256.Sum256(text), nil
 		}
 	}
 	return Hash{}, model.Errorf(model.CodeInvalidArgument, "read a token",

@@ -1,7 +1,8 @@
 package access
 
 import (
-	"crypto/subtle"
+	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -21,10 +22,13 @@ const reservedNode = "node"
 type Entry struct {
 	Name    string
 	Hash    Hash
-	Role    model.Role
+	Role    model.Role // may be empty if there are grants
+	Grants  []model.Grant
 	Tenant  string    // empty if Cluster is set
 	Cluster bool      // bound to the cluster instead
 	Expires time.Time // zero: never
+
+	PrincipalName string // empty: Name
 }
 
 // Check lists what is wrong with an entry by itself.
@@ -33,8 +37,11 @@ func (e *Entry) Check() (problems []error) {
 	if err := CheckName(e.Name); err != nil {
 		problems = append(problems, err)
 	}
-	if !e.Role.Valid() {
-		add("role: %q is not one of read-only, read-write, admin and link", e.Role)
+	if err := CheckName(e.PrincipalName); err != nil && e.PrincipalName != "" {
+		add("principal: %w", err)
+	}
+	if !e.Role.Valid() && (e.Role != "" || len(e.Grants) == 0) {
+		add("role: %q is not one of read-only, read-write, admin, metrics and link", e.Role)
 	}
 	switch {
 	case e.Tenant != "" && e.Cluster:
@@ -83,29 +90,21 @@ func (e *Entry) Expired(now time.Time) bool { return !e.Expires.IsZero() && !now
 
 // Principal returns the identity that the token grants.
 func (e *Entry) Principal() model.Principal {
-	return model.Principal{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Expires: e.Expires}
+	return model.Principal{
+		Name: cmp.Or(e.PrincipalName, e.Name), Role: e.Role, Grants: e.Grants, Tenant: e.Tenant, Expires: e.Expires,
+		Source: model.SourceFile, Credential: e.Name,
+	}
 }
 
-// Table is a set of tokens; it never changes.
-type Table struct {
-	entries []Entry
-	// byStart finds entries by the first bytes of their hash. The lookup time leaks nothing about a secret, because an
-	// attacker cannot choose the hash of a guess.
-	byStart map[uint64][]*Entry
-	listed  []Key
-	keys    map[string]*Key // by access key
-}
-
-// NewTable makes a table, or lists everything that is wrong with the entries.
+// NewTable makes the table of a file, or lists everything that is wrong with the entries.
 func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
-	t := &Table{entries: append([]Entry(nil), entries...), byStart: make(map[uint64][]*Entry, len(entries))}
+	t := &Table{entries: append([]Entry(nil), entries...)}
 	var problems []error
 	if count := len(entries) + len(keys); count > MaxTokens {
 		problems = append(problems,
 			fmt.Errorf("there are %d tokens and keys; at most %d are allowed", count, MaxTokens))
 	}
 	names := make(map[string]bool, len(entries))
-	hashes := make(map[Hash]bool, len(entries))
 	for i := range t.entries {
 		e := &t.entries[i]
 		where := fmt.Sprintf("token %d (%s)", i+1, e.Name)
@@ -115,14 +114,14 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		if names[e.Name] && e.Name != "" {
 			problems = append(problems, fmt.Errorf("%s: the name is given twice", where))
 		}
-		if hashes[e.Hash] && e.Hash != (Hash{}) {
+		if t.HasToken(e.Hash) && e.Hash != (Hash{}) {
 			problems = append(problems, fmt.Errorf("%s: another token has the same hash", where))
 		}
-		names[e.Name], hashes[e.Hash] = true, true
-		start := startOf(e.Hash)
-		t.byStart[start] = append(t.byStart[start], e)
+		names[e.Name] = true
+		t.tokens.Set(string(e.Hash[:]), &item{who: new(e.Principal())})
+		t.digest += e.digest(e.Hash.String())
 	}
-	t.listed, t.keys = make([]Key, len(keys)), make(map[string]*Key, len(keys))
+	t.listed = make([]Key, len(keys))
 	for i, k := range keys {
 		k = k.hashed()
 		where := fmt.Sprintf("key %d (%s)", i+1, k.Name)
@@ -132,11 +131,14 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		if names[k.Name] && k.Name != "" {
 			problems = append(problems, fmt.Errorf("%s: the name is given twice", where))
 		}
-		if t.keys[k.Access] != nil {
+		if t.HasKey(k.Access) {
 			problems = append(problems, fmt.Errorf("%s: another key has the same access_key", where))
 		}
 		names[k.Name], t.listed[i] = true, k
-		t.keys[k.Access] = &t.listed[i]
+		it := &item{who: new(k.Principal())}
+		it.secret.Store(&k.Secret)
+		t.keys.Set(k.Access, it)
+		t.digest += k.digest(k.unguessable())
 	}
 	if len(problems) > 0 {
 		return nil, problems
@@ -153,30 +155,13 @@ func (t *Table) all() []Entry {
 	return out
 }
 
-func startOf(h Hash) uint64 { return binary.BigEndian.Uint64(h[:8]) }
+// digest returns what an entry with a credential adds to the digest of its table.
+func (e *Entry) digest(credential string) uint64 {
+	p := e.Principal()
+	p.Expires = p.Expires.UTC()
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %+v", credential, p))
+	return binary.BigEndian.Uint64(sum[:])
+}
 
 // Entries lists the tokens in the order in which they were given.
 func (t *Table) Entries() []Entry { return append([]Entry(nil), t.entries...) }
-
-// Identify returns the principal of a secret, or unauthenticated if the token is malformed, unknown or expired.
-func (t *Table) Identify(secret string, now time.Time) (*model.Principal, error) {
-	const op = "authenticate"
-	hash, err := HashOf(secret)
-	if err != nil {
-		return nil, model.Errorf(model.CodeUnauthenticated, op, "%s", err.(*model.Error).Message)
-	}
-	for _, e := range t.byStart[startOf(hash)] {
-		if subtle.ConstantTimeCompare(e.Hash[:], hash[:]) != 1 {
-			continue
-		}
-		if e.Expired(now) {
-			return nil, model.Errorf(model.CodeUnauthenticated, op, "the token %q has expired at %s; ask for a new one",
-				e.Name, e.Expires.UTC().Format(time.RFC3339))
-		}
-		p := e.Principal()
-		return &p, nil
-	}
-	return nil, model.Errorf(model.CodeUnauthenticated, op,
-		"the token is not known to this node; it was revoked, is of another cluster, or has not reached this node's "+
-			"token file yet")
-}

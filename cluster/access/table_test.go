@@ -87,7 +87,8 @@ func TestTable_KnowsABearerByTheSecretAndUntilItExpires(t *testing.T) {
 	}
 	who, err := table.Identify(second, now)
 	require.NoError(t, err)
-	assert.Equal(t, model.Principal{Name: "ops", Role: model.RoleAdmin}, *who)
+	assert.Equal(t, model.Principal{Name: "ops", Role: model.RoleAdmin, Source: model.SourceFile, Credential: "ops"},
+		*who)
 }
 
 func TestNewTable_ListsAllThatIsWrongAndMakesNone(t *testing.T) {

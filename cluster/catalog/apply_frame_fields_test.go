@@ -23,6 +23,7 @@ var rowTypes = map[byte]proto.Message{
 	's': &messages.SessionRow{}, 't': &messages.TenantRow{}, 'u': &messages.UploadRow{}, 'v': &messages.VolumeRow{},
 	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{}, 'C': &messages.EncodingRules{},
 	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseIDRow{}, 'N': &messages.ReleaseDirectoryRow{},
+	'A': &messages.AccessRow{}, 'H': &messages.AccessTotals{},
 }
 
 func decodeRow(key, value string) proto.Message {

@@ -79,6 +79,7 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 		s.peer.tenant = s.tenant
 		oneOf(s, subjects...)(s)
 		if step%50 == 0 {
+			s.changeAccess(rand.New(rand.NewPCG(seed, uint64(step))))
 			require.Empty(t, append(a.c.Verify(), b.c.Verify()...))
 			s.compareListings()
 			s.c = catalog.NewAs(s.ix, nextVersion)

@@ -246,6 +246,7 @@ var frames = map[string]func(*frame){
 	"bootstrap":        clusterFrame("+"),
 	"check_state_hash": clusterFrame(""),
 	"change_key":       clusterFrame("keys"),
+	"change_access":    frameFor((*frame).changeAccess),
 	"keep_master":      clusterFrame("kept_master"),
 	"raise_version":    clusterFrame("cluster_version"),
 	"set_maintenance":  clusterFrame("maintenance"),
@@ -274,6 +275,7 @@ var frames = map[string]func(*frame){
 	}),
 	"raise_generation": frameFor(func(f *frame, m *messages.RaiseGeneration) {
 		f.may("c", "generation fork")
+		f.suspendAccess()
 		for node, w := range rowsBefore[*messages.WorkerRow](f, "w/") {
 			if node != m.Node && slices.Contains(m.Superseded, w.RaftId) {
 				f.leave(node)
@@ -284,6 +286,7 @@ var frames = map[string]func(*frame){
 	// Recovery.
 	"recover_catalog": frameFor(func(f *frame, m *messages.RecoverCatalog) {
 		f.may("c", "generation fork set_aside.+ next_volume next_replica_gen adopt_below brake")
+		f.suspendAccess()
 		f.unfinishedPins("snapshot volumes_below expires_at_ms until_unix_ms")
 		f.may("w/"+m.Founder, "+")
 		f.mayBelow("w/", "raft_id address changed_at max_cluster_version")

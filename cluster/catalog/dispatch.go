@@ -34,6 +34,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetMoveDirectory, s.MoveDirectory),
 		on((*command).GetStageExtents, s.StageExtents),
 		on((*command).GetChangeKey, s.ChangeKey),
+		on((*command).GetChangeAccess, s.Access().Change),
 		on((*command).GetReplaceRecord, anyEntry(s.ReplaceRecord)),
 		on((*command).GetMarkEncrypted, anyEntry(s.MarkEncrypted)),
 		on((*command).GetAbortUpload, s.AbortUpload),

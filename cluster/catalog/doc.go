@@ -41,6 +41,8 @@
 //	links      changes that are sent to a linked cluster, or accepted from it
 //	expiry     deadlines, expiry, eviction
 //
+// Package principals, the access table, needs only core, and imports cluster/access.
+//
 // This package has the dispatch table, loading, Verify, and the commands that concern several layers. Its tests cover
 // all layers through Apply. Package refusal words the rejections.
 //

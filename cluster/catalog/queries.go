@@ -11,6 +11,10 @@ import (
 func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	c.state.BeginWork()
 	switch {
+	case m.Of == messages.List_ACCESS:
+		page := c.state.Access().Page(m.AfterVersion)
+		page.Nodes = uint32(len(c.state.WorkerByNode))
+		return &messages.ListReply{Access: page}
 	case m.Of == messages.List_STAGINGS:
 		areas, next := c.state.Stagings(m.Tenant, m.Prefix, m.After)
 		return &messages.ListReply{Prefixes: areas, Next: next}
@@ -31,6 +35,9 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	}
 	return c.state.FilePage(m)
 }
+
+// AccessTotals returns the sums over the access table.
+func (c *Catalog) AccessTotals() *messages.AccessTotals { return c.state.Access().Totals() }
 
 // Queries are the reads that the layers offer to users of a catalog. Each is documented in its layer.
 type Queries interface {

@@ -46,6 +46,7 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_RECOVERED, &core.Event{Number: rec.Generation, Cause: rec.Cause})
+	c.state.Access().SuspendAll()
 	c.awaitScan(e)
 	for _, id := range c.state.VolumeIDs {
 		c.state.Unverify(c.state.VolumeByID[id])
@@ -113,6 +114,7 @@ func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messa
 	res := c.state.RaiseGeneration(e, raise)
 	if c.state.ClusterRow.Generation != before {
 		c.state.CancelStaleActivations()
+		c.state.Access().SuspendAll()
 	}
 	return res
 }

@@ -36,6 +36,7 @@ func (c *Catalog) Verify() []string {
 	a.uploads()
 	a.sessions()
 	c.state.VerifyQueues(a.problem)
+	c.state.Access().Verify(a.problem)
 	a.caches()
 	if ours, again := c.StateHash(), a.hash.Bytes(); !bytes.Equal(ours, again) {
 		a.problem("the state hash is %x, and of the rows it is %x", ours, again)

@@ -78,10 +78,10 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 }
 
 // ViewCanList reports whether a view can answer a List. The others depend on the state of volumes, of workers or of all
-// tenants.
+// tenants. A read of the access table must not wait behind the listings of clients.
 func ViewCanList(m *messages.List) bool {
 	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES && m.Encoding == nil &&
-		m.Of != messages.List_RECORDS
+		m.Of != messages.List_RECORDS && m.Of != messages.List_ACCESS
 }
 
 // Page is Catalog.Page for a List that ViewCanList accepts.

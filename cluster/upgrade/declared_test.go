@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "17 9a42089832b1ae52"
+const recordedSchema = "18 b330d54e6fb1418a"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool
@@ -51,6 +51,8 @@ func TestFormat_ChangesWithTheCommandsAndRows(t *testing.T) {
 	for i := range rows.Len() {
 		s.add(rows.Get(i))
 	}
+	s.add(new(messages.AccessTotals).ProtoReflect().Descriptor())
+	s.add(new(messages.AccessUsage).ProtoReflect().Descriptor())
 	digest := sha256.Sum256(fmt.Append(nil, slices.Sorted(maps.Keys(s))))
 	assert.Equal(t, recordedSchema, fmt.Sprintf("%d %x", model.Format, digest[:8]),
 		"raise model.Format unless only names have changed, then update recordedSchema; see docs/howto/format.md")

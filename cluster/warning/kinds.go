@@ -36,6 +36,8 @@ var (
 	KeyReadable         = declare("key_readable", Warning, "chmod o-r FILE")
 	KeyMissing          = declare("key_missing", Critical, "tiercel keyring ls")
 	KeyPending          = declare("key_pending", Warning, "tiercel keyring ls FILE")
+	AccessSuspended     = declare("access_suspended", Warning, "tiercel access resume --help")
+	TokenFilesDiffer    = declare("token_files_differ", Warning, "tiercel token --help")
 	ReloadFailed        = declare("reload_failed", Warning, "")
 	Unprotected         = declare("unprotected", Warning, "tiercel certs --help")
 	AuditFailing        = declare("audit_failing", Warning, "")

@@ -22,6 +22,9 @@ func Ready(c *request.Call) error {
 	case !ok && node != nil && !c.HTTP.QueryArgs().GetBool("writes"):
 		ok = node.ReadsAlone()
 	}
+	if check := c.Env.Config.TokensReady; ok && check != nil && check() != nil {
+		ok, reason = false, "the node cannot check the credentials of the cluster"
+	}
 	return answerProbe(c, "ready", ok, reason)
 }
 

@@ -148,17 +148,21 @@ func (s *Session) Recheck(now time.Time) Verdict {
 	if err == nil {
 		return Keep
 	}
-	s.revoked.Store(&model.Error{
+	ended := &model.Error{
 		Code: model.CodeUnauthenticated, Err: err,
 		Message: "the credentials of this request were revoked or have expired while it was in flight",
-	})
+	}
+	if model.CodeOf(err) == model.CodeUnavailable { // another node may still accept them
+		ended.Code, ended.Message = model.CodeUnavailable, "this node can no longer check the request's credentials"
+	}
+	s.revoked.Store(ended)
 	if s.cancel != nil {
 		s.cancel()
 	}
 	return Interrupt
 }
 
-// Revoked returns unauthenticated once Recheck has failed, and nil before.
+// Revoked returns unauthenticated or unavailable once Recheck has failed, and nil before.
 func (s *Session) Revoked() error {
 	if e := s.revoked.Load(); e != nil {
 		return e

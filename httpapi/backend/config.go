@@ -31,6 +31,10 @@ type Config struct {
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
+	// TokensReady returns why Tokens cannot identify the cluster's clients at the moment. It may be nil.
+	TokensReady func() error
+	// Access has the principals and credentials of the cluster.
+	Access Access
 	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.
 	Hosts admission.Hosts
 	// TLS configures TLS for all connections; nil means plain TCP.

@@ -4,14 +4,23 @@ import (
 	"context"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
 
-// Tokens identifies the caller by the secret of a token. Its errors are unauthenticated. It does not keep the secret.
+// Tokens identifies the caller by the secret of a token. It returns unauthenticated, or unavailable if it cannot tell.
 type Tokens interface {
 	Identify(secret string, now time.Time) (*model.Principal, error)
+}
+
+// Access reads and changes the access table. Package internal/identity describes the methods.
+type Access interface {
+	File() *access.Table
+	Table(now time.Time) (*access.Table, error)
+	Refresh(ctx context.Context) (*access.Table, error)
+	Change(ctx context.Context, change *messages.ChangeAccess) error
 }
 
 // Links is what httpapi needs for links between clusters. Package internal/links describes the methods.

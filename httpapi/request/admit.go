@@ -3,6 +3,7 @@ package request
 import (
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
@@ -48,14 +49,14 @@ func (c *Call) admitAnonymous() error {
 		Owner: connection.SourceOf(c.HTTP.RemoteAddr()).Addr.String()}, nil)
 }
 
-// tokenCheck returns a check that fails once secret no longer has the role and tenant of who.
+// tokenCheck returns a check that fails once secret no longer has all rights of who.
 func tokenCheck(tokens backend.Tokens, secret string, who *model.Principal) admission.Check {
 	return func(now time.Time) error {
 		current, err := tokens.Identify(secret, now)
-		if err == nil && (!current.Role.Includes(who.Role) || current.Tenant != who.Tenant) {
-			return model.Errorf(model.CodeUnauthenticated, "authenticate", "the token %q has changed", who.Name)
+		if err != nil {
+			return err
 		}
-		return err
+		return access.Retains(current, who)
 	}
 }
 

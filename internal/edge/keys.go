@@ -30,6 +30,21 @@ func (c *Client) ChangeKey(ctx context.Context, change *messages.ChangeKey) erro
 	return err
 }
 
+// ChangeAccess changes the access table. It is applied at most once, also across a failover.
+func (c *Client) ChangeAccess(ctx context.Context, change *messages.ChangeAccess) error {
+	_, err := c.mutate(ctx, "change access",
+		&messages.EditKeys{Header: &messages.Header{}, Kind: &messages.EditKeys_Access{Access: change}})
+	return err
+}
+
+// ReadAccess returns the next changes of the access table after a version. It waits for a master.
+func (c *Client) ReadAccess(ctx context.Context, after uint64) (*messages.AccessPage, error) {
+	reply, err := c.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ACCESS, AfterVersion: after,
+	})
+	return reply.GetAccess(), err
+}
+
 const (
 	rewritesInFlight = 64
 	maxRewriteTries  = 4 // of a page whose records keep moving

@@ -153,6 +153,8 @@ func (k *fileSaver) keepFrom(b *base) error {
 			k.part.Volumes = append(k.part.Volumes, v.Id)
 		}
 	}
+	at := b.cat.AccessTotals().RestrictedAt
+	k.part.AccessRestricted = at != 0 && at+archive.Margin >= k.from
 	return k.tenants(k.part.Committed + 1)
 }
 

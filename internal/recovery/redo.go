@@ -30,6 +30,7 @@ type Cluster interface {
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
+	ChangeAccess(ctx context.Context, change *messages.ChangeAccess) error
 	ProbeExtent(ctx context.Context, e *messages.Extent) error
 	ReadAside(ctx context.Context, node string, m *messages.ReadExtent) (*messages.ReadExtentReply, error)
 	CopyVersion(
@@ -121,7 +122,7 @@ type redoing struct {
 }
 
 func (r *redoing) redoAll(ctx context.Context) error {
-	if err := r.pinFragments(ctx, pinLease); err != nil {
+	if err := cmp.Or(r.suspendAccess(ctx), r.pinFragments(ctx, pinLease)); err != nil {
 		return err
 	}
 	status, err := r.cluster.Cluster(ctx)
@@ -168,6 +169,19 @@ func (r *redoing) redoAll(ctx context.Context) error {
 		}
 	}
 	return r.noRoom
+}
+
+// suspendAccess suspends all credentials, once, if the lost part may have revoked one. Changes of access are not
+// replayed: the holder of a revived credential may have created others since.
+func (r *redoing) suspendAccess(ctx context.Context) error {
+	if !r.part.AccessRestricted {
+		return nil
+	}
+	if err := r.cluster.ChangeAccess(ctx, &messages.ChangeAccess{SuspendAll: true}); err != nil {
+		return err
+	}
+	r.part.AccessRestricted = false
+	return writeLostPart(r.fs, r.dir, r.part)
 }
 
 // storeAll stores the files of all tars that are not done.

@@ -160,6 +160,7 @@ func (c *Coordinator) capacity(ctx *runtime.Context) []*messages.CapacityReport 
 	if len(sums) > 0 {
 		warning.AddTo(sums[0], warning.ClockWrong.Each(c.wrongClocks...))
 		warning.AddTo(sums[0], c.unreported(ctx))
+		warning.AddTo(sums[0], c.TokenFileWarnings())
 	}
 	return sums
 }

@@ -30,7 +30,8 @@ func waitsFor(cmd *messages.Command) waits {
 	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink,
 		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart, *messages.Command_ChangeKey,
 		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
-		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding:
+		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding,
+		*messages.Command_ChangeAccess:
 		return waitsIfHere
 	}
 	if model.Tier(file.GetTier()) == model.TierCritical {

@@ -19,3 +19,6 @@ type State struct {
 
 // New returns the state of an index, before any row is loaded.
 func New(ix kv.Index) State { return State{State: table.New(ix), Clock: &messages.ExpiryRow{}} }
+
+// Core returns this layer of a higher state.
+func (c *State) Core() *State { return c }

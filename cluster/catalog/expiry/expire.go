@@ -58,7 +58,7 @@ func (c *State) expiryBusy() bool {
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.Clock
 	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy() ||
-		c.Has(table.PrefixEndedParts) || c.ReviewsQueued()
+		c.Has(table.PrefixEndedParts) || c.ReviewsQueued() || c.Access().NextDue() != ""
 }
 
 // Expire does a bounded part of each kind of work that is due.
@@ -71,6 +71,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 	c.expireLinkRows(e)
 	c.SweepParts()
 	c.Review()
+	c.Access().RemoveExpired()
 	c.reportRemovals(e)
 	res := &messages.CommandResult{Version: e.Index}
 	if c.expiryBusy() {

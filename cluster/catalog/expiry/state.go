@@ -2,6 +2,7 @@ package expiry
 
 import (
 	"tiercel/cluster/catalog/links"
+	"tiercel/cluster/catalog/principals"
 	"tiercel/store/kv"
 )
 
@@ -10,3 +11,6 @@ type State struct{ links.State }
 
 // New returns the state of an index, before any row is loaded.
 func New(ix kv.Index) State { return State{links.New(ix)} }
+
+// Access returns the access table.
+func (c *State) Access() principals.Table { return principals.Of(c.Core()) }

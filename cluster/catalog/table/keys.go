@@ -40,6 +40,7 @@ const (
 	PrefixReview       = "V/"
 	PrefixConvert      = "X/"
 	PrefixCharge       = "G/" // followed by the id and the tenant
+	PrefixAccessIndex  = "I/"
 	PrefixScan         = "z/"
 	PrefixEvent        = "y/"
 	PrefixRecovered    = "q/" // dropped volumes of which a recovery may still find a copy

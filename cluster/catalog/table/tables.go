@@ -40,10 +40,14 @@ var (
 	Activations     = declare[messages.ActivationRow]("Q/", small)
 	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
 
+	Access       = declare[messages.AccessRow]("A/", large)
+	AccessTotals = declare[messages.AccessTotals]("H/", large)
+	AccessUsage  = declare[messages.AccessUsage]("J/", large)
+
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
-	_ = declareUntyped(large, PrefixOwner, PrefixReview, PrefixConvert)
+	_ = declareUntyped(large, PrefixOwner, PrefixReview, PrefixConvert, PrefixAccessIndex)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
 )
 

@@ -55,8 +55,8 @@ func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error)
 
 func (s *serving) serveS3() error {
 	keys := s3.Keys(openKeys{})
-	if s.secrets.tokens != nil {
-		keys = s.secrets.tokens
+	if s.authenticates() {
+		keys = s.identity
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,

@@ -138,8 +138,9 @@ func (s *serving) openAudit() {
 
 // guard adds tokens, TLS and auditing to the HTTP configuration.
 func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
-	if s.secrets.tokens != nil {
-		cfg.Tokens = s.secrets.tokens
+	cfg.Access = clusterAccess{Directory: s.identity}
+	if s.authenticates() {
+		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
 	}
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()

@@ -25,6 +25,7 @@ import (
 	"tiercel/httpapi"
 	"tiercel/httpapi/connection"
 	"tiercel/internal/edge"
+	"tiercel/internal/identity"
 	"tiercel/internal/version"
 	"tiercel/messages"
 	"tiercel/store/kv/lsm"
@@ -69,6 +70,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	defer s.notifySystemd(ctx)()
 	select {
 	case <-s.ready:
+		s.awaitIdentity(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		go s.offerLicense(ctx)
@@ -116,6 +118,7 @@ type serving struct {
 	indexes  *lsm.Dir
 	node     *live.Node
 	client   *edge.Client
+	identity *identity.Directory
 	licence  licence
 	registry *prometheus.Registry
 	memory   memory
@@ -200,6 +203,7 @@ func (s *serving) open(ctx context.Context) error {
 		Keys:        s.secrets.keys,
 	})
 	s.secrets.keys.Cluster = s.client
+	s.openIdentity()
 	s.registerMetrics()
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
@@ -242,7 +246,7 @@ func (s *serving) options() actors.Options {
 	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
 	opt.DefaultBudget = stepTimeout
-	opt.Announced, opt.HeldKeys = s.announced, s.secrets.keys.Held
+	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
 	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),

@@ -11,7 +11,11 @@ import (
 // ownWarnings returns what /cluster/status of this node says about the node, with or without a master.
 func (s *serving) ownWarnings() []*messages.Warning {
 	node := string(s.data.Dir.Identity().NodeID)
-	return append(warning.Unprotected.Each(s.cfg.Warnings()...), warning.OnNode(node, s.fileWarnings())...)
+	out := append(warning.Unprotected.Each(s.cfg.Warnings()...), warning.OnNode(node, s.fileWarnings())...)
+	if s.identity != nil { // nil early in the start
+		out = append(out, s.identity.Warnings()...)
+	}
+	return out
 }
 
 // fileWarnings returns the warnings about certificates, tokens, link secrets, keys, the index and the audit log. It

@@ -2,10 +2,8 @@ package tokens
 
 import (
 	"sync/atomic"
-	"time"
 
 	"tiercel/cluster/access"
-	"tiercel/cluster/model"
 )
 
 // Live holds the last valid content of a token file. It is safe for concurrent use.
@@ -36,15 +34,8 @@ func (l *Live) Reload() (access.Changes, error) {
 	return access.ChangesBetween(before, table), nil
 }
 
-// Identify implements httpapi.Tokens.
-func (l *Live) Identify(secret string, now time.Time) (*model.Principal, error) {
-	return l.table.Load().Identify(secret, now)
-}
-
-// Key implements s3.Keys.
-func (l *Live) Key(access string, now time.Time) (secret string, who *model.Principal, err error) {
-	return l.table.Load().Key(access, now)
-}
+// Table returns the current content.
+func (l *Live) Table() *access.Table { return l.table.Load() }
 
 // Warnings returns a warning if the last reload failed.
 func (l *Live) Warnings() []string {

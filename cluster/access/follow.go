@@ -1,0 +1,128 @@
+package access
+
+import (
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Follower builds tables from the pages of the catalog. The zero value has no rows.
+//
+// It does not trust versions to identify a state, because a restored log uses them again. It hands out a table only if
+// that has the catalog's digest, and otherwise reads all rows again.
+type Follower struct {
+	// Unseal decrypts the secret of a key's row.
+	Unseal func(*messages.AccessRow) ([]byte, error)
+
+	table          *Table
+	shared         bool // table was handed out
+	after          uint64
+	suspendedBelow uint64
+}
+
+// After returns the version after which the next page must begin.
+func (f *Follower) After() uint64 { return f.after }
+
+// Apply adds a page. It returns the catalog's table as of that page, or nil if it needs another page.
+func (f *Follower) Apply(page *messages.AccessPage) *Table {
+	switch below := page.Totals.GetSuspendedBelow(); {
+	case f.table == nil:
+		f.table, f.suspendedBelow = &Table{unseal: f.Unseal}, below
+	case f.suspendedBelow != below:
+		*f = Follower{Unseal: f.Unseal}
+		return nil
+	case f.shared && len(page.Rows)+len(page.Deleted) > 0:
+		f.table, f.shared = f.table.clone(), false
+	}
+	for _, id := range page.Deleted {
+		f.table.remove(f.table.ids.Get(id))
+	}
+	for _, row := range page.Rows {
+		f.table.put(Effective(row, f.suspendedBelow), RowDigest(row))
+	}
+	if f.after = page.Through; f.after < page.Totals.GetVersion() {
+		return nil
+	}
+	if f.table.digest != page.Totals.GetDigest() {
+		*f = Follower{Unseal: f.Unseal}
+		return nil
+	}
+	f.shared = true
+	return f.table
+}
+
+// TableOf returns a table of rows, without checking them.
+func TableOf(rows ...*messages.AccessRow) *Table {
+	t := &Table{}
+	for _, row := range rows {
+		t.put(row, RowDigest(row))
+	}
+	return t
+}
+
+func (t *Table) clone() *Table {
+	return &Table{
+		tokens: *t.tokens.Copy(), keys: *t.keys.Copy(), rows: *t.rows.Copy(), ids: *t.ids.Copy(),
+		digest: t.digest, suspended: t.suspended, unseal: t.unseal,
+	}
+}
+
+// put adds a row, and removes those that conflict with it. If one of them still exists, a later page has it.
+func (t *Table) put(row *messages.AccessRow, digest uint64) {
+	it, key := &item{row: row, digest: digest, owner: OwnerKey(row)}, RowKey(row)
+	t.remove(t.rows.Get(key))
+	if row.Id != 0 {
+		t.remove(t.ids.Get(row.Id))
+		t.ids.Set(row.Id, it)
+	}
+	switch k := row.Kind.(type) {
+	case *messages.AccessRow_Token:
+		t.remove(t.tokens.Get(string(k.Token.GetSha256())))
+		t.tokens.Set(string(k.Token.GetSha256()), it)
+	case *messages.AccessRow_Key:
+		t.remove(t.keys.Get(k.Key.GetAccessKey()))
+		t.keys.Set(k.Key.GetAccessKey(), it)
+	case *messages.AccessRow_Principal:
+		it.who = &model.Principal{
+			Name: row.Name, Tenant: row.Tenant, ID: row.Id, Source: model.SourceCluster, Expires: expiryOf(row),
+			Role: model.Role(k.Principal.GetRole()), Grants: GrantsOf(k.Principal.GetGrants()),
+		}
+	}
+	t.rows.Set(key, it)
+	if t.digest += digest; row.Suspended {
+		t.suspended++
+	}
+}
+
+func (t *Table) remove(it *item, found bool) {
+	if !found {
+		return
+	}
+	t.rows.Delete(RowKey(it.row))
+	t.ids.Delete(it.row.Id)
+	t.tokens.Delete(string(it.row.GetToken().GetSha256()))
+	t.keys.Delete(it.row.GetKey().GetAccessKey())
+	if t.digest -= it.digest; it.row.Suspended {
+		t.suspended--
+	}
+}
+
+// The range of the setting access.lease_seconds.
+const (
+	minLeaseSeconds = 5
+	maxLeaseSeconds = 7 * 24 * 3600
+)
+
+// Lease returns how long a table is valid, from the start of the read that ended with a page.
+func Lease(page *messages.AccessPage) time.Duration {
+	return time.Duration(min(max(page.GetLeaseSeconds(), minLeaseSeconds), maxLeaseSeconds)) * time.Second
+}
+
+// refreshesPerSecond limits the periodic reads of all nodes together, as far as the lease allows.
+const refreshesPerSecond = 500
+
+// RefreshInterval returns the time between two reads of one node. page may be nil.
+func RefreshInterval(page *messages.AccessPage) time.Duration {
+	return max(time.Second, min(time.Duration(page.GetNodes())*time.Second/refreshesPerSecond, Lease(page)/4))
+}

@@ -1,0 +1,204 @@
+package access
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Table has the credentials of a token file, or the access rows of the cluster. It never changes, and neither may the
+// rows and principals that it returns. Successive tables of the cluster share all that is unchanged.
+type Table struct {
+	// The time of a lookup leaks nothing about a token, because an attacker cannot choose the hash of a guess.
+	tokens btree.Map[string, *item] // by hash
+	keys   btree.Map[string, *item] // by access key
+	digest uint64
+
+	// Of a file.
+	entries []Entry
+	listed  []Key
+
+	// Of the cluster.
+	rows      btree.Map[string, *item] // by RowKey
+	ids       btree.Map[uint64, *item]
+	suspended int
+	unseal    func(*messages.AccessRow) ([]byte, error)
+	lists     [messages.AccessKind_ACCESS_AUDIT_RULE + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
+}
+
+// item is a row of the cluster, or a token or key of a file.
+type item struct {
+	row    *messages.AccessRow // nil in a file
+	digest uint64
+	who    *model.Principal // of a principal's row, and in a file
+	owner  string           // the OwnerKey
+
+	caller atomic.Pointer[caller] // a cache
+	secret atomic.Pointer[string] // of a key; a cache unless it is in a file
+}
+
+// caller is the principal of a credential, as derived from one version of its owner.
+type caller struct {
+	owner *item
+	model.Principal
+}
+
+// Identify returns the principal of a secret, or unauthenticated.
+func (t *Table) Identify(secret string, now time.Time) (*model.Principal, error) {
+	hash, err := HashOf(secret)
+	if err != nil {
+		return nil, unauthenticated("%s", err.(*model.Error).Message)
+	}
+	return t.Token(hash, now)
+}
+
+// HasToken reports whether t has a token, usable or not. t may be nil.
+func (t *Table) HasToken(hash Hash) (found bool) {
+	if t != nil {
+		_, found = t.tokens.Get(string(hash[:]))
+	}
+	return found
+}
+
+// HasKey is HasToken for an access key.
+func (t *Table) HasKey(access string) (found bool) {
+	if t != nil {
+		_, found = t.keys.Get(access)
+	}
+	return found
+}
+
+// Token returns the principal of a token, or unauthenticated if it is unknown, expired or suspended.
+func (t *Table) Token(hash Hash, now time.Time) (*model.Principal, error) {
+	it, found := t.tokens.Get(string(hash[:]))
+	if !found {
+		return nil, unauthenticated("the token is not known to this node; it was revoked, is of another cluster, " +
+			"or is missing from this node's token file")
+	}
+	return t.callerOf(it, "token", now)
+}
+
+// Key returns the secret key and the principal of an access key. Its errors are those of Token, and unavailable if the
+// secret cannot be decrypted.
+func (t *Table) Key(access string, now time.Time) (secret string, who *model.Principal, err error) {
+	it, found := t.keys.Get(access)
+	if !found {
+		return "", nil, unauthenticated("the access key is not known to this node")
+	}
+	if who, err = t.callerOf(it, "key", now); err != nil {
+		return "", nil, err
+	}
+	if it.secret.Load() == nil {
+		var plain []byte
+		if t.unseal != nil {
+			plain, err = t.unseal(it.row)
+		}
+		if err != nil || len(plain) == 0 {
+			return "", nil, &model.Error{Code: model.CodeUnavailable, Op: "authenticate", Err: err,
+				Message: "this node cannot decrypt the secret of the access key; try another node"}
+		}
+		it.secret.Store(new(string(plain)))
+	}
+	return *it.secret.Load(), who, nil
+}
+
+func (t *Table) callerOf(it *item, kind string, now time.Time) (*model.Principal, error) {
+	if it.row == nil {
+		if end := it.who.Expires; !end.IsZero() && !now.Before(end) {
+			return nil, expired(kind, it.who.Credential, end)
+		}
+		return it.who, nil
+	}
+	owner, found := t.rows.Get(it.owner)
+	for _, row := range [...]*messages.AccessRow{it.row, rowOf(owner, found)} {
+		if err := Usable(row, now); err != nil {
+			return nil, err
+		}
+	}
+	c := it.caller.Load()
+	if c == nil || c.owner != owner {
+		c = &caller{owner, *owner.who}
+		c.Credential, c.CredentialID = it.row.Name, it.row.Id
+		if end := expiryOf(it.row); !end.IsZero() && (c.Expires.IsZero() || end.Before(c.Expires)) {
+			c.Expires = end
+		}
+		it.caller.Store(c)
+	}
+	return &c.Principal, nil
+}
+
+func expiryOf(row *messages.AccessRow) time.Time {
+	if row.ExpiresUnixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(row.ExpiresUnixMs).UTC()
+}
+
+func rowOf(it *item, found bool) *messages.AccessRow {
+	if !found {
+		return nil
+	}
+	return it.row
+}
+
+// Row returns a row, or nil.
+func (t *Table) Row(kind messages.AccessKind, tenant, name string) *messages.AccessRow {
+	return rowOf(t.rows.Get(rowKey(kind, tenant, name)))
+}
+
+// ByID returns a row, or nil.
+func (t *Table) ByID(id uint64) *messages.AccessRow { return rowOf(t.ids.Get(id)) }
+
+// KeyRow returns the row of an access key, or nil.
+func (t *Table) KeyRow(access string) *messages.AccessRow { return rowOf(t.keys.Get(access)) }
+
+// Principal returns a principal of the cluster, or nil. It may have expired.
+func (t *Table) Principal(tenant, name string) *model.Principal {
+	if it, found := t.rows.Get(rowKey(messages.AccessKind_ACCESS_PRINCIPAL, tenant, name)); found {
+		return it.who
+	}
+	return nil
+}
+
+// Rows returns all rows of a kind, by tenant and name. The slice is shared. t may be nil.
+func (t *Table) Rows(kind messages.AccessKind) []*messages.AccessRow {
+	if t == nil {
+		return nil
+	}
+	if cached := t.lists[kind].Load(); cached != nil {
+		return *cached
+	}
+	var rows []*messages.AccessRow
+	prefix := kindPrefix(kind)
+	t.rows.Ascend(prefix, func(key string, it *item) bool {
+		if !strings.HasPrefix(key, prefix) {
+			return false
+		}
+		rows = append(rows, it.row)
+		return true
+	})
+	rows = rows[:len(rows):len(rows)]
+	t.lists[kind].Store(&rows)
+	return rows
+}
+
+// Suspended returns the number of suspended rows.
+func (t *Table) Suspended() int { return t.suspended }
+
+// HasClients reports whether t has a token, a key or an issuer.
+func (t *Table) HasClients() bool {
+	return t.tokens.Len()+t.keys.Len()+len(t.Rows(messages.AccessKind_ACCESS_ISSUER)) > 0
+}
+
+// Digest is equal for tables of equal content, in any order. It is never 0. A nil table is an empty one.
+func (t *Table) Digest() uint64 {
+	if t == nil {
+		return 1
+	}
+	return t.digest | 1
+}

@@ -1,0 +1,162 @@
+package identity
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const (
+	// minInterval limits the rate of the reads that unknown credentials cause.
+	minInterval = 5 * time.Millisecond
+	// retryInterval is the time from the start of a failed read to the next one.
+	retryInterval = 250 * time.Millisecond
+	// unknownTimeout limits the wait of a request with an unknown credential, and refreshTimeout that of Refresh.
+	unknownTimeout = 3 * time.Second
+	refreshTimeout = 30 * time.Second
+	// maxPages ends a read that does not catch up. The next one continues it.
+	maxPages = 1024
+)
+
+// Clock provides monotonic time, so that the simulator can replace it.
+type Clock interface {
+	Now() time.Time
+	// Wait reports whether done was closed before d had passed or ctx had ended.
+	Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool
+}
+
+type realClock struct{}
+
+func (realClock) Now() time.Time { return time.Now() }
+
+func (realClock) Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return false
+}
+
+// leased is the result of a read.
+type leased struct {
+	table        *access.Table // nil before the first
+	began, until time.Time
+	changed      chan struct{} // closed when another table replaces this one
+}
+
+// round is one read, shared by all who asked for it before it began.
+type round struct {
+	want         func() // closes wanted
+	wanted, done chan struct{}
+	err          error
+}
+
+func newRound() *round {
+	r := &round{wanted: make(chan struct{}), done: make(chan struct{})}
+	r.want = sync.OnceFunc(func() { close(r.wanted) })
+	return r
+}
+
+// Run refreshes the table until ctx ends.
+func (d *Directory) Run(ctx context.Context) {
+	clock, follower := d.cfg.Clock, &access.Follower{Unseal: d.unseal}
+	for ctx.Err() == nil {
+		r := d.next.Swap(newRound())
+		began, interval := clock.Now(), retryInterval
+		table, page, err := d.read(ctx, follower)
+		if r.err = err; err == nil {
+			d.publish(&leased{table: table, began: began, until: began.Add(access.Lease(page))})
+			interval = access.RefreshInterval(page)
+		}
+		close(r.done)
+		clock.Wait(ctx, d.next.Load().wanted, began.Add(interval).Sub(clock.Now()))
+		if pause := began.Add(minInterval).Sub(clock.Now()); pause > 0 {
+			clock.Wait(ctx, nil, pause)
+		}
+	}
+}
+
+func (d *Directory) unseal(row *messages.AccessRow) ([]byte, error) {
+	if d.Unseal == nil {
+		return nil, model.Errorf(model.CodeUnavailable, "unseal", "this node has no sealing key")
+	}
+	return d.Unseal(row)
+}
+
+func (d *Directory) read(ctx context.Context, f *access.Follower) (*access.Table, *messages.AccessPage, error) {
+	for range maxPages {
+		page, err := d.cfg.Cluster.ReadAccess(ctx, f.After())
+		if err != nil {
+			return nil, nil, err
+		}
+		if table := f.Apply(page); table != nil {
+			return table, page, nil
+		}
+	}
+	return nil, nil, model.Errorf(model.CodeUnavailable, "read credentials", "they change faster than they are read")
+}
+
+func (d *Directory) publish(l *leased) {
+	before := d.current.Load()
+	if l.changed = before.changed; l.table != before.table {
+		l.changed = make(chan struct{})
+		defer close(before.changed)
+	}
+	d.current.Store(l)
+}
+
+// Last returns the newest table even if its lease has ended, or nil before the first. It must not authenticate clients.
+func (d *Directory) Last() *access.Table { return d.current.Load().table }
+
+// Changed returns a channel that is closed at the next change of the table.
+func (d *Directory) Changed() <-chan struct{} { return d.current.Load().changed }
+
+// Table returns the cluster's table, or unavailable without a lease. The lease follows the directory's own clock,
+// because the time of a request may be old, or not monotonic.
+func (d *Directory) Table(time.Time) (*access.Table, error) { return d.valid() }
+
+func (d *Directory) valid() (*access.Table, error) {
+	l := d.current.Load()
+	if l.table == nil || !d.cfg.Clock.Now().Before(l.until) {
+		return nil, unconfirmed(nil)
+	}
+	return l.table, nil
+}
+
+func unconfirmed(cause error) error {
+	return &model.Error{Code: model.CodeUnavailable, Op: "authenticate", Err: cause,
+		Message: "this node cannot check the credentials of the cluster, because it reaches no master with a " +
+			"quorum; try again, or ask another node"}
+}
+
+// Refresh returns the table of a read that began after the call, or unavailable.
+func (d *Directory) Refresh(ctx context.Context) (*access.Table, error) {
+	return d.await(ctx, refreshTimeout)
+}
+
+// TableSince returns the table of a read that began after a moment, or unavailable. Its timeout counts from that
+// moment, so that any number of calls for one moment take no longer than one.
+func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
+	if d.current.Load().began.After(moment) {
+		return d.valid()
+	}
+	return d.await(context.Background(), unknownTimeout-max(0, d.cfg.Clock.Now().Sub(moment)))
+}
+
+func (d *Directory) await(ctx context.Context, timeout time.Duration) (*access.Table, error) {
+	r := d.next.Load()
+	r.want()
+	if !d.cfg.Clock.Wait(ctx, r.done, timeout) {
+		return nil, unconfirmed(ctx.Err())
+	}
+	if r.err != nil {
+		return nil, unconfirmed(r.err)
+	}
+	return d.valid()
+}
