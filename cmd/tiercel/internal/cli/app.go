@@ -30,8 +30,9 @@ type appKey struct{}
 // AppOf returns the App that is running a command.
 func AppOf(c *Command) *App { return c.Context().Value(appKey{}).(*App) }
 
-// Run executes one command line and returns the exit status.
+// Run executes one command line and returns the exit status. Control characters in its output are escaped.
 func (a *App) Run(ctx context.Context, root *Command, args []string) int {
+	a.Stdout, a.Stderr = &escaper{raw: Unescaped(a.Stdout)}, &escaper{raw: Unescaped(a.Stderr)}
 	a.Prepare(root).SetArgs(args)
 	began := false
 	root.PersistentPreRun = func(*Command, []string) { began = true }

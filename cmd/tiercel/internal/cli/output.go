@@ -57,7 +57,10 @@ func Table[T any](out io.Writer, header string, items []T) iter.Seq2[func(cells 
 	return func(yield func(func(...any), T) bool) {
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, header)
-		row := func(cells ...any) { fmt.Fprintf(table, strings.Repeat("\t%v", len(cells))[1:]+"\n", cells...) }
+		row := func(cells ...any) {
+			line := fmt.Sprintf(strings.Repeat("\t%v", len(cells))[1:], cells...)
+			fmt.Fprintln(table, strings.ReplaceAll(line, "\n", `\n`)) // a cell must not forge a row
+		}
 		for i := 0; i < len(items) && yield(row, items[i]); {
 			i++
 		}

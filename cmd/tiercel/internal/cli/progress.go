@@ -17,7 +17,7 @@ import (
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := Unescaped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
@@ -59,7 +59,7 @@ func newBar(w io.Writer, action string) *bar {
 
 // NewProgressBar returns a bar for total bytes, or -1 if that is unknown. It is drawn only when it is updated.
 func NewProgressBar(w io.Writer, total int64) *progressbar.ProgressBar {
-	return progressbar.NewOptions64(total, progressbar.OptionSetWriter(w), progressbar.OptionShowBytes(true),
+	return progressbar.NewOptions64(total, progressbar.OptionSetWriter(Unescaped(w)), progressbar.OptionShowBytes(true),
 		progressbar.OptionUseIECUnits(true),
 		progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30), progressbar.OptionShowCount(),
 		progressbar.OptionSetPredictTime(true),
@@ -113,7 +113,7 @@ func (a *App) retryNotes() func(error, time.Duration) {
 // noteOverBar is Notef, but first erases a progress bar. The bar is redrawn below the note.
 func (a *App) noteOverBar(format string, args ...any) {
 	if IsTerminal(a.Stderr) {
-		fmt.Fprint(a.Stderr, "\r\x1b[K")
+		fmt.Fprint(Unescaped(a.Stderr), "\r\x1b[K")
 	}
 	a.Notef(format, args...)
 }

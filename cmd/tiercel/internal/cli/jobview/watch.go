@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -145,8 +147,8 @@ func (v *watchView) draw(jobs []Job) {
 	for i := range jobs {
 		done, total = done+jobs[i].Progress.DoneBytes, total+jobs[i].Progress.TotalBytes
 	}
-	v.bar.Describe(what)
-	v.bar.ChangeMax64(max(total, done) + 1) // never full before finish: a full bar ends itself
+	v.bar.Describe(strings.Trim(strconv.Quote(what), `"`)) // the bar is written unescaped
+	v.bar.ChangeMax64(max(total, done) + 1)                // never full before finish: a full bar ends itself
 	_ = v.bar.Set64(done)
 }
 

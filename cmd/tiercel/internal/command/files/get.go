@@ -63,7 +63,7 @@ after all have arrived. If DST has files that are not in the release, the comman
 		progress, stop := c.WatchProgress("fetching")
 		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1], transfer.GetOptions{
 			Past: chosen, Release: release, Delete: prune, Jobs: c.Jobs, Fsync: fsync, Progress: progress,
-			Stdout: c.Stdout,
+			Stdout: cli.Unescaped(c.Stdout),
 		})
 		stop()
 		if c.Args[1] == "-" {
