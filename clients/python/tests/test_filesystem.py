@@ -40,6 +40,17 @@ class Case(unittest.TestCase):
 
 
 class Reading(Case):
+    def test_get_follows_no_symbolic_link_out_of_its_target(self) -> None:
+        self.write("a/b/c", "f")
+        with tempfile.TemporaryDirectory() as local, tempfile.TemporaryDirectory() as outside:
+            os.symlink(outside, local + "/a")
+            os.symlink(outside + "/f", local + "/f")
+            self.assertRaises(tiercel.Conflict, self.fs.get, self.d + "/", local, recursive=True)
+            self.fs.get(self.d + "/f", local)
+            self.assertEqual(os.listdir(outside), [])
+            self.fs.get(self.d + "/f", local + "/a/")  # the user has named this link
+            self.assertEqual(os.listdir(outside), ["f"])
+
     def test_directories_and_files(self) -> None:
         fs, d = self.fs, self.d
         self.write("a/b.csv", "c.csv")

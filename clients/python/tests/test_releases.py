@@ -235,6 +235,17 @@ class Downloads(WithDirectory):
         self.download()
         self.assertEqual(self.files(), {**V1, ".hidden": b"x"})
 
+    def test_a_symbolic_link_in_the_bookkeeping_is_not_followed(self) -> None:
+        outside = self.local.parent / "outside"
+        outside.mkdir()
+        for name, to in {"": "", "parts": "", "lock": "f", "files.new": "f"}.items():
+            link = self.local / ".tiercel" / name
+            link.parent.mkdir(exist_ok=True)
+            link.symlink_to(outside / to)
+            self.assertRaisesRegex(tiercel.Conflict, "symbolic link", self.download)
+            self.assertEqual(list(outside.iterdir()), [])
+            link.unlink()
+
     def test_a_hidden_symbolic_link_is_not_followed(self) -> None:
         outside = self.local.parent / "outside"
         outside.mkdir()

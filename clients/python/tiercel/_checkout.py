@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import itertools
 import json
 import os
 import shutil
@@ -31,6 +32,7 @@ STATE = ".tiercel"
 def checkout(calls: Calls, release: Release, local: str, threads: Optional[int]) -> None:
     sizes, root = _list(calls, release), Path(local)
     parts, record = root / STATE / "parts", root / STATE / "files"
+    _reject_links(root / STATE)
     with _locked(root / STATE), _locked_against_cli(root):
         written: Dict[str, str] = json.loads(record.read_text()) if record.exists() else {}
         others = set(_walk(root)) - sizes.keys()
@@ -54,6 +56,14 @@ def checkout(calls: Calls, release: Release, local: str, threads: Optional[int])
             part.replace(root / name)
         _save(record, {name: _mark(root / name, content) for name, content in fetch.ids.items()})
         shutil.rmtree(parts)
+
+
+def _reject_links(state: Path) -> None:
+    """Raises Conflict if our own directory is or has a symbolic link, which a write would follow."""
+    below = (Path(top, name) for top, directories, files in os.walk(state) for name in directories + files)
+    for path in itertools.chain([state], below):
+        if path.is_symlink():
+            raise Conflict(f"{path} is a symbolic link; remove it")
 
 
 def _mark(local: Path, content: str) -> str:

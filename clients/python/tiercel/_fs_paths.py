@@ -10,9 +10,10 @@ import fnmatch
 import os
 import posixpath
 import re
+from pathlib import Path
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from .errors import InvalidArgument, NotFound
+from .errors import Conflict, InvalidArgument, NotFound
 
 WILDCARD = re.compile(r"[*?[]")
 
@@ -75,6 +76,15 @@ def pairs(fs: Any, source: Any, target_fs: Any, target: Any, recursive: bool, ma
         if goes_inside(source, target_fs, target):
             base = posixpath.dirname(base)
     return [Pair(name, root + name[len(base.rstrip("/")) :], found[name]) for name in sorted(found)]
+
+
+def check_inside(root: str, found: List[Pair]) -> None:
+    """Raises Conflict if a symbolic link below a download's target leads out of it. A link to a file is replaced."""
+    real = Path(root).resolve()
+    below = [pair for pair in found if Path(pair.target) != Path(root)]
+    for directory in sorted({pair.target if pair.is_directory else os.path.dirname(pair.target) for pair in below}):
+        if not Path(directory).resolve().is_relative_to(real):
+            raise Conflict(f"{directory} leads out of {root} through a symbolic link; remove the link")
 
 
 def goes_inside(source: Any, target_fs: Any, target: Any) -> bool:

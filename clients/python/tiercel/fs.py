@@ -18,7 +18,7 @@ from fsspec.core import get_compression
 from fsspec.implementations.local import LocalFileSystem
 
 from ._fs_file import Compressed, PartWriter, Reader, Text, exists_error
-from ._fs_paths import Pair, goes_inside, is_list, pairs, select
+from ._fs_paths import Pair, check_inside, goes_inside, is_list, pairs, select
 from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree
 from .aio import AsyncFile
@@ -179,6 +179,8 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
         found = pairs(self, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
+        if not is_list(lpath):
+            check_inside(LocalFileSystem._strip_protocol(lpath), found)
         self._each(lambda p: self.get_file(p.source, p.target), found, callback)
 
     def copy(
