@@ -2,15 +2,12 @@ package main
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -41,12 +38,10 @@ func fairnessCommand(w io.Writer, arguments []string) error {
 		for scope, line := range map[string]*string{
 			"--tenant=victim": &r.victim, "--tenant=abuser": &r.abuser, "--cluster": &r.watch,
 		} {
-			token, err := exec.Command(r.binary, "token", "create", "--file", tokens, "--name", rand.Text(),
-				"--role", "read-write", scope).Output()
-			if err != nil {
-				return fmt.Errorf("create a token: %w", err)
+			var err error
+			if *line, err = r.fileToken(tokens, "read-write", scope); err != nil {
+				return err
 			}
-			*line = "Authorization: Bearer " + strings.TrimSpace(string(token)) + "\r\n"
 		}
 		return r.withServer(func(s *server) error {
 			r.server = s
@@ -98,10 +93,7 @@ func (r *fairnessRun) turn() (rates []float64, err error) {
 		if err == nil {
 			m, err = loop{
 				addr: r.server.http, connections: connections, duration: r.duration, timeout: 30 * time.Second,
-				op: func(w *worker, n uint64) (int64, string) {
-					w.conn.header = r.victim
-					return op(w, n)
-				},
+				op: sentBy(op, r.victim),
 			}.runWithoutFailures()
 			rates = append(rates, float64(m.Operations)/m.Seconds)
 		}

@@ -22,6 +22,7 @@ const usage = `usage: bench <command> [flags]
   jobs       the p99 of writes during a snapshot, a scrub and a rebalance
   s3         the same work over REST and over S3, by turns
   fairness   one tenant alone, and competing with slow uploads and idle connections
+  access     the CPU of a small GET with 10,000 principals, against one token
   master     what thousands of simulated workers cost the master
   link       two linked clusters: lag, throughput, cost for clients
   network    large files on limited links, compared with plain TCP (needs root)
@@ -73,6 +74,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return s3Command(ctx, w, rest)
 	case "fairness":
 		return fairnessCommand(w, rest)
+	case "access":
+		return accessCommand(w, rest)
 	case "master":
 		return masterCommand(ctx, w, rest)
 	case "link":

@@ -6,10 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"tiercel/internal/loadgen"
 )
@@ -121,4 +124,61 @@ func writeDirectory(dir string, files, size int) error {
 		err = os.WriteFile(filepath.Join(dir, fmt.Sprint(i, ".bin")), content, 0o666)
 	}
 	return err
+}
+
+// newStream returns content that does not end; the caller takes as much as it wants.
+func newStream() io.Reader { return loadgen.Content(0, math.MaxInt64) }
+
+// putStream stores size bytes of a stream as file n. open makes the stream.
+func putStream(s *fileSet, size int64, open func() io.Reader) operation {
+	return func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "PUT", path: s.path(n), header: s.header(), stream: open(), size: size})
+		return size, failure(a, err, 201, 200)
+	}
+}
+
+// getStream copies file n to sink, and checks its size.
+func getStream(s *fileSet, size int64, sink io.Writer) operation {
+	return func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "GET", path: s.path(n), sink: sink})
+		if code := failure(a, err, 200); code != "" || a.length == size {
+			return size, code
+		}
+		return 0, codeWrongContent
+	}
+}
+
+func largeFileCommand(w io.Writer, arguments []string) error {
+	var r rig
+	flags, size := r.flags("largefile"), byteSize(5<<30)
+	flags.Var(&size, "size", "of the file")
+	tier := flags.Int("tier", 1, "1, 2 or 3")
+	if err := parse(flags, arguments); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, machine())
+	return r.withServer(func(s *server) error { return exchangeLargeFile(w, s.http, &s.process, int64(size), *tier) })
+}
+
+// exchangeLargeFile stores one file, reads it back and compares checksums.
+func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, tier int) error {
+	set, sent, received := newFileSet("/bench/large/", 0, tier, 1), crc32.New(castagnoli), crc32.New(castagnoli)
+	open := func() io.Reader { return io.TeeReader(newStream(), sent) }
+	var results []measurement
+	for _, l := range []loop{
+		{name: "put " + sizeName(size), sync: syncMode(tier), op: putStream(set, size, open)},
+		{name: "get " + sizeName(size), sync: "–", op: getStream(set, size, received)},
+	} {
+		l.addr, l.server, l.connections, l.count, l.timeout = addr, server, 1, 1, time.Hour
+		m, err := l.runWithoutFailures()
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
+		}
+		results = append(results, m)
+	}
+	if sent.Sum32() != received.Sum32() {
+		return fmt.Errorf("the file came back with crc32c %08x, not %08x", received.Sum32(), sent.Sum32())
+	}
+	fmt.Fprintf(w, "verified: crc32c %08x\n\n", received.Sum32())
+	return table(w, results)
 }
