@@ -26,8 +26,9 @@ var (
 	maxPieceBytes = runtime.NewKnob[uint64]("worker.maxPieceBytes", pace.MaxPieceBytes, 1<<10)
 	// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
 	maxSettling = runtime.NewKnob("worker.maxSettling", 8, 1)
-	// pieceTimeout is how long the transfer of a piece may make no progress.
-	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, 50*time.Millisecond)
+	// pieceTimeout is how long the transfer of a piece may make no progress. It must exceed bulk.TickEvery, the
+	// interval at which progress is reported.
+	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, 200*time.Millisecond)
 	// grantTimeout is the time after which bandwidth is requested again.
 	grantTimeout = runtime.NewKnob("worker.grantTimeout", 3*time.Second, 300*time.Millisecond)
 	// maxVerifying limits how many copies are verified for the master concurrently. Further orders are rejected as

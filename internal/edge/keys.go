@@ -156,16 +156,28 @@ type rewriteJob struct {
 	part   uint64
 }
 
+// start runs do, unless a write has failed: on full disks, each further one would wait for its whole timeout.
 func (r *rewriting) start(do func() error) {
 	r.await(rewritesInFlight - 1)
+	var failed bool
+	if r.update(func() { failed = r.failed() }); failed {
+		return
+	}
 	done := make(chan struct{})
 	r.running = append(r.running, done)
 	r.client.fetcher.Env().Go(func() {
 		err := do()
-		r.update(func() { r.err = cmp.Or(r.err, err) })
+		r.update(func() {
+			if err != nil && !r.failed() {
+				r.err = err
+			}
+		})
 		close(done)
 	})
 }
+
+// failed reports an error that listing the page again cannot fix. The caller holds mu.
+func (r *rewriting) failed() bool { return r.err != nil && model.CodeOf(r.err) != model.CodeConflict }
 
 // await waits until no more than limit functions are running.
 func (r *rewriting) await(limit int) {
