@@ -138,7 +138,7 @@ race:
 	fi
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
-SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases
+SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -148,6 +148,7 @@ sim-load:     SUITES := Load|Saturation
 sim-links:    SUITES := Link
 sim-space:    SUITES := Space
 sim-locks:    SUITES := Lock
+sim-access:   SUITES := Access
 sim-releases: SUITES := Release|SteppedRelease
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
@@ -159,7 +160,7 @@ sim-coverage:
 
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
 RANDOM_SEEDS := sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
-	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100
+	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
 sim-random:
 	@echo $(RANDOM_SEEDS) | \
 		xargs -t -n 2 -P 2 make -s TIERCEL_ENCODING=half \
