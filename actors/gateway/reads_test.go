@@ -40,3 +40,17 @@ func TestReads_WithoutAMasterAreNoOlderThanAnyEarlierReply(t *testing.T) {
 		require.Equal(t, step.want, asked, "it may go back in time")
 	}
 }
+
+func TestReads_OfTheAccessTableOvertakeOthersAndAreNeverShed(t *testing.T) {
+	r, g := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{})}, New(Config{DefaultBudget: time.Minute})
+	r.world.Client("here")
+	r.spawn("here", messages.GatewayPath, func() runtime.Actor { return g })
+	send := r.mouth("here", "client")
+	send(&messages.Stat{Header: &messages.Header{}, Tenant: "t", Path: "/a"})
+	r.world.Run(time.Second)
+	g.reads.count = maxReads
+	send(&messages.List{Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ACCESS})
+	r.world.Run(time.Second)
+	require.Len(t, g.reads.waiting, 2)
+	require.True(t, g.reads.waiting[0].renewsLease())
+}

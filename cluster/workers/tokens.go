@@ -32,6 +32,6 @@ func (v *View) TokenFileWarnings() []*messages.Warning {
 		}
 	}
 	return []*messages.Warning{warning.TokenFilesDiffer.Newf("the token file of %s differs from that of the other "+
-		"nodes, so a revoked token may still work; give all nodes the same file, or keep the credentials in the cluster",
+		"nodes, so a revoked token may still work; give all nodes the same file, or keep credentials in the cluster",
 		warning.NamedOf(named, len(nodes)-counts[usual]))}
 }
