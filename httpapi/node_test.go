@@ -30,3 +30,8 @@ func TestProbes_ANodeThatStopsIsNotReadyAndSendsClientsAway(t *testing.T) {
 	assert.Equal(t, 200, r.status)
 	assert.True(t, closed)
 }
+
+func TestProbes_ANodeThatCannotCheckCredentialsIsNotReady(t *testing.T) {
+	w := inMemory(t, Config{TokensReady: func() error { return assert.AnError }})
+	assert.Equal(t, 503, w.do("GET", "http://tiercel/readyz", nil).status)
+}

@@ -43,11 +43,14 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 
 	live, err := tokens.Open(file)
 	require.NoError(t, err)
-	who, err := live.Identify(made.Token, time.Now())
+	who, err := live.Table().Identify(made.Token, time.Now())
 	require.NoError(t, err)
-	assert.Equal(t, model.Principal{Name: "ci", Role: model.RoleReadOnly, Tenant: "acme", Expires: who.Expires}, *who)
+	assert.Equal(t, model.Principal{
+		Name: "ci", Role: model.RoleReadOnly, Tenant: "acme", Expires: who.Expires,
+		Source: model.SourceFile, Credential: "ci",
+	}, *who)
 	assert.WithinDuration(t, time.Now().Add(90*24*time.Hour), who.Expires, 24*time.Hour)
-	_, err = live.Identify(made.Token, time.Now().AddDate(0, 0, 91))
+	_, err = live.Table().Identify(made.Token, time.Now().AddDate(0, 0, 91))
 	assert.ErrorContains(t, err, "has expired")
 
 	list := c.must("token", "list", "--file", file)
@@ -81,7 +84,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	assert.Contains(t, o.stderr, "'tiercel token list --file "+file+"'")
 	_, err = live.Reload()
 	require.NoError(t, err)
-	_, err = live.Identify(ops, time.Now())
+	_, err = live.Table().Identify(ops, time.Now())
 	assert.Equal(t, model.CodeUnauthenticated, model.CodeOf(err))
 	assert.Equal(t, cli.ExitFailed, c.run("token", "revoke", "ops", "--file", file).status)
 	assert.Equal(t, cli.ExitFailed, c.run("token", "list", "--file", file+".gone").status)
@@ -98,9 +101,12 @@ func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 	assert.Regexp(t, `^tiercel_[A-Za-z0-9_-]{43}\n$`, o.stdout, "nothing but the token")
 	live, err := tokens.Open(file)
 	require.NoError(t, err)
-	who, err := live.Identify(strings.TrimSpace(o.stdout), time.Now())
+	who, err := live.Table().Identify(strings.TrimSpace(o.stdout), time.Now())
 	require.NoError(t, err)
-	assert.Equal(t, model.Principal{Name: "boss", Role: model.RoleAdmin, Tenant: "acme"}, *who)
+	assert.Equal(t, model.Principal{
+		Name: "boss", Role: model.RoleAdmin, Tenant: "acme",
+		Source: model.SourceFile, Credential: "boss",
+	}, *who)
 
 	o = c.run("token", "list", "--file", file)
 	assert.Contains(t, o.stderr, says)

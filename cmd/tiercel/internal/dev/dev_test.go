@@ -37,7 +37,10 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	}
 	table, err := tokens.Read(file)
 	require.NoError(t, err, "it is there, as it says")
-	assert.Equal(t, model.Principal{Name: "admin", Role: model.RoleAdmin}, table.Entries()[0].Principal())
+	assert.Equal(t, model.Principal{
+		Name: "admin", Role: model.RoleAdmin,
+		Source: model.SourceFile, Credential: "admin",
+	}, table.Entries()[0].Principal())
 
 	_, err = secure(dir, 1)
 	require.NoError(t, err)

@@ -42,12 +42,16 @@ tokens:
 	entries := table.Entries()
 	require.Len(t, entries, 2)
 	assert.Equal(t,
-		model.Principal{Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme", Expires: entries[0].Expires},
+		model.Principal{
+			Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme", Expires: entries[0].Expires,
+			Source: model.SourceFile, Credential: "trainer",
+		},
 		entries[0].Principal())
 	assert.Equal(t, "2026-12-31T22:00:00Z", entries[0].Expires.UTC().Format(time.RFC3339))
 	assert.Equal(t, hash, entries[0].Hash.String())
 	assert.Equal(t, model.Principal{
 		Name: "ops", Role: model.RoleAdmin, Expires: entries[1].Expires,
+		Source: model.SourceFile, Credential: "ops",
 	}, entries[1].Principal())
 	assert.Equal(t, "2028-02-03T00:00:00Z", entries[1].Expires.UTC().Format(time.RFC3339))
 
