@@ -53,7 +53,7 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 				continue
 			}
 			a := all[0]
-			assert.Equal(t, rt.Needs.Audited && status == 403, len(received.done) == 1,
+			assert.Equal(t, rt.Audit != "" && status == 403, len(received.done) == 1,
 				"%s: a known token that would manage is in the log of actions", name)
 			assert.Equal(t, status, a.Status, name)
 			assert.Equal(t, map[int]string{401: "unauthenticated", 403: "permission_denied"}[status], a.Outcome, name)
@@ -64,7 +64,7 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 				assert.Empty(t, a.Role, name)
 			} else {
 				assert.Equal(t, fixtures.Tokens[caller.secret].Name, a.Name, name)
-				assert.Equal(t, fixtures.Tokens[caller.secret].Role, a.Role, name)
+				assert.EqualValues(t, fixtures.Tokens[caller.secret].Role, a.Role, name)
 			}
 			assert.NotEmpty(t, a.Remote, name)
 			assert.WithinDuration(t, time.Now(), a.At, longEnough, name)

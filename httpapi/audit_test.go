@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -52,7 +53,7 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 		assert.False(t, a.At.IsZero())
 		assert.NotEmpty(t, a.Remote)
 		got = append(got, line{
-			a.Name + " " + string(a.Role), a.Tenant, a.Method, a.Route, a.Subject, a.Body, a.Outcome, a.Status,
+			a.Name + " " + a.Role, a.Tenant, a.Method, a.Route, a.Subject, a.Body, a.Outcome, a.Status,
 		})
 	}
 	assert.Equal(t, []line{
@@ -71,7 +72,7 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 	}, got)
 }
 
-func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T) {
+func TestAudit_EveryRouteThatChangesSomethingIsInItDoneAndRefused(t *testing.T) {
 	received := make(chan Action, 100) // a stream tells at its end
 	w := guarded(t, Config{Audit: func(a Action) { received <- a }})
 	w.gw.license, w.gw.backup.content = &messages.LicenseInfo{Level: "free"}, []byte("snapshot")
@@ -82,8 +83,8 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 			"1").Replace(request.PlainPattern(rt.Pattern))
 		for _, who := range []string{"all-admin", "all-ro"} {
 			w.do(rt.Method, url, nil, "Authorization: Bearer "+who)
-			if allowed[key] != "A" {
-				continue // of one tenant's files, or it changes nothing
+			if allowed[key] != "A" && rt.Audit == "" || rt.Needs.Open {
+				continue
 			}
 			managed++
 			select {
@@ -118,14 +119,34 @@ func TestAudit_WithoutAuthenticationAnybodyIsNamed(t *testing.T) {
 	assert.Equal(t, "anybody", received[0].Name)
 }
 
-func TestAudit_ABodyIsRepeatedOnlyInItsBeginning(t *testing.T) {
-	var received []Action
-	w := inMemory(t, Config{Audit: func(a Action) { received = append(received, a) }})
-	long := append([]byte(`{"who":"`), bytes.Repeat([]byte("x"), 10_000)...)
-	require.Equal(t, 400,
-		w.do("POST", "http://tiercel"+request.BasePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
-	require.Len(t, received, 1)
-	assert.Len(t, received[0].Body, request.MaxAuditedBodyBytes)
+func TestAudit_EveryMutatingRouteIsClassified(t *testing.T) {
+	stale := maps.Clone(auditKinds)
+	for _, rt := range New(Config{}, nil).routes {
+		_, classified := auditKind(rt.Method, rt.Pattern, rt.Needs)
+		assert.True(t, classified, "add %s %s to auditKinds", rt.Method, rt.Pattern)
+		delete(stale, rt.Method+" "+strings.TrimPrefix(rt.Pattern, request.BasePath))
+	}
+	assert.Empty(t, stale)
+}
+
+func TestAudit_NamesTheAffectedTenantAndSeesThroughPadding(t *testing.T) {
+	w, received := withAuditTrail(t)
+	const admin = "Authorization: Bearer all-admin"
+	padded := strings.Repeat(" ", 60_000) + `{"prefix":"/\u006d/"}`
+	w.do("PUT", storageURL+"/encoding", bodyOf(padded), admin, "X-Tenant-ID: acme")
+	w.do("PUT", storageURL+"/encoding?dry_run=true", bodyOf(padded), "Authorization: Bearer all-rw")
+	w.do("POST", storageURL+"/quotas", bodyOf(`{"tenant":"acme"}`), admin)
+	w.do("PUT", storageURL+"/license", bodyOf(`{}`), admin, "X-Tenant-ID: acme")
+	w.do("PUT", storageURL+"/encoding", nil, "Authorization: Bearer umbrella", "X-Tenant-ID: acme")
+	w.do("GET", "http://tiercel/nowhere?bypass_governance=true", nil, admin)
+	var got []string
+	for _, a := range received.done {
+		got = append(got, a.Kind+" "+a.Affected+" "+a.Body)
+	}
+	assert.Equal(t, []string{
+		`change acme {"prefix":"/m/"}`, `routine default {"prefix":"/m/"}`, `change acme {"tenant":"acme"}`,
+		"change  {}", "change umbrella ",
+	}, got)
 }
 
 // Whatever somebody sends by mistake where no token belongs, the log has none.

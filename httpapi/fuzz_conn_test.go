@@ -143,11 +143,11 @@ func FuzzConnection(f *testing.F) {
 		readAnswers(t, answer)
 
 		// Who sends one gets what it allows: everything is of a tenant that it reaches, and
-		// only who manages the cluster or changes encoding rules is in the audit log.
+		// only who manages the cluster or changes a tenant is in the audit log.
 		gw, answer, broken = speakTo(t, Config{Tokens: fixtures.Tokens, Audit: func(a Action) {
 			require.NotNil(t, fixtures.Tokens[a.Name], "done by %q", a.Name)
 			require.True(t, a.Outcome != Done || a.Name == "all-admin" ||
-				a.Route == request.BasePath+"/encoding", "%+v", a)
+				a.Affected != "", "%+v", a)
 		}}, raw)
 		require.Empty(t, broken)
 		for _, p := range gw.puts {

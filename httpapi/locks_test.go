@@ -19,7 +19,8 @@ func TestLock_OnlyAnAdminBypassesGovernanceAndIsAudited(t *testing.T) {
 		const as = "Authorization: Bearer acme-"
 		wantError(t, w.do(method, url, strings.NewReader(body), as+"rw"), 403, "permission_denied")
 		wantError(t, w.do(method, url, strings.NewReader(body), as+"admin"), 404, "not_found")
-		if assert.Len(t, audited, 1) {
+		if assert.Len(t, audited, 2) {
+			assert.Equal(t, "permission_denied", (<-audited).Outcome)
 			assert.Contains(t, (<-audited).Subject, "bypass_governance=true")
 		}
 	}

@@ -184,8 +184,9 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
 	}
+	audit, _ := auditKind(d.method, pattern, d.needs)
 	return &request.Route{
-		Method: d.method, Pattern: pattern, Needs: d.needs, Serve: d.serve, Expect: d.expect,
+		Method: d.method, Pattern: pattern, Needs: d.needs, Audit: audit, Serve: d.serve, Expect: d.expect,
 		Metrics: s.env.Meters.Route(request.PlainPattern(pattern), d.method),
 	}
 }

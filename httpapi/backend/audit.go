@@ -1,34 +1,55 @@
 package backend
 
 import (
+	"cmp"
+	"context"
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
-// Action is a line of the audit log: a management action with its caller and outcome, or a request whose caller was
-// refused. These are two logs (Config.Audit and Config.Refused), so that refused callers cannot flood the log of
-// actions.
-type Action struct {
-	At        time.Time `json:"at"`
-	Node      string    `json:"node,omitempty"` // whose log it is
-	RequestID string    `json:"request_id,omitempty"`
-	// its name; "anybody" without authentication, empty if the request had no known token
-	Name    string     `json:"token,omitempty"`
-	Role    model.Role `json:"role,omitempty"`
-	Tenant  string     `json:"tenant,omitempty"` // empty: bound to the cluster
-	Remote  string     `json:"remote,omitempty"` // host:port of the sender
-	Method  string     `json:"method,omitempty"`
-	Route   string     `json:"route"`             // as the API documents it; of a node's own actions: their name
-	Subject string     `json:"subject,omitempty"` // path and query, with secrets masked
-	Body    string     `json:"body,omitempty"`    // the start of a JSON body
-	Outcome string     `json:"outcome"`           // done, or the error code
-	Status  int        `json:"status,omitempty"`
-	Detail  string     `json:"detail,omitempty"`
-	// In a summary line, Repeated counts the similar refusals from At to Until.
-	Repeated int64     `json:"repeated,omitempty"`
-	Until    time.Time `json:"until,omitzero"`
+// Action is a record of the audit log.
+type Action = api.AuditRecord
+
+// Outcomes other than error codes.
+const (
+	Done    = "done"
+	Allowed = "allowed" // of data access, which is recorded when it is authorized
+)
+
+// By returns a record with its time and its caller. who is nil for an unknown caller.
+func By(a Action, who *model.Principal, at time.Time) Action {
+	a.At = at.UTC()
+	if who != nil {
+		a.Principal, a.Role, a.Tenant, a.Operator = who.Name, string(who.Role), who.Tenant, IsOperator(who)
+		a.Name, a.Source, a.Identity = cmp.Or(who.Credential, who.Name), string(who.Source), who.Subject
+	}
+	return a
 }
 
-// Done is the outcome of an action that was not refused and did not fail.
-const Done = "done"
+// Watched returns the actions that audit rules record on a path, or with tree on any path that begins with it.
+type Watched func(tenant, path string, tree bool) model.Actions
+
+// DataAccess returns the record of a request as that of an access to a path.
+func DataAccess(a Action, actions model.Actions, path string, allowed bool) Action {
+	a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, actions.String(), path, Allowed
+	if !allowed {
+		a.Outcome = string(model.CodePermissionDenied)
+	}
+	return a
+}
+
+// IsOperator reports whether the records and audit rules of a principal are those of the operator.
+func IsOperator(who *model.Principal) bool { return who.Granted("/")&model.ActionManage != 0 }
+
+// AuditQuery asks for the newest records that match a filter.
+type AuditQuery struct {
+	api.AuditFilter
+	Before   int64 // only records with a lower sequence
+	Limit    int
+	Operator bool // the operator's searches do not wait for those of tenants
+}
+
+// AuditSearch searches the audit logs of all nodes.
+type AuditSearch func(context.Context, AuditQuery) (api.AuditPage, error)

@@ -39,12 +39,16 @@ type Config struct {
 	Hosts admission.Hosts
 	// TLS configures TLS for all connections; nil means plain TCP.
 	TLS *tls.Config
-	// Audit is called with each management action after its answer, on the goroutine that answered it. It may be nil.
+	// Audit is called with each record that does not go to Refused, before the response is sent. It may be nil.
 	Audit func(Action)
 	// Refused is called with each request whose caller is refused: it has no known token, or its role or tenant does
 	// not allow the request. (A management action refused to a known token goes to Audit.) It must not block, because
 	// every client can cause calls. It may be nil.
 	Refused func(Action)
+	// Watched says which data access goes to Audit; nil: none.
+	Watched Watched
+	// SearchAudit serves GET /audit; nil: it answers not_found.
+	SearchAudit AuditSearch
 	// Warnings are those of this node itself, for /cluster/status; nil: none.
 	Warnings func() []*messages.Warning
 	// Links serves the links with other clusters; nil: their routes answer not_found.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
@@ -57,7 +56,9 @@ func ServeCall(c *request.Call) error {
 		return err
 	}
 	answer, err := c.Env.Config.Links.Serve(c.Context(), asked)
-	auditLinkCall(c, asked, err)
+	if cfg := &c.Env.Config; cfg.Audit != nil {
+		Audit{By: *c.AuditAction(), Write: cfg.Audit, Watched: cfg.Watched}.Call(asked, answer, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -133,23 +134,4 @@ func (x *linkExchange) Close() error {
 		x.s.LinkTurns.Release(x.memory.Owner, 1)
 	}
 	return nil
-}
-
-// auditLinkCall logs the calls by which an operator of the other cluster manages this end of a link.
-func auditLinkCall(c *request.Call, asked *messages.LinkCall, failed error) {
-	name, detail := asked.Ref.GetName(), ""
-	switch k := asked.GetChange().GetKind().(type) {
-	case *messages.ChangeLink_Create:
-		name, detail = k.Create.GetScope().GetName(), "the other cluster adds the link"
-	case *messages.ChangeLink_Remove:
-		detail = "the other cluster removes the link"
-	case *messages.ChangeLink_Merge:
-		detail = "the other cluster changes the roles or settings of the link"
-	}
-	if detail != "" && c.Env.Config.Audit != nil {
-		a := c.AuditAction()
-		a.Subject, a.Detail = request.WithoutSecrets([]byte(parse.Clip(name))), detail
-		a.Outcome = cmp.Or(string(model.CodeOf(failed)), backend.Done)
-		c.Env.Config.Audit(*a)
-	}
 }

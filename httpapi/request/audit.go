@@ -1,44 +1,71 @@
 package request
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 )
 
-// MaxAuditedBodyBytes limits the part of a request's body that is logged.
-const MaxAuditedBodyBytes = 2 << 10
-
 // auditedParameters are the query parameters whose values are logged. Other values could be secrets.
-var auditedParameters = []string{"dry_run", "force", "version", ParamBypass}
+var auditedParameters = []string{"dry_run", "force", "version", ParamBypass, "prefix", "directory", "name", "tenant"}
 
-// secretForm matches a token, alone or within a text.
-var secretForm = regexp.MustCompile(model.TokenPrefix + `[A-Za-z0-9_-]{8,}`)
-
-// WithoutSecrets returns a text of a request for the log, with every token in it masked.
-func WithoutSecrets(text []byte) string {
-	return secretForm.ReplaceAllString(strings.ToValidUTF8(string(text), "\ufffd"), model.TokenPrefix+"…")
+// secretForms match tokens of all kinds, JWTs, and the secret parts of signed URLs and of JSON. The first group is
+// kept. A text without the hint is not searched.
+var secretForms = []struct {
+	hint string
+	form *regexp.Regexp
+}{
+	{model.TokenPrefix, regexp.MustCompile(`(` + model.TokenPrefix + `)[\w-]{24,}`)},
+	{"eyJ", regexp.MustCompile(`(eyJ)[\w-]{8,}\.[\w-]{8,}\.[\w-]*`)},
+	{"=", regexp.MustCompile(`((?:Signature|Security-Token|security-token)=)[\w%+/=.-]{16,}`)},
+	{`"`, regexp.MustCompile(`("(?:\w*token|\w*secret|secret\w*key|password)"\s*:\s*")[\w+/=.~-]+`)},
 }
 
-// subject returns the path and query for the log. Tokens are masked even if they are percent-encoded.
-func (c *Call) subject() string {
-	said := WithoutSecrets(c.Path)
-	if plain, ok := parse.DecodeParameter(c.Path); ok && secretForm.MatchString(plain) {
-		said = WithoutSecrets([]byte(plain))
+// WithoutSecrets is ForLog for a short text.
+func WithoutSecrets(text []byte) string { return ForLog(string(text), maxLoggedBytes) }
+
+// ForLog returns a text of a request with its secrets masked. A text longer than limit loses its middle.
+func ForLog(text string, limit int) string {
+	for _, secret := range secretForms {
+		if strings.Contains(text, secret.hint) {
+			text = secret.form.ReplaceAllString(text, "${1}…")
+		}
 	}
+	if len(text) > limit {
+		text = text[:limit/2] + "…" + text[len(text)-limit/2:]
+	}
+	return strings.ToValidUTF8(text, "?")
+}
+
+// maxLoggedBytes limits a path, a parameter or a message. Every valid path fits.
+const maxLoggedBytes = len(FilesPrefix) + model.MaxStoredPathBytes
+
+// subject returns the decoded path and query for the log.
+func (c *Call) subject() string {
+	path := string(c.Path)
+	if plain, err := url.PathUnescape(path); err == nil {
+		path = plain
+	}
+	said := ForLog(path, maxLoggedBytes)
 	params, err := parse.Query(c.Query)
 	if err != nil {
 		return said + "?…"
 	}
-	for i, p := range params {
+	const maxParams = 16 // no route takes more
+	for i, p := range params[:min(len(params), maxParams)] {
 		said += string("?&"[min(i, 1)])
 		if slices.Contains(auditedParameters, p.Key) {
-			said += p.Key + "=" + WithoutSecrets([]byte(parse.Clip(p.Value)))
+			said += p.Key + "=" + ForLog(p.Value, maxLoggedBytes)
 		} else {
 			said += "…"
 		}
@@ -46,7 +73,7 @@ func (c *Call) subject() string {
 	return said
 }
 
-// audit reports the call to Config.Audit if it was a management action. It is called after the answer; a streamed
+// audit reports the call to Config.Audit if its route is audited. It is called after the answer; a streamed
 // answer is reported at its end.
 func (c *Call) audit() {
 	if c.Streaming {
@@ -62,31 +89,59 @@ func (c *Call) Action() *backend.Action {
 	if c.Env.Config.Audit == nil || c.Who == nil || c.withdrawn {
 		return nil
 	}
-	if !c.Route.Needs.Audited && c.AuditDetail == "" {
-		if bypass, err := c.BypassesGovernance(); !bypass || err != nil {
-			return nil
-		}
+	kind := c.Route.Audit
+	if kind == "" && c.bypassed {
+		kind = api.AuditChange
+	}
+	if kind == "" {
+		return nil
 	}
 	a := c.AuditAction()
-	a.Subject, a.Outcome, a.Status = c.subject(), backend.Done, c.HTTP.Response.StatusCode()
-	a.Detail = WithoutSecrets([]byte(c.AuditDetail))
-	if len(c.auditBody) > 0 {
-		a.Body = WithoutSecrets(c.auditBody[:min(len(c.auditBody), MaxAuditedBodyBytes)])
+	a.Kind, a.Subject, a.Status = kind, c.subject(), c.HTTP.Response.StatusCode()
+	a.Outcome, a.Detail = cmp.Or(string(c.Failed), backend.Done), ForLog(c.AuditDetail, MaxJSONBytes)
+	if dry, _ := parse.HasFlag(c.Query, "dry_run"); dry { // a route without this parameter has rejected it
+		a.Kind = api.AuditRoutine
 	}
-	if c.Failed != "" {
-		a.Outcome = string(c.Failed)
+	body, named := canonicalJSON(c.auditBody)
+	a.Body = ForLog(body, MaxJSONBytes)
+	if a.Operator && a.Affected == "" && !strings.HasPrefix(a.Route, BasePath+"/cluster/") {
+		named = cmp.Or(c.AuditTenant, named, c.Params["tenant"])
+		if model.CheckTenant(named) == nil {
+			a.Affected = named
+		}
 	}
 	return a
 }
 
+// canonicalJSON returns a body without white space and needless escapes, and its field "tenant".
+func canonicalJSON(body []byte) (text, tenant string) {
+	var fields map[string]any
+	var plain strings.Builder
+	in, out := json.NewDecoder(bytes.NewReader(body)), json.NewEncoder(&plain)
+	in.UseNumber()
+	out.SetEscapeHTML(false)
+	if in.Decode(&fields) != nil || out.Encode(fields) != nil {
+		return string(body), ""
+	}
+	tenant, _ = fields["tenant"].(string)
+	if plain.Len() > MaxJSONBytes { // a few characters grow
+		return string(body), tenant
+	}
+	return strings.TrimSpace(plain.String()), tenant
+}
+
 // AuditAction returns the part of an Action that is known before the answer: caller and route.
 func (c *Call) AuditAction() *backend.Action {
-	a := &backend.Action{
-		At: c.Start.UTC(), RequestID: WithoutSecrets(c.RequestID), Method: c.Route.Method,
+	a := new(backend.By(backend.Action{
+		RequestID: WithoutSecrets(c.RequestID), Method: c.Route.Method,
 		Route: PlainPattern(c.Route.Pattern),
-	}
-	if c.Who != nil {
-		a.Name, a.Role, a.Tenant = c.Who.Name, c.Who.Role, c.Who.Tenant
+	}, c.Who, c.Start))
+	a.Affected = a.Tenant
+	if c.Who != nil && c.Route.Needs.Tenant {
+		a.Affected = cmp.Or(a.Tenant, model.DefaultTenant)
+		if a.Operator && model.CheckTenant(c.Tenant()) == nil {
+			a.Affected = c.Tenant()
+		}
 	}
 	if remote := c.HTTP.RemoteAddr(); remote != nil {
 		a.Remote = remote.String()
@@ -97,16 +152,16 @@ func (c *Call) AuditAction() *backend.Action {
 // reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing
 // of the request but its id, so that a refused caller cannot choose what is logged.
 func (c *Call) reportRefusal(err error) {
-	if c.Env.Config.Refused == nil || c.Who != nil && c.Route.Needs.Audited {
+	if c.Env.Config.Refused == nil || c.Who != nil && c.Route.Audit != "" {
 		return
 	}
 	e := render.ClientError(err)
 	a := c.AuditAction()
-	a.Outcome, a.Status, a.Detail = string(e.Code), render.Statuses[e.Code].Code, WithoutSecrets([]byte(e.Message))
+	a.Outcome, a.Status, a.Detail = string(e.Code), render.Statuses[e.Code].Code, ForLog(e.Message, maxLoggedBytes)
 	c.Env.Config.Refused(*a)
 }
 
-// ParamBypass asks to override a governance retention. An admin's request that has it goes into the audit log.
+// ParamBypass asks to override a governance retention. A request that uses it goes into the audit log.
 const ParamBypass = "bypass_governance"
 
 // BypassesGovernance reports whether the request overrides a governance retention. It rejects callers but admins.
@@ -115,5 +170,6 @@ func (c *Call) BypassesGovernance() (bool, error) {
 	if !bypass || err != nil {
 		return false, err
 	}
+	c.bypassed = true
 	return true, Need{Role: model.RoleAdmin}.Check(c.Who)
 }

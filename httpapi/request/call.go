@@ -51,7 +51,9 @@ type Call struct {
 	withdrawn   bool                 // only an Expect check; the handler records the request
 	longPath    bool                 // only a file that S3 has stored can have the path
 	auditBody   []byte               // the JSON body, for the audit log
-	AuditDetail string               // if a handler sets it, the call is audited
+	AuditDetail string               // what the audit log cannot see in the request
+	AuditTenant string               // the affected tenant, if neither the route, the query nor the body names it
+	bypassed    bool                 // it asks to override a governance retention
 	cancels     []context.CancelFunc // of the contexts that end with the call
 	Failed      model.Code           // of the error that was answered
 }
@@ -152,6 +154,7 @@ func (c *Call) end() {
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
+	c.Params, c.AuditTenant, c.bypassed = nil, "", false
 	calls.Put(c)
 }
 

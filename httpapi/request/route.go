@@ -31,6 +31,7 @@ const FilesPrefix = BasePath + "/files/"
 type Route struct {
 	Method, Pattern string
 	Needs           Need              // what the caller must have
+	Audit string // the kind of each call's audit record; empty: it has none
 	Serve           func(*Call) error // answers a request
 	Expect          func(*Call) error // validates a request before 100 Continue; may be nil
 	Metrics         *meters.Route

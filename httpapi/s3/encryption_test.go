@@ -239,7 +239,7 @@ func TestBucketEncryption_OnlyAnAdminEndsAnOperatorsRuleAndChangesAreAudited(t *
 	s.want("", "writer", "PUT /pail?encryption", encryptAll)
 	s.want(forbidden, "writer", "DELETE /pail?encryption", "")
 	s.want("", "admin", "DELETE /pail?encryption", "")
-	assert.Len(t, s.audited, 2)
+	assert.Len(t, s.takeRecords("Encryption"), 2)
 }
 
 func TestCustomerKey_IsNeededToSeeTheChecksumsOfAnUpload(t *testing.T) {

@@ -260,8 +260,10 @@ func (r *request) bypasses(o *object) bool {
 func (r *request) changeVersion(change *messages.ChangeVersion) (*messages.CommandResult, error) {
 	result, err := r.Store.ChangeVersion(r.ctx, change)
 	// Missing versions are left out: one request can name a thousand of them, and would flood the log.
-	if change.BypassGovernance && !isNotFound(err) {
-		r.audit(change.Path, fmt.Sprintf("version=%d&bypass_governance=true", change.VersionId), err)
+	if change.BypassGovernance && !isNotFound(err) && r.Audit != nil {
+		a := r.auditRecord(r.object, err)
+		a.Subject = fmt.Sprintf("%s?version=%d&bypass_governance=true", change.Path, change.VersionId)
+		r.Audit(r.Who, a)
 	}
 	return result, err
 }

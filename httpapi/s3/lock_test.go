@@ -26,10 +26,11 @@ func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 		bypasses := func(key string, headers ...string) bool {
 			s.want("", key, line, body, headers...)
 			bypassed := s.store.change.BypassGovernance
-			if assert.Equal(t, bypassed, len(s.audited) == 1, "%s: audited", line) && bypassed {
-				a := <-s.audited
-				assert.Equal(t, []string{key, "default", "/pail/shut/a"}, []string{a.Who.Name, a.Tenant, a.Path})
-				assert.Equal(t, fmt.Sprintf("version=%d&bypass_governance=true", s.store.change.VersionId), a.Query)
+			records := s.takeRecords("bypass")
+			if assert.Equal(t, bypassed, len(records) == 1, "%s: audited", line) && bypassed {
+				a := records[0]
+				subject := fmt.Sprintf("/pail/shut/a?version=%d&bypass_governance=true", s.store.change.VersionId)
+				assert.Equal(t, []string{key, "default", subject}, []string{a.Name, a.Affected, a.Subject})
 			}
 			return bypassed
 		}

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -12,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
@@ -63,9 +63,9 @@ type Config struct {
 	Domain string // buckets are also its subdomains; empty: only paths name buckets
 	Log    *slog.Logger
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
-	Refused func(name, method, path, from, code string)
-	// Audit, if not nil, is called concurrently for each Action.
-	Audit func(Action)
+	Refused func(who *model.Principal, a api.AuditRecord)
+	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
+	Audit func(who *model.Principal, a api.AuditRecord)
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.
@@ -103,6 +103,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 	}
 	if err == nil {
 		err = r.op.serve(r)
+		r.auditRequest(err)
 	}
 	r.finish(err)
 }
@@ -155,46 +156,4 @@ func (r *request) finish(err error) {
 		return
 	}
 	r.Reject(&r.http.Response, r.front.ID(), r.report(r.object, err))
-}
-
-// Action is an audited change: a bypass of one version's governance retention, or a change of a bucket's encryption.
-type Action struct {
-	Who                                  *model.Principal
-	Tenant, Path, Query                  string
-	Operation, Method, RequestID, Remote string
-	Err                                  error // nil if the change was applied
-}
-
-func (r *request) audit(path, query string, err error) {
-	if r.Audit != nil {
-		r.Audit(Action{
-			Who:    cmp.Or(r.Who, &model.Principal{}), // a policy can let anonymous callers delete a bucket
-			Tenant: r.Tenant, Path: path, Query: query, Operation: r.op.name,
-			Method: r.method, RequestID: r.front.ID(), Remote: r.http.RemoteAddr().String(), Err: err,
-		})
-	}
-}
-
-// report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.
-func (r *request) report(o *object, err error) *s3err.Error {
-	e := s3err.From(lockError(err))
-	switch e.Code {
-	case s3err.InternalError.Code:
-		if r.ctx.Err() == nil {
-			r.Log.Error("an S3 request failed", "request_id", r.front.ID(), "error", err)
-		}
-	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed":
-		if r.Refused == nil {
-			break
-		}
-		name, path := "", "/"+o.bucket
-		if r.Who != nil {
-			name = r.Who.Name
-		}
-		if o.key != "" {
-			path += "/" + o.key
-		}
-		r.Refused(name, r.method, path[:min(len(path), model.MaxPathBytes)], r.http.RemoteAddr().String(), e.Code)
-	}
-	return e
 }

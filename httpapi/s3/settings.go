@@ -239,7 +239,6 @@ func (r *request) setEncryption(encrypt bool, keyName string) error {
 		}
 	}
 	_, err := r.Store.SetEncoding(r.ctx, set)
-	r.audit(set.Rule.Prefix, "encryption", err)
 	return err
 }
 

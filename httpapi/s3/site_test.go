@@ -25,6 +25,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/messages"
@@ -52,7 +53,7 @@ type site struct {
 	front   *front // of the last request
 	from    net.IP // of the client
 	refused []string
-	audited chan Action
+	audited chan api.AuditRecord // the first hundred
 }
 
 func newSite(t *testing.T) *site {
@@ -66,16 +67,24 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store, from: net.IPv4(10, 1, 2, 3), audited: make(chan Action, 100)}
+	s := &site{t: t, store: store, from: net.IPv4(10, 1, 2, 3), audited: make(chan api.AuditRecord, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
 	}
 	s.server = New(Config{
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
-		Keys:    s.keys,
-		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
-		Audit:   func(a Action) { s.audited <- a },
+		Keys: s.keys,
+		Refused: func(who *model.Principal, a api.AuditRecord) {
+			s.refused = append(s.refused, cmp.Or(who, &model.Principal{}).Name+" "+a.Subject)
+		},
+		Audit: func(who *model.Principal, a api.AuditRecord) {
+			a.Name = cmp.Or(who, &model.Principal{}).Name
+			select {
+			case s.audited <- a:
+			default:
+			}
+		},
 	})
 	return s
 }

@@ -32,9 +32,17 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 		}
 		return answer, nil
 	}
-	return &end{site: s.answer, ref: ref, cluster: row.Scope.Founder}, &end{
+	return &end{site: s.answerDriver, ref: ref, cluster: row.Scope.Founder}, &end{
 		site: remote, ref: ref, cluster: row.Peer,
 	}, err
+}
+
+func (s *Service) answerDriver(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
+	answer, err := s.answer(ctx, call)
+	if err == nil && s.cfg.Audit != nil {
+		s.cfg.Audit(call, answer)
+	}
+	return answer, err
 }
 
 func refOf(row *messages.LinkRow) *messages.LinkRef {

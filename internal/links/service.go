@@ -50,6 +50,8 @@ type Config struct {
 	// Dial returns the other cluster of a link. It makes no call yet, and shares connections between its results.
 	Dial func(*messages.LinkDial) (Site, error)
 	Log  *slog.Logger
+	// Audit, if not nil, gets each successful call that a driver makes to its own cluster.
+	Audit func(*messages.LinkCall, *messages.LinkAnswer)
 	// PieceBytes is the most content that one call carries; 0: 4 MiB. The simulator's files are smaller.
 	PieceBytes uint64
 }

@@ -89,10 +89,12 @@ var layers = []layer{
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
 	{dir: "httpapi/s3", may: []string{
+		"httpapi/api",
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
 		"cluster/encoding",
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
+		"cluster/release",
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
 		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",

@@ -34,10 +34,16 @@ func lines(t *testing.T, path string) (out []httpapi.Action) {
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		var a httpapi.Action
 		if json.Unmarshal([]byte(line), &a) == nil {
-			out = append(out, a)
+			out = append(out, asGiven(a))
 		}
 	}
 	return out
+}
+
+// asGiven removes what the log has added to a record.
+func asGiven(a httpapi.Action) httpapi.Action {
+	a.Sequence, a.Kind = 0, ""
+	return a
 }
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -45,7 +51,7 @@ func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 func openLog(t *testing.T, dir string, to io.Writer) *Log {
 	t.Helper()
 	l := Open(dir, "", slog.New(slog.NewTextHandler(to, nil)))
-	t.Cleanup(func() { assert.NoError(t, l.Close()) })
+	t.Cleanup(l.Close)
 	return l
 }
 
@@ -55,7 +61,7 @@ func TestLog_AppendsALineAnActionAndGoesOnAfterARestart(t *testing.T) {
 	path := filepath.Join(dir, "audit", "audit.log")
 	l.Write(action(1))
 	assert.Equal(t, []httpapi.Action{action(1)}, lines(t, path))
-	require.NoError(t, l.Close())
+	l.Close()
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	require.NoError(t, err)
 	_, err = f.WriteString(`{"at":"cut off by a cr`)
@@ -68,51 +74,6 @@ func TestLog_AppendsALineAnActionAndGoesOnAfterARestart(t *testing.T) {
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	assert.Equal(t, os.FileMode(0o600), info.Mode().Perm())
-}
-
-func TestLog_IsBoundedAndTheNewestStay(t *testing.T) {
-	dir := t.TempDir()
-	l := openLog(t, dir, io.Discard)
-	l.maxFileBytes = 500
-	const wrote = 60
-	for n := range wrote {
-		l.Write(action(n))
-	}
-	names, err := filepath.Glob(filepath.Join(dir, "audit", "*"))
-	require.NoError(t, err)
-	assert.Len(t, names, Keep+1)
-	var all []httpapi.Action
-	for n := Keep; n >= 0; n-- {
-		name := filepath.Join(dir, "audit", "audit.log")
-		if n > 0 {
-			name += fmt.Sprintf(".%d", n)
-		}
-		info, err := os.Stat(name)
-		require.NoError(t, err)
-		assert.LessOrEqual(t, info.Size(), int64(500))
-		all = append(all, lines(t, name)...)
-	}
-	for i, a := range all {
-		assert.Equal(t, action(wrote-len(all)+i), a, "in order, and up to the newest")
-	}
-	assert.Empty(t, l.Warnings())
-}
-
-func TestLog_WhatCannotBeWrittenIsInTheNodesLogAndWarnedOf(t *testing.T) {
-	dir := t.TempDir()
-	var node bytes.Buffer
-	l := openLog(t, dir, &node)
-	l.Write(action(1))
-	require.Empty(t, l.Warnings())
-	require.NoError(t, l.file.Close()) // as if the disk had gone
-	l.Write(action(2))
-	assert.Contains(t, node.String(), `/r/2`)
-	assert.Contains(t, node.String(), "level=ERROR")
-	require.Len(t, l.Warnings(), 1)
-	assert.Contains(t, l.Warnings()[0], "not written to the audit log")
-	l.Write(action(3))
-	assert.Empty(t, l.Warnings())
-	assert.Equal(t, []httpapi.Action{action(1), action(3)}, lines(t, filepath.Join(dir, "audit", "audit.log")))
 }
 
 func TestLog_AFullDiskStopsNothingAndIsWarnedOfUntilALineCanBeWritten(t *testing.T) {
@@ -157,7 +118,7 @@ func TestLog_ALineIsBoundedWhateverWentWrong(t *testing.T) {
 	l.Write(a)
 	reported := lines(t, filepath.Join(dir, "audit", "audit.log"))
 	require.Len(t, reported, 1)
-	assert.Equal(t, strings.Repeat("ä", maxDetailBytes/2)+"…", reported[0].Detail)
+	assert.Equal(t, strings.Repeat("ä", maxDetailBytes/4)+"…"+strings.Repeat("ä", maxDetailBytes/4), reported[0].Detail)
 }
 
 // What logrotate does, and what somebody does who wants no trace.

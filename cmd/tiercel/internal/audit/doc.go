@@ -1,19 +1,12 @@
-// Package audit keeps the audit log of a node, one JSON object a line (httpapi.Action), in
-// audit/ of the data directory:
+// Package audit keeps the audit log of a node: one JSON object a line (api.AuditRecord), in audit/ of the data
+// directory. docs/operations/audit.md describes it for operators.
 //
-//	audit.log    management actions, refused ones too, what the node read again, and what
-//	             takeover, recover and restore did to the directory
-//	refused.log  other requests that were refused for who sent them, files included
+// The log consists of series of rotated files, one for each class of records and each owner. An owner is the operator
+// or a tenant. A record can only push out older ones of its own series.
 //
-// A full file is rotated to audit.log.1, and so on up to Keep or KeepRefused. A file that is moved or removed is
-// created again for the next line.
+// A change is durable before it is answered. A failed write neither undoes it nor blocks later ones, because operators
+// must be able to act on a full disk. The line then goes to the node's own log, and the status warns. Refusals and data
+// access are written in the background, so a killed process loses the newest of them.
 //
-// It owns the files and their size. An action is appended and made durable before it is answered. A failed write
-// neither undoes the action nor blocks later ones, because operators must be able to act on a full disk. Instead the
-// line goes whole to the node's own log as an error, and /cluster/status warns until a line can be written again.
-//
-// Similar refusals are summed into one line a minute, so that a flood does not push older lines out. They are written
-// in the background, so a killed process loses the counts that it has not written yet.
-//
-// Read first: log.go, refusals.go (what is summed up), series.go (files).
+// Read first: log.go, retention.go (which series, and its size), search.go, deliver.go.
 package audit

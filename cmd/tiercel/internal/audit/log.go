@@ -1,144 +1,202 @@
 package audit
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"log/slog"
+	"maps"
+	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 )
-
-// Limits of the log on disk: 128 MiB of actions and 32 MiB of refusals.
-const (
-	MaxFileBytes = 16 << 20
-	Keep         = 7 // rotated action files to keep, in addition to the current one
-	KeepRefused  = 1 // and of refusals
-)
-
-// maxDetailBytes limits the detail of a line. An invalid file can have thousands of errors.
-const maxDetailBytes = 4 << 10
 
 const (
-	dirName     = "audit"
-	fileName    = "audit.log"
-	refusedName = "refused.log"
+	dirName = "audit"
+	// maxWriters limits the files that are open for writing.
+	maxWriters = 8
+	// lossWarning is how long the status warns about lost records.
+	lossWarning = 10 * time.Minute
 )
-
-// sumEvery is how often Run checks for refusal windows that have ended.
-const sumEvery = 5 * time.Second
 
 // Log is the audit log of one node. It is safe for concurrent use.
 type Log struct {
-	series                    // of actions
-	refused        series     // of other refusals
-	node           string     // node id
-	counting       sync.Mutex // guards the fields below; never held during I/O
-	unknownCallers refusals   // of unknown callers
-	known          refusals   // of known tokens
-	pending        []httpapi.Action
-	wake           chan struct{} // something is pending
+	dir, node string
+	log       *slog.Logger
+	unit      int64 // of the sizes in classes
+	writers   chan struct{}
+	wake      chan struct{} // a record is queued
+	searches  turns         // of this node's files
+	merges    turns         // of all nodes
+
+	mu       sync.Mutex // guards the fields below; never held during I/O
+	series   map[key]*series
+	tenants  map[class]int // how many have a series
+	shrunk   []*series     // to be trimmed
+	sequence int64
+	queues   map[key]*queue
+	queued   int               // data records in all queues
+	problems map[string]string // the current error of each activity
+	lostAt   time.Time
 }
 
 // Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
 // again.
 func Open(dataDir, node string, log *slog.Logger) *Log {
-	dir := filepath.Join(dataDir, dirName)
 	l := &Log{
-		series: series{
-			dir: dir, name: fileName, keep: Keep, what: "management actions", log: log, maxFileBytes: MaxFileBytes,
-		},
-		refused: series{
-			dir: dir, name: refusedName, keep: KeepRefused, what: "refused requests", log: log,
-			maxFileBytes: MaxFileBytes,
-		},
-		node: node, wake: make(chan struct{}, 1),
+		dir: filepath.Join(dataDir, dirName), node: node, log: log, unit: 1 << 20,
+		writers: make(chan struct{}, maxWriters), wake: make(chan struct{}, 1), searches: newTurns(), merges: newTurns(),
+		series: map[key]*series{}, tenants: map[class]int{}, queues: map[key]*queue{}, problems: map[string]string{},
 	}
-	l.begin() // refused.log is opened with its first line; without tokens there is none
+	entries, _ := os.ReadDir(l.dir) // a failure shows below
+	for _, e := range entries {
+		if k, ok := keyOfFile(e.Name()); ok && l.series[k] == nil {
+			s := l.seriesOf(k)
+			s.newest.Store(s.lastSequence())
+			l.sequence = max(l.sequence, s.newest.Load()) // the clock may have been set back
+		}
+	}
+	err := os.MkdirAll(l.dir, 0o700)
+	if err == nil {
+		first := series{path: filepath.Join(l.dir, key{class: changes}.fileName())}
+		_, err = first.fill(nil, false)
+	}
+	l.report(notWritten(changes), err)
 	return l
 }
 
-// Write appends one action before it returns. A permission_denied action that repeats within the Window is only
-// counted.
-func (l *Log) Write(a httpapi.Action) {
-	a.Node = l.node
-	if len(a.Detail) > maxDetailBytes {
-		a.Detail = strings.ToValidUTF8(a.Detail[:maxDetailBytes], "") + "…"
+// seriesOf returns a series. A new one may lower the size of the others of its class.
+func (l *Log) seriesOf(k key) *series {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.series[k]; s != nil {
+		return s
 	}
-	if a.Outcome == string(model.CodePermissionDenied) && !l.count(&l.known, &a) {
-		return
+	before := k.size(l.tenants[k.class], l.unit)
+	if k.owner != "" {
+		l.tenants[k.class]++
 	}
-	l.write(a)
-}
-
-// Refuse records a refusal other than a management action by a known token. It does not wait for the disk, so refused
-// callers cannot pile up requests while the disk hangs.
-func (l *Log) Refuse(a httpapi.Action) {
-	a.Node = l.node
-	rows := &l.unknownCallers
-	if a.Name != "" {
-		rows = &l.known
-	}
-	if !l.count(rows, &a) {
-		return
-	}
-	l.counting.Lock()
-	l.pending = append(l.pending, a) // as many as there are rows, at most
-	l.counting.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default: // it is awake
-	}
-}
-
-func (l *Log) count(rows *refusals, a *httpapi.Action) (report bool) {
-	l.counting.Lock()
-	defer l.counting.Unlock()
-	report = rows.note(a)
-	a.Node = l.node
-	return report
-}
-
-// Run writes the refusals from Refuse until ctx ends.
-func (l *Log) Run(ctx context.Context, now func() time.Time) {
-	tick := time.NewTicker(sumEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-l.wake:
-		case <-tick.C:
+	size := k.size(l.tenants[k.class], l.unit)
+	if size < before {
+		for _, other := range l.series {
+			if other.class == k.class && other.owner != "" {
+				other.size.Store(size)
+				l.shrunk = append(l.shrunk, other)
+			}
 		}
-		l.Flush(now())
+	}
+	s := &series{key: k, path: filepath.Join(l.dir, k.fileName())}
+	s.size.Store(size)
+	l.series[k] = s
+	return s
+}
+
+func (l *Log) allSeries() []*series {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Values(l.series))
+}
+
+// HasData reports whether the node has ever recorded data access to a tenant, or by the operator.
+func (l *Log) HasData(tenant string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.series[key{data, tenant}] != nil || l.series[key{class: data}] != nil
+}
+
+// Write records an action, by default as a change. Data access is queued, and a denial that repeats within the Window
+// is counted. All other records are written before Write returns, and changes are also durable.
+func (l *Log) Write(a api.AuditRecord) {
+	a.Kind = cmp.Or(a.Kind, api.AuditChange)
+	switch {
+	case a.Kind == api.AuditData:
+		l.queueData(a)
+		return
+	case hadNoEffect(&a) && a.Name == "":
+		l.Refuse(a)
+		return
+	case hadNoEffect(&a):
+		a.Kind = api.AuditRefusal
+	}
+	clean(&a)
+	s := l.seriesOf(keyOf(&a))
+	l.mu.Lock()
+	repeated := a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(&a)
+	tooMany := s.class == changes && !s.allowance.take(a.Principal, int64(weight(&a)), s.size.Load(), time.Now())
+	l.mu.Unlock()
+	if tooMany {
+		s = l.seriesOf(key{excess, s.owner})
+	}
+	if !repeated {
+		l.write(s, a)
 	}
 }
 
-// Flush writes the refusals that are pending, and the sums of windows that have ended.
-func (l *Log) Flush(now time.Time) {
-	l.flush(func(r *refusals) []httpapi.Action { return r.over(now) })
-}
-
-func (l *Log) flush(sums func(*refusals) []httpapi.Action) {
-	l.counting.Lock()
-	lines := append(l.pending, sums(&l.unknownCallers)...)
-	lines = append(lines, sums(&l.known)...)
-	l.pending = nil
-	l.counting.Unlock()
-	for _, a := range lines {
-		l.refused.write(a)
+// write appends records to a series.
+func (l *Log) write(s *series, records ...api.AuditRecord) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.mu.Lock()
+	first := max(l.sequence+1, time.Now().UnixMicro())
+	last := first + int64(len(records)) - 1
+	l.sequence = last
+	l.mu.Unlock()
+	kind, lines := classes[s.class].kind, make([][]byte, len(records))
+	for i, a := range records {
+		a.Sequence, a.Node, a.Kind = first+int64(i), l.node, kind
+		lines[i] = encode(&a)
+	}
+	l.writers <- struct{}{}
+	err := os.MkdirAll(l.dir, 0o700)
+	if err == nil {
+		err = s.append(lines, kind == api.AuditChange)
+	}
+	<-l.writers
+	s.newest.Store(last)
+	l.report(notWritten(s.class), err)
+	switch {
+	case err == nil:
+	case s.class == data: // too many for the node's log
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for i := range records {
+			l.drop(l.queueOf(s.key), &records[i])
+		}
+	default:
+		for _, line := range lines {
+			l.log.Error("audit line not written; it is here instead", "error", err, "line", string(line))
+		}
 	}
 }
 
-// Warnings returns a warning for each file that cannot be written.
-func (l *Log) Warnings() []string { return append(l.warnings(), l.refused.warnings()...) }
+func notWritten(c class) string { return classes[c].kind + " records are not written to the audit log" }
 
-// Close writes the remaining counts, and closes the files.
-func (l *Log) Close() error {
-	l.flush((*refusals).rest)
-	return errors.Join(l.close(), l.refused.close())
+// report sets a warning, or clears it if err is nil.
+func (l *Log) report(what string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil {
+		delete(l.problems, what)
+	} else {
+		l.problems[what] = err.Error()
+	}
 }
+
+// Warnings says which records cannot be written or delivered.
+func (l *Log) Warnings() (out []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, what := range slices.Sorted(maps.Keys(l.problems)) {
+		out = append(out, what+": "+l.problems[what])
+	}
+	if time.Since(l.lostAt) < lossWarning {
+		out = append(out, "audit records were dropped; see 'tiercel audit --outcome dropped'")
+	}
+	return out
+}
+
+// Close writes the queued records and the remaining counts. A failure shows in Warnings.
+func (l *Log) Close() { l.flush((*refusals).rest) }

@@ -1,33 +1,27 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 )
 
-// Filter selects lines. An empty field matches all.
-type Filter struct {
-	Since   time.Time
-	Action  string // substring of Asked(line), ignoring case
-	Outcome string
-}
+// Filter selects lines.
+type Filter = api.AuditFilter
 
-// wants reports whether a line matches.
-func (f *Filter) wants(a *httpapi.Action) bool {
-	newest := a.At
-	if a.Until.After(newest) {
-		newest = a.Until
-	}
-	return !newest.Before(f.Since) && (f.Outcome == "" || f.Outcome == a.Outcome) &&
-		strings.Contains(strings.ToLower(Summary(a)), strings.ToLower(f.Action))
+func matches(f *Filter, a *api.AuditRecord) bool {
+	among := func(wanted string, values ...string) bool { return wanted == "" || slices.Contains(values, wanted) }
+	return (!a.At.Before(f.Since) || !a.Until.Before(f.Since)) &&
+		among(f.Outcome, a.Outcome) && among(f.Kind, a.Kind) && among(f.Tenant, a.Tenant, a.Affected) &&
+		among(f.Principal, a.Principal, a.Name, a.Identity) &&
+		(f.Action == "" || strings.Contains(strings.ToLower(Summary(a)+" "+a.Body), strings.ToLower(f.Action)))
 }
 
 // basePath begins every route of the API, and is of no interest.
@@ -35,9 +29,13 @@ const basePath = "/api/v1/storage"
 
 // Summary describes the action in one line: "POST /cluster/scrub". For a refusal it gives the route; for a node's own
 // action, its name and subject.
-func Summary(a *httpapi.Action) string {
+func Summary(a *api.AuditRecord) string {
 	what := strings.TrimPrefix(a.Route, basePath)
 	switch {
+	case a.Access != "":
+		return a.Access + " " + a.Subject + " by " + cmp.Or(a.Operation, strings.TrimSpace(a.Method+" "+what))
+	case a.Operation != "":
+		return a.Operation + " " + a.Subject
 	case a.Method == "" && a.Subject != "":
 		return what + " " + a.Subject
 	case a.Method == "":
@@ -90,7 +88,7 @@ func OpenReader(dataDirs, files []string) (r *Reader, err error) {
 	return r, nil
 }
 
-// addDir opens both series of a data directory, or of a copy of its audit directory.
+// addDir opens all series of a data directory, or of a copy of its audit directory.
 func (r *Reader) addDir(dir string) error {
 	within := filepath.Join(dir, dirName)
 	if _, err := os.Stat(within); errors.Is(err, fs.ErrNotExist) {
@@ -103,15 +101,22 @@ func (r *Reader) addDir(dir string) error {
 		r.dirs = append(r.dirs, info)
 	}
 	found := false
-	for _, one := range []struct {
-		name string
-		keep int
-	}{{fileName, Keep}, {refusedName, KeepRefused}} {
+	entries, err := os.ReadDir(within)
+	if errors.Is(err, fs.ErrPermission) {
+		return errNotOwner(within, err)
+	}
+	seen := map[key]bool{}
+	for _, e := range entries {
+		k, ok := keyOfFile(e.Name())
+		if !ok || seen[k] {
+			continue
+		}
+		seen[k] = true
 		s := &stream{}
 		r.streams = append(r.streams, s)
 		// Open the newest first, so that a concurrent rotation can repeat a file but not hide one.
-		for n := 0; n <= one.keep; n++ {
-			err := s.add(filepath.Join(within, numbered(one.name, n)))
+		for n := range seriesFiles {
+			err := s.add(filepath.Join(within, numbered(k.fileName(), n)))
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
@@ -133,8 +138,8 @@ func (r *Reader) addDir(dir string) error {
 func (r *Reader) Survey(f Filter, most int64) (Report, error) {
 	var report Report
 	node := ""
-	err := r.each(func(a *httpapi.Action) error {
-		if !f.wants(a) {
+	err := r.each(func(a *api.AuditRecord) error {
+		if !matches(&f, a) {
 			return nil
 		}
 		report.Lines++
@@ -160,10 +165,10 @@ func (r *Reader) Survey(f Filter, most int64) (Report, error) {
 
 // Show reads everything again and calls show for the lines of a Survey that are shown, the
 // oldest of them first.
-func (r *Reader) Show(f Filter, of Report, show func(*httpapi.Action) error) error {
+func (r *Reader) Show(f Filter, of Report, show func(*api.AuditRecord) error) error {
 	skip := of.Lines - of.Shown
-	return r.each(func(a *httpapi.Action) error {
-		if !f.wants(a) {
+	return r.each(func(a *api.AuditRecord) error {
+		if !matches(&f, a) {
 			return nil
 		}
 		if skip > 0 {
@@ -175,7 +180,7 @@ func (r *Reader) Show(f Filter, of Report, show func(*httpapi.Action) error) err
 }
 
 // each calls visit for every line in the order of time.
-func (r *Reader) each(visit func(*httpapi.Action) error) error {
+func (r *Reader) each(visit func(*api.AuditRecord) error) error {
 	for _, s := range r.streams {
 		if err := s.rewind(); err != nil {
 			return err

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 )
 
 // Limits on refusal lines. Each kind of refusal gets one line at first, and one more per Window while it continues.
 const (
 	Window  = time.Minute
-	MaxRows = 256 // for unknown callers and for known tokens, each
+	MaxRows = 256 // for unknown callers, the operator and each tenant
 )
 
 // refusals sums up refused requests. It has no clock, and no lock.
@@ -33,7 +33,7 @@ type kind struct{ from, name, outcome, method, route, why string }
 
 // row counts the refusals of one kind.
 type row struct {
-	first       httpapi.Action
+	first       api.AuditRecord
 	since       time.Time // when its Window began
 	repeated    int64     // refusals since the last line
 	begins, end time.Time // times of the first and last of them
@@ -41,15 +41,15 @@ type row struct {
 
 // note counts a refusal, and reports whether to log it on a separate line. When the table is full, new kinds are
 // grouped by outcome alone.
-func (r *refusals) note(a *httpapi.Action) (report bool) {
+func (r *refusals) note(a *api.AuditRecord) (report bool) {
 	if r.rows == nil {
 		r.rows = map[kind]*row{}
 	}
 	k := kindOf(a)
 	known := r.rows[k]
 	if known == nil && len(r.rows) >= MaxRows {
-		*a = httpapi.Action{
-			At: a.At, Route: "any", Outcome: a.Outcome, Status: a.Status,
+		*a = api.AuditRecord{
+			At: a.At, Tenant: a.Tenant, Route: "any", Outcome: a.Outcome, Status: a.Status,
 			Detail: "too many callers to list separately; this line covers the rest",
 		}
 		k = kind{outcome: a.Outcome}
@@ -69,16 +69,16 @@ func (r *refusals) note(a *httpapi.Action) (report bool) {
 
 // over returns the lines of the windows that have ended by now, oldest first, and begins the next ones. Kinds that did
 // not repeat are forgotten.
-func (r *refusals) over(now time.Time) []httpapi.Action {
+func (r *refusals) over(now time.Time) []api.AuditRecord {
 	return r.sum(func(w *row) bool { return now.Sub(w.since) >= Window }, now)
 }
 
 // rest returns the lines of all windows, for closing the log.
-func (r *refusals) rest() []httpapi.Action {
+func (r *refusals) rest() []api.AuditRecord {
 	return r.sum(func(*row) bool { return true }, time.Time{})
 }
 
-func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []httpapi.Action) {
+func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []api.AuditRecord) {
 	for k, w := range r.rows {
 		if !ended(w) {
 			continue
@@ -93,17 +93,17 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []httpapi.Act
 		out = append(out, a)
 		w.repeated, w.since = 0, next
 	}
-	slices.SortFunc(out, func(a, b httpapi.Action) int {
+	slices.SortFunc(out, func(a, b api.AuditRecord) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Remote, b.Remote), cmp.Compare(a.Name, b.Name),
 			cmp.Compare(a.Route, b.Route), cmp.Compare(a.Outcome, b.Outcome))
 	})
 	return out
 }
 
-func kindOf(a *httpapi.Action) kind {
-	k := kind{from: addressOf(a.Remote), name: a.Name, outcome: a.Outcome}
+func kindOf(a *api.AuditRecord) kind {
+	k := kind{from: addressOf(a.Remote), name: a.Name + " " + a.Principal + " " + a.Identity, outcome: a.Outcome}
 	if a.Name != "" {
-		k.method, k.route = a.Method, a.Route
+		k.method, k.route = a.Method, a.Route+a.Operation
 	} else {
 		k.why = a.Detail
 	}

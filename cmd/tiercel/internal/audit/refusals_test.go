@@ -124,69 +124,39 @@ func TestRefusals_AreBoundedWhoeverSendsThem(t *testing.T) {
 	for i := range callers {
 		l.Refuse(stranger(1, fmt.Sprintf("10.%d.%d.1:5", i/250, i%250)))
 	}
-	assert.LessOrEqual(t, len(l.unknownCallers.rows), MaxRows+1)
-	assert.LessOrEqual(t, len(l.pending), MaxRows+1)
+	assert.LessOrEqual(t, len(l.queues[key{class: strangers}].rows), MaxRows+1)
+	assert.LessOrEqual(t, len(l.queues[key{class: strangers}].records), MaxRows+1)
 	l.Refuse(denied(1, "ci", "PUT", "/files/{path}"))
 	l.Flush(at(1))
 	reported := refusedLines(t, dir)
-	require.Len(t, reported, MaxRows+2)
+	require.Len(t, reported, MaxRows+1)
 	assert.Equal(t, "any", reported[MaxRows].Route, "the others together")
 	assert.Empty(t, reported[MaxRows].Remote)
 	assert.Equal(t, "unauthenticated", reported[MaxRows].Outcome)
-	assert.Equal(t, "ci", reported[MaxRows+1].Name)
+	assert.Equal(t, "ci", lines(t, filepath.Join(dir, "audit", "failed.log"))[0].Name)
 	l.Flush(at(61))
 	reported = refusedLines(t, dir)
-	require.Len(t, reported, MaxRows+3)
-	assert.Equal(t, int64(callers-MaxRows-1), reported[MaxRows+2].Repeated, "all are counted")
+	require.Len(t, reported, MaxRows+2)
+	assert.Equal(t, int64(callers-MaxRows-1), reported[MaxRows+1].Repeated, "all are counted")
 	l.Flush(at(122))
-	assert.Empty(t, l.unknownCallers.rows, "and forgotten")
+	assert.Empty(t, l.queues, "and forgotten")
 }
 
-// Nobody who is refused pushes what was done out of the log.
-func TestRefusals_TakeNoRoomFromWhatWasDone(t *testing.T) {
-	dir := t.TempDir()
-	l := openLog(t, dir, io.Discard)
-	l.maxFileBytes, l.refused.maxFileBytes = 2000, 2000
-	l.Write(action(1))
-	for minute := range 300 {
-		now := 60 * float64(minute)
-		l.Refuse(stranger(now, fmt.Sprintf("10.0.%d.1:5", minute)))
-		for range 20 {
-			l.Write(denied(now, "ci", "POST", "/cluster/scrub"))
-		}
-		l.Flush(at(now))
-	}
-	done := lines(t, filepath.Join(dir, "audit", "audit.log"))
-	assert.Equal(t, []httpapi.Action{action(1), denied(0, "ci", "POST", "/cluster/scrub")}, done)
-	names, err := filepath.Glob(filepath.Join(dir, "audit", "refused.log*"))
-	require.NoError(t, err)
-	assert.Len(t, names, KeepRefused+1)
-	for _, name := range names {
-		info, err := os.Stat(name)
-		require.NoError(t, err)
-		assert.LessOrEqual(t, info.Size(), int64(2000))
-	}
-}
-
-func TestRefusals_OfAManagementActionTheFirstIsAmongTheActionsBeforeItIsAnswered(t *testing.T) {
+func TestRefusals_ADeniedChangeIsCountedAndAFailedOneIsListed(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
 	first := denied(0, "ci", "POST", "/cluster/scrub")
 	first.Subject, first.Body, first.RequestID = "/cluster/scrub?…", "{}", "r-1"
-	l.Write(first)
-	assert.Equal(t, []httpapi.Action{first}, lines(t, filepath.Join(dir, "audit", "audit.log")))
-	l.Write(denied(1, "ci", "POST", "/cluster/scrub"))
-	l.Write(denied(2, "ci", "DELETE", "/cluster/workers/{id}"))
+	second, conflict, unknown := denied(1, "ci", "POST", "/cluster/scrub"), action(3), action(4)
+	conflict.Outcome, conflict.Status = "conflict", 409
+	unknown.Outcome, unknown.Status = "unavailable", 503
+	for _, a := range []httpapi.Action{first, second, conflict, conflict, unknown} {
+		l.Write(a)
+	}
 	l.Flush(at(60))
-	assert.Equal(t, []httpapi.Action{first, denied(2, "ci", "DELETE", "/cluster/workers/{id}")},
-		lines(t, filepath.Join(dir, "audit", "audit.log")))
-	assert.Equal(t, []httpapi.Action{summed(denied(0, "ci", "POST", "/cluster/scrub"), 1, 1, 1)}, refusedLines(t, dir),
-		"of the others, nothing of the first one's own")
-	failed := action(3) // was allowed, and refused for another reason
-	failed.Outcome, failed.Status = "conflict", 409
-	l.Write(failed)
-	l.Write(failed)
-	assert.Len(t, lines(t, filepath.Join(dir, "audit", "audit.log")), 4, "what an admin does is never only counted")
+	assert.Equal(t, []httpapi.Action{first, conflict, conflict, summed(second, 1, 1, 1)},
+		lines(t, filepath.Join(dir, "audit", "failed.log")))
+	assert.Equal(t, []httpapi.Action{unknown}, lines(t, filepath.Join(dir, "audit", "audit.log")), "it may be applied")
 }
 
 func TestRefusals_WhatIsStillCountedIsWrittenAtTheEnd(t *testing.T) {
@@ -194,7 +164,7 @@ func TestRefusals_WhatIsStillCountedIsWrittenAtTheEnd(t *testing.T) {
 	l := openLog(t, dir, io.Discard)
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	l.Refuse(stranger(1, "10.0.0.1:1"))
-	require.NoError(t, l.Close())
+	l.Close()
 	assert.Equal(t, []httpapi.Action{
 		stranger(0, "10.0.0.1:1"), summed(stranger(0, "10.0.0.1:1"), 1, 1, 1),
 	}, refusedLines(t, dir))
@@ -210,7 +180,7 @@ func TestRefusals_WhatCannotBeWrittenIsInTheNodesLogAndWarnedOf(t *testing.T) {
 	l.Flush(at(0))
 	assert.Contains(t, node.String(), "10.0.0.1:1")
 	require.Len(t, l.Warnings(), 1)
-	assert.Contains(t, l.Warnings()[0], "refused requests are not written to the audit log")
+	assert.Contains(t, l.Warnings()[0], "refusal records are not written to the audit log")
 	require.NoError(t, os.Remove(blocked))
 	l.Refuse(stranger(1, "10.0.0.2:1"))
 	l.Flush(at(1))
@@ -223,7 +193,7 @@ func TestRefusals_NobodyWhoIsRefusedWaitsForTheDisk(t *testing.T) {
 	l := openLog(t, dir, io.Discard)
 	l.Refuse(stranger(0, "10.9.9.9:1"))
 	require.Empty(t, refusedLines(t, dir), "written by who was refused")
-	l.refused.mu.Lock() // as a write does that does not come back
+	l.seriesOf(key{class: strangers}).mu.Lock() // as a write does that does not come back
 	written := make(chan struct{})
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	go func() {
@@ -243,7 +213,7 @@ func TestRefusals_NobodyWhoIsRefusedWaitsForTheDisk(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("they wait")
 	}
-	l.refused.mu.Unlock()
+	l.seriesOf(key{class: strangers}).mu.Unlock()
 	<-written
 	<-done
 }
@@ -267,7 +237,7 @@ func TestRun_WritesWhatIsRefusedWithoutBeingAsked(t *testing.T) {
 	stop()
 	<-ended
 	l.Write(action(1))
-	require.NoError(t, l.Close())
+	l.Close()
 	assert.Equal(t, []httpapi.Action{want}, refusedLines(t, dir))
 	assert.Equal(t, "n-1", lines(t, filepath.Join(dir, "audit", "audit.log"))[0].Node, "each line names its node")
 }

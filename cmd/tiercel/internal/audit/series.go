@@ -1,152 +1,116 @@
 package audit
 
 import (
-	"encoding/json"
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
-	"tiercel/httpapi"
+	"tiercel/cmd/tiercel/internal/atomicfile"
 )
 
-// series is a log file with its rotated predecessors. It is safe for concurrent use.
+// series is a log file with its rotated predecessors. Its lines are ordered by their sequence. It keeps no file open,
+// so a file that is moved or removed is created again for the next line.
 type series struct {
-	dir, name    string
-	keep         int    // rotated files to keep, in addition to the current one
-	what         string // describes its content in messages
-	log          *slog.Logger
-	maxFileBytes int64
+	key
+	path   string
+	size   atomic.Int64 // limit of all its files
+	newest atomic.Int64 // no line has a higher sequence
 
-	mu    sync.Mutex
-	file  *os.File // nil after a failure: it is opened again
-	bytes int64
-
-	// failing is the error of the last write, or nil. It is atomic so that readers do not wait for a hung disk.
-	failing atomic.Pointer[string]
+	allowance allowance  // guarded by Log.mu
+	mu        sync.Mutex // held while the files are changed
 }
 
-// begin opens the file for the first time. A failure is reported like a failed write, and the next line tries again.
-func (s *series) begin() {
-	if err := s.open(); err != nil {
-		s.fail(err)
-		s.log.Error("the audit log cannot be opened; its lines will be in this log instead",
-			"what", s.what, "error", err)
-	}
-}
-
-func (s *series) open() error {
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(filepath.Join(s.dir, s.name), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
-	if err != nil {
-		return err
-	}
-	info, err := f.Stat()
-	if err == nil {
-		s.file, s.bytes = f, info.Size()
-		err = s.endTornLine()
-	}
-	if err != nil {
-		s.file = nil
-		return errors.Join(err, f.Close())
+// append adds lines, and rotates the file whenever it is full.
+func (s *series) append(lines [][]byte, durable bool) error {
+	for len(lines) > 0 {
+		written, err := s.fill(lines, durable)
+		if lines = lines[written:]; err == nil && len(lines) > 0 {
+			err = s.rotate()
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// endTornLine appends a newline if a crash cut the last line short.
-func (s *series) endTornLine() error {
-	if s.bytes == 0 {
-		return nil
-	}
-	var last [1]byte
-	if _, err := s.file.ReadAt(last[:], s.bytes-1); err != nil || last[0] == '\n' {
-		return err
-	}
-	n, err := s.file.WriteString("\n")
-	s.bytes += int64(n)
-	return err
-}
-
-// write appends one line and makes it durable.
-func (s *series) write(a httpapi.Action) {
-	text, err := json.Marshal(a)
+// fill appends as many lines as the current file has room for. An empty file takes at least one.
+func (s *series) fill(lines [][]byte, durable bool) (written int, err error) {
+	f, err := os.OpenFile(s.path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {
-		s.log.Error("audit line cannot be encoded", "error", err, "route", a.Route, "token", a.Name,
-			"outcome", a.Outcome)
-		return
+		return 0, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.append(append(text, '\n')); err != nil {
-		if s.file != nil {
-			_ = s.file.Close() // it failed already
-			s.file = nil
-		}
-		s.fail(err)
-		s.log.Error("audit line not written; it is here instead", "error", err, "line", string(text))
-		return
-	}
-	s.failing.Store(nil)
-}
-
-func (s *series) fail(err error) {
-	text := err.Error()
-	s.failing.Store(&text)
-}
-
-// gone reports whether the open file was moved or removed.
-func (s *series) gone() bool {
-	named, err := os.Stat(filepath.Join(s.dir, s.name))
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
 	if err != nil {
-		return true
+		return 0, err
 	}
-	open, err := s.file.Stat()
-	return err == nil && !os.SameFile(named, open)
-}
-
-func (s *series) append(line []byte) error {
-	if s.file != nil && s.gone() {
-		_ = s.file.Close() // already synced
-		s.file = nil
-	}
-	if s.file != nil && s.bytes > 0 && s.bytes+int64(len(line)) > s.maxFileBytes {
-		if err := s.rotate(); err != nil {
-			return err
+	var text []byte
+	if last := make([]byte, 1); info.Size() > 0 {
+		if _, err := f.ReadAt(last, info.Size()-1); err != nil || last[0] != '\n' {
+			text = append(text, '\n') // a crash has cut the last line short
 		}
 	}
-	if s.file == nil {
-		if err := s.open(); err != nil {
-			return err
+	for _, line := range lines {
+		if used := info.Size() + int64(len(text)); used > 0 && used+int64(len(line)) > s.size.Load()/seriesFiles {
+			break
 		}
+		text = append(text, line...)
+		written++
 	}
-	n, err := s.file.Write(line)
-	s.bytes += int64(n)
-	if err != nil {
-		return err
+	if _, err = f.Write(text); err == nil && durable {
+		err = f.Sync()
 	}
-	return s.file.Sync()
+	return written, err
 }
 
-// rotate makes room: every file moves up by one, and the oldest is overwritten.
+// rotate moves every file up by one, and overwrites the oldest.
 func (s *series) rotate() error {
-	f := s.file
-	s.file = nil
-	if err := f.Close(); err != nil {
-		return err
-	}
-	name := func(n int) string { return filepath.Join(s.dir, numbered(s.name, n)) }
-	for n := s.keep - 1; n >= 1; n-- {
-		if err := os.Rename(name(n), name(n+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for n := seriesFiles - 2; n >= 0; n-- {
+		if err := os.Rename(numbered(s.path, n), numbered(s.path, n+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return os.Rename(name(0), name(1))
+	return s.trim()
+}
+
+// trim removes the oldest lines of a series that is too large, because its size was lowered or its lines are long. It
+// leaves room for the current file to fill.
+func (s *series) trim() error {
+	room := s.size.Load()
+	for n := range seriesFiles {
+		path, used := numbered(s.path, n), int64(0)
+		if info, err := os.Stat(path); err == nil {
+			used = info.Size()
+		}
+		if used > room {
+			if err := keepEnd(path, room); err != nil {
+				return err
+			}
+		}
+		if n == 0 {
+			used = max(used, room/seriesFiles)
+		}
+		room = max(0, room-used)
+	}
+	return nil
+}
+
+// keepEnd reduces a file to the lines in its last bytes.
+func keepEnd(path string, size int64) error {
+	if size == 0 {
+		return os.Remove(path)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	_, text, _ = bytes.Cut(text[max(0, int64(len(text))-size-1):], []byte("\n"))
+	return atomicfile.Replace(path, text, 0o600)
 }
 
 // numbered is the name of the n-th file of a series, 0 being the newest.
@@ -155,23 +119,4 @@ func numbered(name string, n int) string {
 		return name
 	}
 	return fmt.Sprintf("%s.%d", name, n)
-}
-
-// warnings returns a warning if the last write failed.
-func (s *series) warnings() []string {
-	if why := s.failing.Load(); why != nil {
-		return []string{s.what + " are not written to the audit log, only to this node's own log: " + *why}
-	}
-	return nil
-}
-
-func (s *series) close() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.file == nil {
-		return nil
-	}
-	f := s.file
-	s.file = nil
-	return f.Close()
 }

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 )
 
 // maxLineBytes limits a line. It is large enough for any request, even when escaped.
@@ -21,7 +21,7 @@ type stream struct {
 	at    int      // index of the current file; -1 at the end
 	in    *bufio.Reader
 
-	line httpapi.Action // the next one, if there is more
+	line api.AuditRecord // the next one, if there is more
 	more bool
 
 	unreadable, torn int64
@@ -42,8 +42,7 @@ func (s *stream) add(path string) error {
 		return model.Errorf(model.CodeNotFound, op, "there is no file %s: %w", path, err)
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return model.Errorf(model.CodePermissionDenied, op,
-			"%s is readable only by the node's user; run this command as that user: %w", path, err)
+		return errNotOwner(path, err)
 	}
 	if err != nil {
 		return model.Errorf(model.CodeUnavailable, op, "%s cannot be opened: %w", path, err)
@@ -64,6 +63,11 @@ func (s *stream) add(path string) error {
 	return nil
 }
 
+func errNotOwner(path string, err error) error {
+	return model.Errorf(model.CodePermissionDenied, "read the audit log",
+		"%s is readable only by the node's user; run this command as that user: %w", path, err)
+}
+
 // rewind goes to the first line.
 func (s *stream) rewind() error {
 	s.at, s.unreadable, s.torn = len(s.files), 0, 0
@@ -77,11 +81,7 @@ func (s *stream) older() {
 		return
 	}
 	from := io.NewSectionReader(s.files[s.at].file, 0, s.files[s.at].bytes)
-	if s.in == nil {
-		s.in = bufio.NewReaderSize(from, maxLineBytes)
-	} else {
-		s.in.Reset(from)
-	}
+	s.in = bufio.NewReaderSize(from, int(min(from.Size()+1, maxLineBytes)))
 }
 
 // next reads the next valid line.
@@ -102,7 +102,7 @@ func (s *stream) next() error {
 		ends := errors.Is(err, io.EOF)
 		s.more = false
 		if text = bytes.TrimSpace(text); len(text) > 0 {
-			s.line = httpapi.Action{}
+			s.line = api.AuditRecord{}
 			s.more = json.Unmarshal(text, &s.line) == nil && !s.line.At.IsZero()
 			switch {
 			case s.more:

@@ -44,6 +44,7 @@ type Server struct {
 	Insecure     bool     // listen beyond loopback without authentication and TLS
 	AllowedHosts []string // DNS names under which a node without tokens answers; see Hosts
 	Traces       Traces
+	Audit Audit
 	Access
 }
 
@@ -169,6 +170,10 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseOneOf(&s.LogFormat, v, "text", "json") }},
 	{name: "pprof", usage: "`HOST:PORT` on loopback for profiles under /debug/pprof/ (default: off)",
 		parse: func(s *Server, v string) error { return parsePprof(&s.Pprof, v) }},
+	{name: "audit-collector", parse: parseAuditCollector,
+		usage: "`URL` to which audit records are posted as JSON lines, or stdout (default: off)"},
+	{name: "audit-collector-auth", usage: "`FILE` with the value of the Authorization header for --audit-collector",
+		parse: func(s *Server, v string) error { return parsePath(&s.Audit.AuthFile, v) }},
 	{name: "trace-endpoint", parse: parseTraceEndpoint,
 		usage: "`URL` of an OTLP/HTTP receiver for OpenTelemetry traces, such as http://localhost:4318 (default: off)"},
 	{name: "trace-sample", value: "0.01", parse: parseTraceSample,

@@ -21,6 +21,9 @@ func (f *fortress) managementIsInTheAuditLog() {
 	require.Equal(t, 1, status)
 	text, err := os.ReadFile(filepath.Join(first.Dir(), "audit", "audit.log"))
 	require.NoError(t, err)
+	failed, err := os.ReadFile(filepath.Join(first.Dir(), "audit", "failed.log"))
+	require.NoError(t, err)
+	text = append(text, failed...)
 	for _, line := range []string{
 		`"token":"ops","role":"admin",.*"route":"/api/v1/storage/cluster/scrub",.*"outcome":"done","status":202`,
 		`"token":"prometheus","role":"read-only",.*"route":"/api/v1/storage/cluster/scrub",` +

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"errors"
 	"net"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
-	"tiercel/httpapi"
 	"tiercel/httpapi/s3"
 )
 
@@ -62,27 +60,4 @@ func (s *serving) serveS3() error {
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 		Audit: s.auditS3,
 	}))
-}
-
-// refusedS3 counts and audits a request that failed authentication or authorization.
-func (s *serving) refusedS3(name, method, path, from, code string) {
-	reason := model.CodeUnauthenticated
-	if name != "" && code == "AccessDenied" {
-		reason = model.CodePermissionDenied
-	}
-	s.http.CountRefusal(reason)
-	s.secrets.audit.Refuse(httpapi.Action{
-		At: time.Now().UTC(), Name: name, Remote: from, Method: method, Route: "s3", Subject: path,
-		Outcome: code, Status: 403,
-	})
-}
-
-// auditS3 writes an action of an S3 client to the audit log.
-func (s *serving) auditS3(b s3.Action) {
-	s.secrets.audit.Write(httpapi.Action{
-		At: time.Now().UTC(), RequestID: b.RequestID, Name: b.Who.Name, Role: b.Who.Role, Tenant: b.Tenant,
-		Remote: b.Remote, Method: b.Method, Route: "s3", Detail: b.Operation,
-		Subject: b.Path + "?" + b.Query,
-		Outcome: cmp.Or(string(model.CodeOf(b.Err)), httpapi.Done),
-	})
 }

@@ -130,12 +130,6 @@ func (s *serving) readAgain(what, path, changes string, err error) {
 	s.secrets.audit.Write(a)
 }
 
-// openAudit opens the audit log and starts its writer.
-func (s *serving) openAudit() {
-	s.secrets.audit = audit.Open(s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
-	s.secrets.watches.Go(func() { s.secrets.audit.Run(s.secrets.base, time.Now) })
-}
-
 // guard adds tokens, TLS and auditing to the HTTP configuration.
 func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	cfg.Access = clusterAccess{Directory: s.identity}
@@ -151,13 +145,12 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 }
 
 // closeSecrets ends the watches, then the audit log that they write to.
-func (s *serving) closeSecrets() error {
+func (s *serving) closeSecrets() {
 	if s.secrets.stop != nil {
 		s.secrets.stop()
 		s.secrets.watches.Wait()
 	}
-	if s.secrets.audit == nil {
-		return nil
+	if s.secrets.audit != nil {
+		s.secrets.audit.Close()
 	}
-	return s.secrets.audit.Close()
 }

@@ -73,6 +73,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		s.awaitIdentity(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
+		s.printAudit(stdout)
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
 		s.followKeys()
@@ -289,7 +290,7 @@ func (s *serving) close() error {
 	if s.s3 != nil {
 		_ = s.s3.Close() // as above
 	}
-	errs = append(errs, s.closeSecrets())
+	s.closeSecrets()
 	if s.node != nil {
 		s.indexes.Unthrottle()
 		errs = append(errs, s.node.Stop())

@@ -25,9 +25,7 @@ func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string
 	for _, warning := range log.Warnings() {
 		c.Notef("warning: %s changed %s, but could not write its audit log: %s", subcommand, dir, warning)
 	}
-	if err := log.Close(); err != nil {
-		c.Notef("warning: the audit log of %s: %s", dir, err)
-	}
+	log.Close()
 }
 
 // actedOn calls acted for each directory that a recovery changed, even if the recovery then failed.

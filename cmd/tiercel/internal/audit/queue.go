@@ -1,0 +1,140 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"tiercel/httpapi/api"
+)
+
+// Limits on the data records that wait for the disk. An owner can always queue minQueued, whatever the others do.
+const (
+	minQueued    = 256
+	maxQueued    = 16 << 10
+	maxAllQueued = 64 << 10
+)
+
+// sumEvery is how often Run checks for refusal windows that have ended.
+const sumEvery = 5 * time.Second
+
+// dropped is the outcome of a record that stands for lost ones.
+const dropped = "dropped"
+
+// queue holds what a series gets in the background.
+type queue struct {
+	refusals
+	records []api.AuditRecord
+	lost    api.AuditRecord // counts the dropped records
+}
+
+// queueOf needs l.mu.
+func (l *Log) queueOf(k key) *queue {
+	if l.queues[k] == nil {
+		l.queues[k] = &queue{lost: api.AuditRecord{
+			Name: "node", Affected: k.owner, Route: "record data access", Outcome: dropped,
+		}}
+	}
+	return l.queues[k]
+}
+
+// Refuse records a denied request. It does not wait for the disk, so denied callers cannot pile up requests while the
+// disk hangs.
+func (l *Log) Refuse(a api.AuditRecord) {
+	a.Kind = api.AuditRefusal
+	clean(&a)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if q := l.queueOf(keyOf(&a)); q.note(&a) {
+		l.enqueue(q, a) // at most one for each row of q.refusals
+	}
+}
+
+func (l *Log) queueData(a api.AuditRecord) {
+	clean(&a)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := l.queueOf(keyOf(&a))
+	if len(q.records) >= maxQueued || len(q.records) >= minQueued && l.queued >= maxAllQueued {
+		l.drop(q, &a)
+		return
+	}
+	l.queued++
+	l.enqueue(q, a)
+}
+
+func (l *Log) enqueue(q *queue, a api.AuditRecord) {
+	q.records = append(q.records, a)
+	select {
+	case l.wake <- struct{}{}:
+	default: // it is awake
+	}
+}
+
+// drop counts a lost record, which may itself be a count. It needs l.mu.
+func (l *Log) drop(q *queue, a *api.AuditRecord) {
+	if q.lost.Repeated == 0 || a.At.Before(q.lost.At) {
+		q.lost.At = a.At
+	}
+	l.lostAt = time.Now()
+	q.lost.Until = l.lostAt.UTC()
+	q.lost.Repeated += cmp.Or(a.Repeated, 1)
+}
+
+// Run writes the queued records until ctx ends.
+func (l *Log) Run(ctx context.Context, now func() time.Time) {
+	const gather = 20 * time.Millisecond // so that one write takes many records
+	tick := time.NewTicker(sumEvery)
+	defer tick.Stop()
+	for pause(ctx, gather) {
+		select {
+		case <-ctx.Done():
+		case <-l.wake:
+		case <-tick.C:
+		}
+		l.Flush(now())
+	}
+}
+
+// pause waits, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// Flush writes the queued records, and the sums of windows that have ended.
+func (l *Log) Flush(now time.Time) {
+	l.flush(func(r *refusals) []api.AuditRecord { return r.over(now) })
+}
+
+func (l *Log) flush(sums func(*refusals) []api.AuditRecord) {
+	due := map[key][]api.AuditRecord{}
+	l.mu.Lock()
+	for k, q := range l.queues {
+		due[k], q.records = append(q.records, sums(&q.refusals)...), nil
+		if q.lost.Repeated > 0 {
+			due[k], q.lost.Repeated = append(due[k], q.lost), 0
+		}
+		if len(q.rows) == 0 {
+			delete(l.queues, k)
+		}
+	}
+	shrunk := l.shrunk
+	l.queued, l.shrunk = 0, nil
+	l.mu.Unlock()
+	for k, records := range due {
+		if len(records) > 0 {
+			l.write(l.seriesOf(k), records...)
+		}
+	}
+	for _, s := range shrunk {
+		s.mu.Lock()
+		if err := s.trim(); err != nil {
+			l.log.Warn("old audit records cannot be removed", "error", err)
+		}
+		s.mu.Unlock()
+	}
+}

@@ -1,0 +1,54 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/request"
+)
+
+// Limits on the fields of a record.
+const (
+	maxNameBytes   = 512
+	maxDetailBytes = 4 << 10
+)
+
+// clean masks the secrets of a record and limits its size. A request that was carried out keeps its whole body, so that
+// padding hides nothing.
+func clean(a *api.AuditRecord) {
+	long, body := maxDetailBytes, request.MaxJSONBytes
+	if a.Kind == api.AuditRefusal {
+		long, body = 1<<10, 1<<10
+	}
+	for _, field := range []*string{&a.RequestID, &a.Identity, &a.Method} {
+		*field = request.ForLog(*field, maxNameBytes)
+	}
+	a.Subject, a.Detail = request.ForLog(a.Subject, long), request.ForLog(a.Detail, long)
+	// JSON takes six bytes for a control character.
+	a.Body = request.ForLog(strings.Map(func(r rune) rune { return max(r, ' ') }, strings.ToValidUTF8(a.Body, "?")), body)
+}
+
+// encode returns the line of a record.
+func encode(a *api.AuditRecord) []byte {
+	var line bytes.Buffer
+	out := json.NewEncoder(&line)
+	out.SetEscapeHTML(false)
+	_ = out.Encode(a) // it fails only for a time after the year 9999
+	return line.Bytes()
+}
+
+// decode reads a line. It returns false if the line is damaged.
+func decode(line []byte) (a api.AuditRecord, ok bool) {
+	ok = json.Unmarshal(line, &a) == nil && !a.At.IsZero()
+	if a.Sequence == 0 {
+		a.Sequence = a.At.UnixMicro()
+	}
+	return a, ok
+}
+
+// weight estimates the bytes of a record's line.
+func weight(a *api.AuditRecord) int {
+	return 400 + len(a.Identity) + len(a.Subject) + len(a.Body) + len(a.Detail)
+}

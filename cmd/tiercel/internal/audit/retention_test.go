@@ -1,0 +1,102 @@
+package audit
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/api"
+)
+
+// by returns a record of a tenant's principal.
+func by(tenant, principal, kind string, n int) api.AuditRecord {
+	a := action(n)
+	a.Tenant, a.Principal, a.Kind = tenant, principal, kind
+	return a
+}
+
+func bytesOf(t *testing.T, l *Log, pattern string) (sum int64) {
+	names, _ := filepath.Glob(filepath.Join(l.dir, pattern))
+	for _, name := range names {
+		info, err := os.Stat(name)
+		require.NoError(t, err)
+		sum += info.Size()
+	}
+	return sum
+}
+
+func TestRetention_AFloodPushesOutNoChangeAndNothingOfOthers(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	l.unit = 1 << 10
+	ofOperator := by("", "victim", api.AuditData, 0)
+	ofOperator.Operator, ofOperator.Affected = true, "acme"
+	for _, a := range []api.AuditRecord{
+		ofOperator, by("", "victim", "", 0), by("acme", "victim", "", 0), by("other", "victim", api.AuditData, 0),
+	} {
+		l.Write(a)
+	}
+	for n := range 40 {
+		for _, kind := range []string{api.AuditChange, api.AuditRoutine, api.AuditData, api.AuditRefusal} {
+			a := by("acme", "flood", kind, n)
+			a.Body = strings.Repeat("x", 1700)
+			l.Write(a)
+		}
+	}
+	l.Flush(at(0))
+	kept, _ := read(t, Filter{Principal: "victim"}, 0, []string{l.dir})
+	assert.Len(t, kept, 4)
+	newest, _ := read(t, Filter{Action: "/r/39"}, 0, []string{l.dir})
+	assert.Len(t, newest, 4)
+	for c, size := range classes {
+		assert.LessOrEqual(t, bytesOf(t, l, string(c)+"-acme.*"), size.tenant*l.unit, c)
+	}
+}
+
+func TestRetention_MoreTenantsShareTheSameRoom(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	l.unit = 128
+	const tenants = 2*fullShares + 1
+	for tenant := range tenants {
+		for n := range 40 {
+			l.Write(by(fmt.Sprint("t", tenant), "p", api.AuditData, n))
+		}
+		l.Flush(at(0))
+		require.LessOrEqual(t, bytesOf(t, l, "*"), fullShares*classes[data].tenant*l.unit)
+	}
+	newest, _ := read(t, Filter{Action: "/r/39"}, 0, []string{l.dir})
+	assert.Len(t, newest, tenants)
+}
+
+func TestData_DroppedRecordsAreCountedAndOtherTenantsKeepTheirs(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	l.queued = maxAllQueued
+	for n := range minQueued + 7 {
+		l.Write(by("acme", "p", api.AuditData, n))
+	}
+	l.Write(by("other", "p", api.AuditData, 1))
+	l.Flush(at(0))
+	lost, _ := read(t, Filter{Outcome: dropped}, 0, []string{l.dir})
+	require.Len(t, lost, 1)
+	assert.Equal(t, "acme 7", fmt.Sprint(lost[0].Affected, " ", lost[0].Repeated))
+	assert.Len(t, l.Warnings(), 1)
+}
+
+func TestClean_MasksSecretsAndNothingAfterThem(t *testing.T) {
+	secret := strings.Repeat("S3cr", 11)
+	for _, form := range []string{
+		"tiercel_%s", "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.%s", "X-Amz-Signature=%s", "X-Amz-Security-Token=%s",
+		`"client_secret": "%s`,
+	} {
+		text := fmt.Sprintf(form, secret) + "<rule>"
+		a := api.AuditRecord{RequestID: text, Identity: text, Subject: text, Body: text, Detail: text}
+		clean(&a)
+		assert.NotContains(t, string(encode(&a)), "S3cr")
+		assert.Contains(t, a.Body, "<rule>")
+	}
+}

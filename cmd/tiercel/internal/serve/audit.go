@@ -1,0 +1,51 @@
+package serve
+
+import (
+	"io"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/audit"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/links"
+	"tiercel/messages"
+)
+
+// openAudit opens the audit log, and starts its writer and the delivery to a URL.
+func (s *serving) openAudit() {
+	sec := &s.secrets
+	sec.audit = audit.Open(s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
+	sec.watches.Go(func() { sec.audit.Run(sec.base, time.Now) })
+	if to := s.cfg.Audit; to.Collector != "" && to.Collector != config.Stdout {
+		sec.watches.Go(func() { sec.audit.Deliver(sec.base, audit.ToURL(to.Collector, to.AuthFile)) })
+	}
+}
+
+// printAudit starts the delivery to stdout. It follows the ready line, which scripts expect first.
+func (s *serving) printAudit(stdout io.Writer) {
+	if s.cfg.Audit.Collector == config.Stdout {
+		s.secrets.watches.Go(func() { s.secrets.audit.Deliver(s.secrets.base, audit.ToWriter(stdout)) })
+	}
+}
+
+// refusedS3 counts and audits a request that failed authentication or authorization.
+func (s *serving) refusedS3(who *model.Principal, a httpapi.Action) {
+	reason := model.CodeUnauthenticated
+	if who != nil && a.Outcome == "AccessDenied" {
+		reason = model.CodePermissionDenied
+	}
+	s.http.CountRefusal(reason)
+	s.secrets.audit.Refuse(backend.By(a, who, time.Now()))
+}
+
+func (s *serving) auditS3(who *model.Principal, a httpapi.Action) {
+	s.secrets.audit.Write(backend.By(a, who, time.Now()))
+}
+
+// auditLink records what a link that this node drives does in its own cluster.
+func (s *serving) auditLink(call *messages.LinkCall, answer *messages.LinkAnswer) {
+	by := httpapi.Action{At: time.Now().UTC(), Name: "node", Route: "link"}
+	links.Audit{By: by, Write: s.secrets.audit.Write}.Call(call, answer, nil)
+}

@@ -1,0 +1,72 @@
+package api
+
+import "time"
+
+// The kinds of audit records. Each kind has its own retention.
+const (
+	AuditChange  = "change"  // of access, locks, rules, releases or the cluster
+	AuditRoutine = "routine" // frequent: a write with a lock or an ACL, a session, a dry run, an admin's read
+	AuditData    = "data"    // access to a path that an audit rule covers
+	AuditRefusal = "refusal" // a request that was denied, or that failed without an effect
+)
+
+// AuditRecord is a line of the audit log.
+type AuditRecord struct {
+	// Sequence is the time of writing in Unix microseconds. It is unique on its node.
+	Sequence  int64     `json:"sequence,omitempty"`
+	At        time.Time `json:"at"`
+	Node      string    `json:"node,omitempty"`
+	Kind      string    `json:"kind,omitempty"`
+	RequestID string    `json:"request_id,omitempty"`
+
+	Principal string `json:"principal,omitempty"`
+	// Name is that of the credential: "anybody" without authentication, and empty for an unknown caller.
+	Name     string `json:"token,omitempty"`
+	Role     string `json:"role,omitempty"`
+	Source   string `json:"source,omitempty"`   // where the credential is defined
+	Identity string `json:"identity,omitempty"` // the person or job, as an issuer or a session names it
+	Tenant   string `json:"tenant,omitempty"`   // of the principal; empty: bound to the cluster
+	Operator bool   `json:"operator,omitempty"` // the principal may manage the cluster
+	Remote   string `json:"remote,omitempty"`
+
+	Affected  string `json:"affected_tenant,omitempty"`
+	Method    string `json:"method,omitempty"`
+	Route     string `json:"route"`               // as the API documents it, "s3", or the name of a node's own action
+	Operation string `json:"operation,omitempty"` // of S3
+	Access    string `json:"access,omitempty"`    // of data access: the actions
+	Subject   string `json:"subject,omitempty"`   // path and query
+	Body      string `json:"body,omitempty"`
+	Outcome   string `json:"outcome"` // done, allowed, dropped, or the error code
+	Status    int    `json:"status,omitempty"`
+	Detail    string `json:"detail,omitempty"`
+	// In a summary line, Repeated counts the similar refusals or the dropped records from At to Until.
+	Repeated int64     `json:"repeated,omitempty"`
+	Until    time.Time `json:"until,omitzero"`
+}
+
+// AuditFilter selects records. An empty field matches all.
+type AuditFilter struct {
+	Since     time.Time
+	Action    string // a part of the method, operation, path or body, ignoring case
+	Outcome   string
+	Kind      string
+	Principal string // or the name of a credential, or an identity
+	Tenant    string // of the principal, or the affected one
+}
+
+// MaxAuditRecords is the highest limit of GET /audit.
+const MaxAuditRecords = 1000
+
+// AuditPage is the response to GET /audit. A page may be empty although more follow.
+type AuditPage struct {
+	Records     []AuditRecord `json:"records"` // the newest first
+	NextCursor  string        `json:"next_cursor,omitempty"`
+	Unreachable []string      `json:"unreachable_nodes,omitempty"` // their records are missing
+}
+
+// AuditRules lists the prefixes of a tenant on which data access is recorded.
+type AuditRules struct {
+	Tenant     string  `json:"tenant"`
+	ByOperator []Grant `json:"by_operator"`
+	ByTenant   []Grant `json:"by_tenant"`
+}

@@ -1,0 +1,47 @@
+package httpapi
+
+import (
+	"strings"
+
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/hub"
+	"tiercel/httpapi/request"
+)
+
+// auditKinds classifies the routes below BasePath whose needs do not. Data access is recorded where it is authorized,
+// and only under an audit rule.
+var auditKinds = map[string]string{
+	"PUT /versioning": api.AuditChange, "PUT /lock": api.AuditChange,
+	"PUT /lifecycle": api.AuditChange, "DELETE /lifecycle": api.AuditChange,
+	"PUT /encoding": api.AuditChange, "DELETE /encoding": api.AuditChange,
+	"POST /releases": api.AuditChange, "DELETE /releases": api.AuditChange,
+	"POST /releases/activate": api.AuditChange, "POST /releases/keep": api.AuditChange,
+	"GET /cluster/backup": api.AuditChange,
+
+	"PUT /files/{path:*}": api.AuditData, "DELETE /files/{path:*}": api.AuditData, "POST /download": api.AuditData,
+	"POST /move": api.AuditData, "POST /copy": api.AuditData,
+	"POST /retier": api.AuditData, "POST /rollback": api.AuditData,
+	"POST /releases/staging": api.AuditData, "DELETE /releases/staging": api.AuditData,
+	"POST /releases/leases": api.AuditData, "DELETE /releases/leases": api.AuditData,
+	"POST /uploads": api.AuditData, "PUT /uploads/{id}": api.AuditData, "DELETE /uploads/{id}": api.AuditData,
+	"POST /uploads/{id}/complete": api.AuditData,
+	"POST /batch": api.AuditData, "POST /batch/stat": api.AuditData, "POST /batch/read": api.AuditData,
+	"POST /cluster/link-calls": api.AuditData, // links.Audit finds the changes in a call
+}
+
+// auditKind returns the kind of record that each call of a route gets, or "". A mutating route that is not classified
+// counts as a change, and fails a test.
+func auditKind(method, pattern string, needs request.Need) (kind string, classified bool) {
+	reads := method == "GET" || method == "HEAD" || strings.HasPrefix(pattern, hub.Prefix+"/")
+	switch listed := auditKinds[method+" "+strings.TrimPrefix(pattern, request.BasePath)]; {
+	case listed == api.AuditData:
+		return "", true
+	case listed != "":
+		return listed, true
+	case !reads:
+		return api.AuditChange, needs.Audited
+	case needs.Audited:
+		return api.AuditRoutine, true
+	}
+	return "", true
+}

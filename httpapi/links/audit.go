@@ -1,0 +1,101 @@
+package links
+
+import (
+	"fmt"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/messages"
+)
+
+// Audit records what the calls of a link do in this cluster.
+type Audit struct {
+	By      backend.Action // names the caller
+	Write   func(backend.Action)
+	Watched backend.Watched // may be nil
+}
+
+// Call records a call: changes of the link, releases, files with a lock or an ACL, and watched data access.
+func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed error) {
+	t.By.Outcome = backend.Done
+	if failed != nil {
+		code := render.ClientError(failed).Code
+		t.By.Outcome, t.By.Status = string(code), render.Statuses[code].Code
+		t.change(call)
+		return
+	}
+	t.By.Affected, t.By.Detail = call.Ref.GetTenant(), "link "+parse.Clip(call.Ref.GetName())
+	t.change(call)
+	verdicts, results := answer.GetVerdicts(), answer.GetPieces()
+	for i, e := range call.GetChange().GetOffer().GetEntries() {
+		if i < len(verdicts) && verdicts[i] == byte(messages.LinkVerdict_LINK_DONE) {
+			t.received(e)
+		}
+	}
+	for i, p := range call.GetStore().GetPieces() {
+		if !p.Part && i < len(results) && results[i].GetError() == "" {
+			t.received(p.Entry)
+		}
+	}
+	if e := call.GetFinish(); e != nil {
+		t.received(e)
+	}
+	for _, p := range call.GetFetch().GetPieces() {
+		t.access(model.ActionRead, p.Entry.GetPath())
+	}
+}
+
+// change records a change of this end of the link.
+func (t Audit) change(call *messages.LinkCall) {
+	a, name := t.By, call.Ref.GetName()
+	switch k := call.GetChange().GetKind().(type) {
+	case *messages.ChangeLink_Create:
+		name, a.Detail, a.Body = k.Create.GetScope().GetName(), "adds the link",
+			strings.Join(k.Create.GetScope().GetPrefixes(), " ")
+	case *messages.ChangeLink_Remove:
+		a.Detail = "removes the link"
+	case *messages.ChangeLink_Merge:
+		a.Detail, a.Body = "changes the roles or settings of the link", k.Merge.String()
+	default:
+		return
+	}
+	a.Subject = parse.Clip(name)
+	t.Write(a)
+}
+
+// received records a file, a release or a deletion that has arrived.
+func (t Audit) received(e *messages.LinkEntry) {
+	a, row := t.By, e.GetRow()
+	a.Subject = e.GetPath()
+	switch place, ok := release.Parse(a.Subject); {
+	case ok && place.Kind != release.KindFile:
+		a.Subject, a.Body = place.Directory, "deleted release "+place.Key
+		if e.Release != nil {
+			a.Body = "release " + e.Release.String()
+		}
+	case row.GetLock() != nil || row.GetPublic():
+		a.Kind, a.Body = api.AuditRoutine, fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
+	}
+	if a.Body != "" {
+		t.Write(a)
+	}
+	if e.Present() {
+		t.access(model.ActionWrite, a.Subject)
+	} else {
+		t.access(model.ActionDelete, a.Subject)
+	}
+}
+
+func (t Audit) access(action model.Actions, path string) {
+	if place, ok := release.Parse(path); ok {
+		path = place.Directory + place.Relative
+	}
+	if t.Watched != nil && t.Watched(t.By.Affected, path, false)&action != 0 {
+		t.Write(backend.DataAccess(t.By, action, path, true))
+	}
+}

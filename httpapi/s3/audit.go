@@ -1,0 +1,141 @@
+package s3
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/s3/s3err"
+)
+
+// auditKinds classifies the mutating operations by their action in policies. Data access is recorded where it is
+// authorized, and only under an audit rule.
+var auditKinds = map[string]string{
+	"CreateBucket": api.AuditChange, "DeleteBucket": api.AuditChange,
+	"PutBucketPolicy": api.AuditChange, "DeleteBucketPolicy": api.AuditChange,
+	"PutBucketAcl": api.AuditChange, "PutBucketPublicAccessBlock": api.AuditChange,
+	"PutBucketCORS": api.AuditChange, "PutBucketOwnershipControls": api.AuditChange,
+	"PutEncryptionConfiguration": api.AuditChange, "PutLifecycleConfiguration": api.AuditChange,
+	"PutBucketVersioning": api.AuditChange, "PutBucketObjectLockConfiguration": api.AuditChange,
+	"PutBucketTagging": api.AuditChange,
+	putObjectACL:       api.AuditChange, putRetention: api.AuditChange, putLegalHold: api.AuditChange,
+
+	putObjectTags: api.AuditRoutine, "DeleteObjectTagging": api.AuditRoutine, // policies can depend on tags
+
+	putObject: api.AuditData, deleteObject: api.AuditData, "AbortMultipartUpload": api.AuditData,
+}
+
+// auditKind returns the kind of an operation's records. It returns "" for a mutating operation that is not classified,
+// which counts as a change, and fails a test.
+func (op *operation) auditKind() string {
+	if method, _, _ := strings.Cut(op.route, " "); reads(method) || op.access == preflight {
+		return api.AuditData
+	}
+	kind := auditKinds[op.action]
+	if kind == "" &&
+		slices.ContainsFunc(absentFeatures, func(f absentFeature) bool { return "Put"+f.action == op.action }) {
+		return api.AuditData // it changes nothing
+	}
+	return kind
+}
+
+// maxAuditedBytes is the longest body that one record holds.
+const maxAuditedBytes = int(document)
+
+var indentation = regexp.MustCompile(`[ \t]*[\r\n]\s*`)
+
+// auditRequest records an authorized request if it changes access, locks or rules.
+func (r *request) auditRequest(err error) {
+	kind := r.op.auditKind()
+	if r.Audit == nil || kind == api.AuditData && r.op.action != putObject {
+		return
+	}
+	fields, body := r.auditedFields(), r.document
+	if kind == api.AuditData {
+		if kind, body = api.AuditRoutine, nil; fields == "" {
+			return
+		}
+	}
+	a := r.auditRecord(r.object, err)
+	if a.Kind, a.Detail = cmp.Or(kind, api.AuditChange), fields; isDenial(a.Outcome) {
+		return // report records it
+	}
+	if version := cmp.Or(string(r.http.Response.Header.Peek(headerVersion)), r.version); version != "" {
+		a.Subject += "?version=" + version
+	}
+	// A long document takes several records, so that no rule can hide at its end.
+	for body = indentation.ReplaceAll(body, nil); ; {
+		n := min(len(body), maxAuditedBytes)
+		a.Body, body = string(body[:n]), body[n:]
+		r.Audit(r.Who, a)
+		if len(body) == 0 || a.Status/100 == 4 {
+			return
+		}
+	}
+}
+
+// auditedFields returns the headers of a request that set a lock or open access.
+func (r *request) auditedFields() string {
+	const maxValueBytes = 256 // so that one value cannot displace the others
+	var set []string
+	for _, f := range r.amz {
+		switch f.Name {
+		case fieldACL:
+			if r.op.action == putObject &&
+				slices.Contains([]string{"", "private", "bucket-owner-full-control"}, f.Value) {
+				continue // tools send these defaults with each write
+			}
+		case fieldLockMode, fieldLockUntil, fieldLegalHold, "x-amz-bucket-object-lock-enabled",
+			"x-amz-object-ownership",
+			"x-amz-grant-read", "x-amz-grant-full-control":
+		default:
+			continue
+		}
+		set = append(set, f.Name+"="+f.Value[:min(len(f.Value), maxValueBytes)])
+	}
+	return strings.Join(set, " ")
+}
+
+// auditRecord returns the record of a request about an object, without its caller. It is safe for concurrent use.
+func (r *request) auditRecord(o *object, err error) api.AuditRecord {
+	a := api.AuditRecord{
+		RequestID: r.front.ID(), Remote: r.http.RemoteAddr().String(), Affected: r.Tenant, Method: r.method,
+		Route:   "s3",
+		Subject: "/" + o.bucket, Outcome: "done",
+	}
+	if o.key != "" {
+		a.Subject += "/" + o.key[:min(len(o.key), model.MaxS3KeyBytes)]
+	}
+	if r.op != nil {
+		a.Operation = r.op.name
+	}
+	if err != nil {
+		e := s3err.From(lockError(err))
+		a.Outcome, a.Status = e.Code, e.Status
+	}
+	return a
+}
+
+func isDenial(code string) bool {
+	switch code {
+	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "ExpiredToken",
+		"InvalidToken", "InvalidIdentityToken":
+		return true
+	}
+	return false
+}
+
+// report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.
+func (r *request) report(o *object, err error) *s3err.Error {
+	e := s3err.From(lockError(err))
+	switch {
+	case e.Code == s3err.InternalError.Code && r.ctx.Err() == nil:
+		r.Log.Error("an S3 request failed", "request_id", r.front.ID(), "error", err)
+	case isDenial(e.Code) && r.Refused != nil:
+		r.Refused(r.Who, r.auditRecord(o, err))
+	}
+	return e
+}

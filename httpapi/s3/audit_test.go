@@ -1,0 +1,48 @@
+package s3
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/api"
+)
+
+// takeRecords empties the audit log, and returns the records with a text in their operation or subject.
+func (s *site) takeRecords(text string) (out []api.AuditRecord) {
+	for len(s.audited) > 0 {
+		if a := <-s.audited; strings.Contains(a.Operation+a.Subject, text) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func TestAudit_EveryMutatingOperationIsClassified(t *testing.T) {
+	for _, op := range operations() {
+		assert.NotEmpty(t, op.auditKind(), "add the action of %s to auditKinds", op.name)
+	}
+}
+
+func TestAudit_RecordsWhatHasChanged(t *testing.T) {
+	for _, c := range []struct{ line, body, header, want string }{
+		{"DELETE /pail?publicAccessBlock", "", "a: b", "change DeletePublicAccessBlock"},
+		{"PUT /pail/shut/a?retention", strings.Repeat("\n ", 9000) + "<Retention/>", "a: b",
+			"change PutObjectRetention <Retention/>"},
+		{"PUT /pail/new", "x", withHold, "routine PutObject " + fieldLegalHold + "=ON"},
+		{"POST /pail/new?uploads", "", "x-amz-acl: public-read", "routine CreateMultipartUpload x-amz-acl=public-read"},
+		{"PUT /pail/new", "x", "x-amz-acl: private", ""},
+		{"GET /pail?acl", "", "x-amz-acl: public-read", ""},
+	} {
+		s, got := newSite(t), ""
+		s.takeRecords("")
+		s.send(s.signNow(s.request("", c.line, c.body, c.header), "admin"))
+		for _, a := range s.takeRecords("") {
+			require.Equal(t, "admin default", a.Name+" "+a.Affected)
+			got += a.Kind + " " + a.Operation + " " + a.Body + a.Detail
+		}
+		assert.Equal(t, c.want, strings.TrimSpace(got), c.line)
+	}
+}
