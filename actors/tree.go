@@ -75,6 +75,8 @@ type Options struct {
 	Traffic func() []*messages.RequestCounts
 	// DriveLink runs a session of a link between clusters. Nil: the node drives no links.
 	DriveLink link.Driver
+	// StartCall runs the services that nodes call. Nil: the node has none.
+	StartCall node.StartCall
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// Indexes returns the store of the catalog's index for a new user. Nil: the index is in memory.
@@ -107,7 +109,7 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
 			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
-			Master: t.master,
+			Master: t.master, StartCall: opt.StartCall,
 		})
 	})
 }

@@ -16,13 +16,23 @@ type Child struct {
 	Producer runtime.Producer
 }
 
+// StartCall begins a call of a service without blocking, and passes its result to done.
+type StartCall func(call *messages.CallNode, done func(response []byte, err error))
+
+// callEnded is the result of a call.
+type callEnded struct {
+	to    *actor.PID
+	reply *messages.CallNodeReply
+}
+
 // Config configures the node actor.
 type Config struct {
 	// Member decides whether this node may take part. It runs alone at first.
 	Member   Child
 	Children []Child // started in this order once the node is admitted
 	// Master makes the tree of one epoch.
-	Master func(term uint64, election *messages.Election) runtime.Producer
+	Master    func(term uint64, election *messages.Election) runtime.Producer
+	StartCall StartCall // may be nil
 }
 
 // Node is the actor.
@@ -56,9 +66,25 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		ctx.Reply(&messages.DescribeActorsReply{
 			Header: messages.ReplyHeader(m.Header), Actors: running[:min(len(running), maxDescribed)],
 		})
+	case *messages.CallNode:
+		n.onCall(ctx, m)
+	case callEnded:
+		ctx.Send(m.to, m.reply)
 	case *actor.Terminated:
 		n.onTerminated(ctx, m)
 	}
+}
+
+func (n *Node) onCall(ctx *runtime.Context, m *messages.CallNode) {
+	if n.cfg.StartCall == nil {
+		return
+	}
+	from, deliver := ctx.Sender(), ctx.Callback()
+	n.cfg.StartCall(m, func(response []byte, err error) {
+		deliver(callEnded{from, &messages.CallNodeReply{
+			Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Response: response,
+		}}, nil)
+	})
 }
 
 // onAdmitted starts the other children. It ignores the repeated Admitted of a restarted member actor.

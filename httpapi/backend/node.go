@@ -21,6 +21,7 @@ type Access interface {
 	Table(now time.Time) (*access.Table, error)
 	Refresh(ctx context.Context) (*access.Table, error)
 	Change(ctx context.Context, change *messages.ChangeAccess) error
+	Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error)
 }
 
 // Links is what httpapi needs for links between clusters. Package internal/links describes the methods.

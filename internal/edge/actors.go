@@ -29,3 +29,19 @@ func (c *Client) Actors(ctx context.Context, nodes []string) [][]*messages.Actor
 	asking.Wait()
 	return out
 }
+
+// CallNode calls a service of any node (internal/services), at most once. It waits for one step's time.
+func (c *Client) CallNode(ctx context.Context, node model.NodeID, service string, request []byte) ([]byte, error) {
+	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Root(node), &messages.CallNode{
+		Header:  &messages.Header{Origin: c.cfg.Node, BudgetMs: c.cfg.StepTimeout.Milliseconds()},
+		Service: service, Request: request,
+	})
+	if err != nil {
+		return nil, err
+	}
+	r, ok := reply.(*messages.CallNodeReply)
+	if !ok {
+		return nil, model.Errorf(model.CodeInternal, "call a node", "%s answered with %T", node, reply)
+	}
+	return r.Response, r.Error.Err("call " + service)
+}

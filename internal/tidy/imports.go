@@ -106,7 +106,7 @@ var layers = []layer{
 		dir: "cmd", may: []string{
 			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
 			"internal/metrics", "internal/traces", "internal/edge", "internal/links", "internal/recovery", "cmd",
-			"internal/keyring", "internal/identity",
+			"internal/keyring", "internal/identity", "internal/sealing", "internal/services",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
@@ -117,6 +117,8 @@ var layers = []layer{
 		never: frameless},
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
+	{dir: "internal/services", may: []string{"cluster/model", "messages"}},
+	{dir: "internal/sealing", may: []string{"cluster", "messages", "internal/services"}},
 	{dir: "internal/identity", may: []string{"cluster", "messages"}, tests: []string{"store/kv"}},
 	{dir: "internal/version"},
 	{dir: "internal/keyring", may: []string{"cluster", "messages"}, outside: anyModule},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -267,4 +268,14 @@ func (l *Live) Nodes() func() *tls.Config {
 			ClientCAs: now.roots, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: verifyNode,
 		}
 	}
+}
+
+// NodeOf returns the node to which a certificate is bound, or "" if any node may use it.
+func NodeOf(leaf *x509.Certificate) model.NodeID {
+	for _, uri := range leaf.URIs {
+		if id, found := strings.CutPrefix(uri.String(), NodeURI+"/"); found {
+			return model.NodeID(id)
+		}
+	}
+	return ""
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 
 	"tiercel/internal/identity"
+	"tiercel/internal/sealing"
 )
 
 // clusterAccess implements backend.Access.
 type clusterAccess struct {
 	*identity.Directory
+	*sealing.Sealer
 }
 
 // authenticates reports whether clients need credentials.

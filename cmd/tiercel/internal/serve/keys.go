@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,7 +114,7 @@ func (s *serving) Rewrite(ctx context.Context, cursor string) (step api.RewriteS
 		step.Skipped = append(step.Skipped, api.SkippedFile{Tenant: f.Tenant, Path: f.Path, Reason: f.Err.Error()})
 	}
 	if err == nil && done.Next == "" {
-		err = s.secrets.keys.RetireUnused(ctx)
+		err = cmp.Or(s.sealer.Rewrap(ctx), s.secrets.keys.RetireUnused(ctx))
 	}
 	return step, err
 }

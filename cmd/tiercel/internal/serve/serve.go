@@ -26,6 +26,8 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/internal/edge"
 	"tiercel/internal/identity"
+	"tiercel/internal/sealing"
+	"tiercel/internal/services"
 	"tiercel/internal/version"
 	"tiercel/messages"
 	"tiercel/store/kv/lsm"
@@ -120,6 +122,8 @@ type serving struct {
 	node     *live.Node
 	client   *edge.Client
 	identity *identity.Directory
+	services *services.Registry
+	sealer   *sealing.Sealer
 	licence  licence
 	registry *prometheus.Registry
 	memory   memory
@@ -205,6 +209,9 @@ func (s *serving) open(ctx context.Context) error {
 	})
 	s.secrets.keys.Cluster = s.client
 	s.openIdentity()
+	if err := s.openSealing(); err != nil {
+		return err
+	}
 	s.registerMetrics()
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
@@ -246,7 +253,7 @@ func (s *serving) options() actors.Options {
 	opt.CapacityBytes = uint64(s.cfg.Capacity)
 	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
-	opt.DefaultBudget = stepTimeout
+	opt.DefaultBudget, opt.StartCall = stepTimeout, s.services.Start
 	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
 	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{

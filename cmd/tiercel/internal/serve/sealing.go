@@ -1,0 +1,42 @@
+package serve
+
+import (
+	"time"
+
+	"tiercel/internal/sealing"
+	"tiercel/internal/services"
+)
+
+const (
+	maintainSealingEvery = 2 * time.Second
+	maintainSealingRetry = 5 * time.Second
+)
+
+// openSealing creates the node's services and its sealer, and keeps the sealing keys current.
+func (s *serving) openSealing() (err error) {
+	ctx := s.secrets.base
+	s.services = services.New(ctx, s.node.Node(), s.client.Cluster)
+	s.sealer, err = sealing.New(sealing.Config{
+		DataDir: s.cfg.DataDir, Keyring: s.secrets.keys, Rows: s.identity, Cluster: s.client,
+	})
+	if err != nil {
+		return err
+	}
+	s.sealer.Register(s.services)
+	s.identity.Unseal = s.sealer.Unseal
+	first := s.identity.Changed()
+	s.secrets.watches.Go(func() {
+		select {
+		case <-first:
+		case <-ctx.Done():
+		}
+		for pause := time.Duration(0); sleep(ctx, pause); {
+			pause = maintainSealingEvery
+			if err := s.sealer.Maintain(ctx, time.Now(), s.node.MasterTerm() != 0); err != nil {
+				s.log.Debug("cannot update the sealing keys", "error", err)
+				pause = maintainSealingRetry
+			}
+		}
+	})
+	return nil
+}

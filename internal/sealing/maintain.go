@@ -1,0 +1,200 @@
+package sealing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/messages"
+)
+
+const (
+	// keepUnused is how long a key outlives its last use. It far exceeds the time from a Seal to the commit of its row.
+	keepUnused = 10 * time.Minute
+	resealRows = 64 // in one change
+)
+
+// Maintain fetches missing keys, and removes those that the node no longer needs. On the master's node it also wraps
+// keys, finishes rotations and deletes unused keys. One goroutine calls it, every few seconds.
+func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error {
+	table, err := s.cfg.Rows.Table(now)
+	if err != nil {
+		s.unusedSince = nil
+		return err
+	}
+	var problems []error
+	var warnings []*messages.Warning
+	unused, due := map[uint64]time.Time{}, false
+	expired := func(id uint64) bool {
+		if unused[id] = s.unusedSince[id]; unused[id].IsZero() {
+			unused[id] = now
+		}
+		return now.Sub(unused[id]) >= keepUnused
+	}
+	for _, row := range keyRows(table) {
+		replaced := row != newest(table)
+		if replaced && len(sealedBy(table, row.Id)) == 0 {
+			if master && expired(row.Id) {
+				problems = append(problems,
+					s.cfg.Rows.Change(ctx, &messages.ChangeAccess{Delete: []*messages.AccessRow{row}}))
+			}
+		} else if _, err := s.obtain(ctx, row); err != nil {
+			problems, warnings = append(problems, err), append(warnings, lacks(table, row, err)...)
+		} else if replaced {
+			due = true
+		}
+	}
+	for id := range s.file.all() {
+		if row := table.ByID(id); row == nil && expired(id) || s.unwraps(row) {
+			problems = append(problems, s.file.remove(id))
+		}
+	}
+	s.unusedSince = unused
+	s.warnings.Store(&warnings)
+	if master {
+		problems = append(problems, s.rewrap(ctx, table))
+	}
+	if master && due {
+		_, err := s.reseal(ctx)
+		problems = append(problems, err)
+	}
+	return errors.Join(problems...)
+}
+
+func (s *Sealer) unwraps(row *messages.AccessRow) bool {
+	if wrapperOf(row) == 0 {
+		return false
+	}
+	_, err := unwrap(s.cfg.Keyring, row)
+	return err == nil
+}
+
+// lacks warns of a missing key, if rows need it.
+func lacks(table *access.Table, row *messages.AccessRow, cause error) []*messages.Warning {
+	rows := sealedBy(table, row.Id)
+	if len(rows) == 0 {
+		return nil
+	}
+	var names []string
+	for _, r := range rows[:min(len(rows), 8)] {
+		names = append(names, describe(r))
+	}
+	text := fmt.Sprintf("this node cannot decrypt %s without the sealing key %s: %v",
+		warning.NamedOf(names, len(rows)), row.Name, cause)
+	if errors.Is(cause, errLost) {
+		text += ". Replace them, or restart one node with a copy of " + FileName + " in its data directory"
+	}
+	return warning.KeyMissing.Each(text)
+}
+
+func describe(row *messages.AccessRow) string {
+	return access.KindName(row) + " " + path.Join(row.Tenant, row.Name)
+}
+
+// Warnings returns the warnings of the last Maintain.
+func (s *Sealer) Warnings() []*messages.Warning { return *s.warnings.Load() }
+
+// Rewrap wraps the keys with the active version of the keyring, so that older versions can be retired.
+func (s *Sealer) Rewrap(ctx context.Context) error {
+	return s.retry(ctx, func(table *access.Table) error { return s.rewrap(ctx, table) })
+}
+
+func (s *Sealer) rewrap(ctx context.Context, table *access.Table) error {
+	change := &messages.ChangeAccess{}
+	for _, row := range keyRows(table) {
+		k, missing := s.held(row)
+		if missing != nil {
+			continue
+		}
+		wrapper, err := s.wrapper(ctx)
+		if err != nil {
+			return err
+		}
+		if wrapper.ID != 0 && wrapper.ID != wrapperOf(row) {
+			row = proto.CloneOf(row)
+			row.Kind = k.row(wrapper)
+			change.Put = append(change.Put, row)
+		}
+	}
+	if len(change.Put) == 0 {
+		return nil
+	}
+	return s.cfg.Rows.Change(ctx, change)
+}
+
+// Rotation is the result of Rotate.
+type Rotation struct {
+	Key        string // the name of the new key
+	Wrapped    bool
+	Sealed     int // rows that have the new key
+	Unreadable int // rows whose key this node lacks
+}
+
+// Rotate replaces the key and reseals the rows. All other sealed values end. If it is interrupted, Maintain finishes
+// it.
+func (s *Sealer) Rotate(ctx context.Context) (Rotation, error) {
+	if _, err := s.current(ctx, true); err != nil {
+		return Rotation{}, err
+	}
+	return s.reseal(ctx)
+}
+
+func (s *Sealer) reseal(ctx context.Context) (Rotation, error) {
+	k, err := s.current(ctx, false)
+	if err != nil {
+		return Rotation{}, err
+	}
+	var done Rotation
+	for rows := range slices.Chunk(sealedRows(s.cfg.Rows.Last()), resealRows) {
+		var batch Rotation
+		if err := s.retry(ctx, func(table *access.Table) (err error) {
+			batch, err = s.resealBatch(ctx, table, k, rows)
+			return err
+		}); err != nil {
+			return done, err
+		}
+		done.Sealed, done.Unreadable = done.Sealed+batch.Sealed, done.Unreadable+batch.Unreadable
+	}
+	row := s.cfg.Rows.Last().ByID(k.id())
+	done.Key, done.Wrapped = row.GetName(), wrapperOf(row) != 0
+	return done, nil
+}
+
+func (s *Sealer) resealBatch(
+	ctx context.Context, table *access.Table, k key, rows []*messages.AccessRow,
+) (done Rotation, err error) {
+	id := k.id()
+	if newest(table).GetId() != id {
+		return done, model.Errorf(model.CodeUnavailable, "reseal", "another rotation has begun, and continues this one")
+	}
+	change := &messages.ChangeAccess{Require: []*messages.AccessRow{newest(table)}}
+	for _, listed := range rows {
+		row := proto.CloneOf(table.ByID(listed.Id))
+		if row == nil {
+			continue
+		}
+		purpose, sealed := secretOf(row)
+		plain, err := s.open(table, purpose, *sealed)
+		if err != nil {
+			done.Unreadable++
+			continue
+		}
+		done.Sealed++
+		if idOf(*sealed) != id {
+			*sealed = k.seal(purpose, plain)
+			change.Put = append(change.Put, row)
+		}
+	}
+	if len(change.Put) == 0 {
+		return done, nil
+	}
+	return done, s.cfg.Rows.Change(ctx, change)
+}

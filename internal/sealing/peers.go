@@ -1,0 +1,173 @@
+package sealing
+
+import (
+	"context"
+	"encoding/binary"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/services"
+	"tiercel/messages"
+)
+
+// The request of both services is the id of a key.
+const (
+	getService  = "sealing.get"  // returns the key, or nothing if the node lacks it
+	holdService = "sealing.hold" // returns once the node has the key on disk
+)
+
+const (
+	callTimeout = 5 * time.Second
+	maxOthers   = 24 // nodes that are called besides the voters
+	// recentFor is the age up to which a key may be unknown to nodes that are in contact with the cluster.
+	recentFor = 10 * time.Second
+)
+
+var errLost error = model.Errorf(model.CodeUnavailable, "fetch the sealing key",
+	"no reachable node has it, as after a restore without a keyring")
+
+// Register offers the keys to the other nodes.
+func (s *Sealer) Register(r *services.Registry) {
+	r.Register(getService, s.serveGet)
+	r.Register(holdService, s.serveHold)
+}
+
+func (s *Sealer) serveGet(ctx context.Context, from model.NodeID, request []byte) ([]byte, error) {
+	status, err := s.status(ctx) // the registry accepts a stale status, which may lack a removal
+	if err == nil {
+		err = services.CheckMember(status, from)
+	}
+	if k, found := s.file.all()[idOf(request)]; found && err == nil {
+		return k[:], nil
+	}
+	return nil, err
+}
+
+func (s *Sealer) serveHold(ctx context.Context, from model.NodeID, request []byte) ([]byte, error) {
+	table, err := s.cfg.Rows.Refresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	row := table.ByID(idOf(request))
+	if row.GetSealingKey() == nil {
+		return nil, errInvalid
+	}
+	_, err = s.obtain(ctx, row, string(from))
+	return nil, err
+}
+
+// status returns a quorum-checked status.
+func (s *Sealer) status(ctx context.Context) (*messages.ClusterStatusReply, error) {
+	status, err := s.cfg.Cluster.Cluster(ctx)
+	if status.GetUnchecked() {
+		return nil, model.Errorf(model.CodeUnavailable, "share the sealing key", "there is no master; try again")
+	}
+	return status, err
+}
+
+// peers returns the voters, and a random sample of the other reachable nodes.
+func (s *Sealer) peers(ctx context.Context) (voters, others []string, err error) {
+	status, err := s.status(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	voters = services.Voters(status)
+	for _, i := range rand.Perm(len(status.Workers)) {
+		if node := status.WorkerNodes[i]; len(others) < maxOthers && !slices.Contains(voters, node) &&
+			status.Workers[i].State < messages.WorkerState_UNREACHABLE {
+			others = append(others, node)
+		}
+	}
+	return voters, others, nil
+}
+
+// call calls nodes concurrently, and yields the successful responses as they arrive.
+func (s *Sealer) call(ctx context.Context, nodes []string, service string, id uint64) iter.Seq2[string, []byte] {
+	type result struct {
+		node     string
+		response []byte
+		err      error
+	}
+	return func(yield func(string, []byte) bool) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		request, results := binary.BigEndian.AppendUint64(nil, id), make(chan result, len(nodes))
+		for _, node := range nodes {
+			go func() {
+				response, err := s.cfg.Cluster.CallNode(ctx, model.NodeID(node), service, request)
+				results <- result{node, response, err}
+			}()
+		}
+		for range nodes {
+			if r := <-results; r.err == nil && !yield(r.node, r.response) {
+				return
+			}
+		}
+	}
+}
+
+// obtain returns a key, after fetching it if necessary. It asks the holders first. It returns errLost if no node sends
+// it and a majority of the voters lacks it.
+func (s *Sealer) obtain(ctx context.Context, row *messages.AccessRow, holders ...string) (key, error) {
+	k, missing := s.held(row)
+	if missing == nil || wrapperOf(row) != 0 {
+		return k, missing
+	}
+	voters, others, err := s.peers(ctx)
+	if err != nil {
+		return k, err
+	}
+	lacking := map[string]bool{}
+	for _, nodes := range [][]string{holders, voters, others} {
+		for node, secret := range s.call(ctx, nodes, getService, row.Id) {
+			if k, err := verified(row, secret); err == nil {
+				return k, s.file.add(k)
+			}
+			if slices.Contains(voters, node) {
+				lacking[node] = true
+			}
+		}
+	}
+	if len(lacking) <= len(voters)/2 {
+		return k, missing
+	}
+	// The others also lack the file if a keyring has wrapped the key meanwhile.
+	table, err := s.cfg.Rows.Refresh(ctx)
+	if err != nil {
+		return k, err
+	}
+	if now := table.ByID(row.Id); wrapperOf(now) != 0 {
+		return s.held(now)
+	}
+	return k, errLost
+}
+
+// spread returns once a key is as durable as the log. For a recent key it also waits for the other nodes, so that the
+// first secret works on them at once.
+func (s *Sealer) spread(ctx context.Context, row *messages.AccessRow) error {
+	voters, others, err := s.peers(ctx)
+	if err != nil {
+		return err
+	}
+	recent, needed := time.Since(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor, len(voters)/2+1
+	if wrapperOf(row) != 0 {
+		needed = 0
+	}
+	for node := range s.call(ctx, slices.Concat(voters, others), holdService, row.Id) {
+		if slices.Contains(voters, node) {
+			needed--
+		}
+		if needed <= 0 && !recent {
+			break
+		}
+	}
+	if needed > 0 {
+		return model.Errorf(model.CodeUnavailable, "seal",
+			"a majority of the voters has not stored the sealing key yet; try again, or see 'tiercel status'")
+	}
+	s.durable.Store(row.Id)
+	return nil
+}
