@@ -60,7 +60,7 @@ var allowed = map[string]string{
 
 	"GET /api/v1/storage/cluster/actors": "RWA",
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
-	"GET /api/v1/storage/whoami": "rwaRWA",
+	"GET /api/v1/storage/whoami": "rwaRWAlL",
 	"GET /api/v1/storage/nodes":  "rwaRWA",
 
 	"GET /api/v1/storage/cluster/status": "RWA", "GET /api/v1/storage/cluster/workers": "RWA",
@@ -171,7 +171,7 @@ func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 var saidNeeds = map[string][2]string{
 	"-rwaRWA": {}, "rwaRWA": {"read-only"}, "waWA": {"read-write"}, "RWA": {"read-only", "cluster"},
 	"A":   {"admin", "cluster"},
-	"lLA": {"link"},
+	"lLA": {"link"}, "rwaRWAlL": {"read-only"},
 }
 
 func TestAccess_TheDocumentSaysWhoMayDoWhat(t *testing.T) {

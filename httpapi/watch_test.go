@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/history"
+	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/render"
@@ -57,7 +58,8 @@ func TestHistory_CountsRequestsAboutFilesAndNoOthers(t *testing.T) {
 	w.put("/a", make([]byte, 100_000))
 	w.get("/a")
 	w.get("/gone")
-	assert.Equal(t, api.Identity{Name: "anybody", Role: "admin"}, answerAt[api.Identity](t, w, "/whoami"))
+	all := []api.Grant{{Prefix: "/", Actions: model.AllActions.Names()}}
+	assert.Equal(t, api.Identity{Name: "anybody", Role: "admin", Grants: all}, answerAt[api.Identity](t, w, "/whoami"))
 	w.gw.history.Add(&messages.HistoryPoint{AtUnixMs: 10_000, CoveredMs: 10_000, Traffic: w.server.TakeTraffic()})
 	p := answerAt[api.History](t, w, "/cluster/history?range=hour").Points[0]
 	assert.Equal(t, []float64{0.1, 0.2}, []float64{p.REST.Writes.PerSecond, p.REST.Reads.PerSecond})

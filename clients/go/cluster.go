@@ -27,9 +27,15 @@ func (c *Client) History(ctx context.Context, span string) (api.History, error) 
 	return get[api.History](ctx, c, "history", "/cluster/history", given("range", span))
 }
 
-// WhoAmI returns name, role, tenant and expiry of the client's token.
+// WhoAmI returns the principal, grants and expiry of the client's token.
 func (c *Client) WhoAmI(ctx context.Context) (api.Identity, error) {
 	return get[api.Identity](ctx, c, "whoami", "/whoami", nil)
+}
+
+// Can is WhoAmI with a Decision on actions, which are separated by commas. A path that ends with a slash stands for all
+// files below it.
+func (c *Client) Can(ctx context.Context, actions, path string) (api.Identity, error) {
+	return get[api.Identity](ctx, c, "whoami", "/whoami", url.Values{"can": {actions}, "path": {path}})
 }
 
 // Workers returns all workers of the cluster, without their volumes.

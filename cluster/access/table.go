@@ -43,6 +43,9 @@ func (e *Entry) Check() (problems []error) {
 	if !e.Role.Valid() && (e.Role != "" || len(e.Grants) == 0) {
 		add("role: %q is not one of read-only, read-write, admin, metrics and link", e.Role)
 	}
+	if err := CheckGrants(e.Grants); err != nil {
+		add("grants: %w", err)
+	}
 	switch {
 	case e.Tenant != "" && e.Cluster:
 		add("give either a tenant or \"cluster: true\", not both")

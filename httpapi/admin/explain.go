@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -56,6 +57,13 @@ func ExplainPlacement(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	scope := access.File
+	if req.path == "" {
+		scope = access.Somewhere
+	}
+	if err := c.Authorize(access.Read, scope, req.path); err != nil {
+		return err
+	}
 	if req.from, err = resolve(c, req.from); err != nil {
 		return err
 	}
@@ -93,13 +101,13 @@ func ExplainPlacement(c *request.Call) error {
 			return err
 		}
 	}
-	if c.Who != nil && !c.Who.Cluster() {
+	if !access.Holds(c.Who, model.ActionMonitor) {
 		hideSums(out)
 	}
 	return c.AnswerValue(out)
 }
 
-// hideSums removes what a token of one tenant may not see: how full and how busy workers and volumes are. That is the
+// hideSums removes what needs the action monitor: how full and how busy workers and volumes are. That is the
 // sum over all tenants, from which the work of another one could be derived.
 func hideSums(a *api.Explanation) {
 	a.Workers, a.OpenVolumes = []api.ScoredWorker{}, []api.PlacedVolume{}

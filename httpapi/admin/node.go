@@ -1,6 +1,10 @@
 package admin
 
 import (
+	"cmp"
+	"strings"
+
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/request"
@@ -56,9 +60,20 @@ func InitCluster(c *request.Call) error {
 	return c.AnswerValue(result)
 }
 
-// Whoami answers GET /whoami.
-func Whoami(c *request.Call) error {
-	a := api.Identity{Authenticated: c.Env.Config.Tokens != nil, Name: c.Who.Name, Role: string(c.Who.Role)}
+// Whoami answers GET /whoami?can=&path=.
+func Whoami(c *request.Call) (err error) {
+	a := api.Identity{
+		Authenticated: c.Env.Config.Tokens != nil, Name: c.Who.Name, Role: string(c.Who.Role), Grants: []api.Grant{},
+		Source: string(c.Who.Source), Credential: c.Who.Credential, Subject: c.Who.Subject,
+	}
+	for _, g := range access.Rights(c.Who) {
+		a.Grants = append(a.Grants, api.Grant{Prefix: g.Prefix, Actions: g.Actions.Names()})
+	}
+	if len(c.Params) > 0 {
+		if a.Decision, err = explainAccess(c); err != nil {
+			return err
+		}
+	}
 	if !c.Who.Cluster() {
 		a.Tenant = &c.Who.Tenant
 	}
@@ -66,4 +81,18 @@ func Whoami(c *request.Call) error {
 		a.ExpiresAt = timeOf(c.Who.Expires.UnixMilli())
 	}
 	return c.AnswerValue(a)
+}
+
+// explainAccess decides the actions of ?can on ?path. A path that ends with a slash stands for all files below it.
+func explainAccess(c *request.Call) (*api.Decision, error) {
+	path := cmp.Or(c.Params["path"], "/")
+	actions, err := model.ParseActions(strings.Split(c.Params["can"], ",")...)
+	if err := cmp.Or(err, model.CheckStoredPrefix(path), c.ResolveTenant()); err != nil {
+		return nil, err
+	}
+	r, d, err := c.Decide(access.Typical(actions), access.ScopeOf(path), path)
+	if err != nil {
+		return nil, err
+	}
+	return &api.Decision{Allowed: d.Allowed, Reason: d.Reason(&r)}, nil
 }

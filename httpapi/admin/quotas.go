@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -32,7 +33,7 @@ func newQuota(q *messages.QuotaInfo) api.Quota {
 const MaxQuotasLimit = 1000
 
 // ListQuotas answers GET /quotas: every tenant that has files or a limit, a page at a
-// time, by name; ?tenant= only that one. A token of a tenant is shown that tenant.
+// time, by name; ?tenant= only that one. Without the action monitor, a caller is shown its own tenant.
 func ListQuotas(c *request.Call) (err error) {
 	tenant := c.Params["tenant"]
 	if tenant != "" {
@@ -40,7 +41,7 @@ func ListQuotas(c *request.Call) (err error) {
 			return err
 		}
 	}
-	if !c.Who.Cluster() { // a tenant's token must not learn whether other tenants exist
+	if !access.Holds(c.Who, model.ActionMonitor) { // it must not learn whether other tenants exist
 		if tenant, err = c.Who.TenantFor(tenant); err != nil {
 			return c.Refuse(err, "not_found")
 		}

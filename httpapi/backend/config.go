@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/httpapi/admission"
 	"tiercel/messages"
 )
@@ -35,6 +37,8 @@ type Config struct {
 	TokensReady func() error
 	// Access has the principals and credentials of the cluster.
 	Access Access
+	// Policies has the bucket policies, which can also deny requests of this interface. nil: there are none.
+	Policies Policies
 	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.
 	Hosts admission.Hosts
 	// TLS configures TLS for all connections; nil means plain TCP.
@@ -158,4 +162,10 @@ func orInt[T ~int | ~int64](field *T, standard T) {
 	if *field <= 0 {
 		*field = standard
 	}
+}
+
+// Policies has the policies of buckets.
+type Policies interface {
+	// All returns those of a tenant, by bucket. The map is never modified. Each request about files calls it once.
+	All(ctx context.Context, tenant string) (map[string]*policy.Policy, error)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
@@ -61,10 +62,14 @@ func Post(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	ctx := c.Within(files.PutTime(c, req.size))
 	b, part := c.OpenBody(req.size), credit.For(req.size)
 	a := &batchAnswer{id: append([]byte(nil), c.RequestID...), spool: newSpool(c, part), onlyFailures: req.onlyFailures}
 	in := &batchBody{body: b, batch: req, answer: a, memory: c.Share(part)}
+	in.authorize = func(path string) error { return c.Authorize(access.Write, access.File, path) }
 	defer in.memory.Close()
 	if err = in.open(); err == nil {
 		err = c.Env.Gateway.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
@@ -154,6 +159,8 @@ type batchBody struct {
 	from    io.Reader                  // that in reads
 	items   int                        // decoded so far
 	paths   map[[sha256.Size]byte]bool // hashes of their paths, if the batch has an idempotency key
+
+	authorize func(path string) error
 }
 
 // open prepares the decoder.
@@ -187,6 +194,9 @@ func (b *batchBody) next() (*model.BatchItem, error) {
 		return nil, b.answer.spool.lost
 	}
 	it, err := b.decoder.next()
+	if err == nil && it.Err == nil {
+		it.Err = b.authorize(it.Path)
+	}
 	if err == nil && b.batch.key != "" {
 		err = b.keyItem(it)
 	}

@@ -29,7 +29,7 @@ func readBatchOptions(c *request.Call, q map[string]string, req *batchRequest) e
 		return err
 	}
 	if key != "" {
-		sum := sha256.Sum256([]byte(key))
+		sum := sha256.Sum256([]byte(c.OwnKey(key)))
 		req.key = model.BatchKeyMark + base64.RawStdEncoding.EncodeToString(sum[:16])
 	}
 	if c.Headers.Checksum != nil {

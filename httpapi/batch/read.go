@@ -14,6 +14,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/files"
@@ -53,6 +54,9 @@ func Read(c *request.Call) error {
 	st.base, st.sharedBase = c.BaseContext(), c.WithSpan(c.Env.Base)
 	st.ranges = ranges
 	if err == nil {
+		st.denied, err = deniedAmong(c, paths)
+	}
+	if err == nil {
 		err = st.lookAhead()
 	}
 	if err == nil {
@@ -74,6 +78,18 @@ func Read(c *request.Call) error {
 	c.Streaming = true
 	c.HTTP.Response.SetBodyStream(st, -1)
 	return nil
+}
+
+// errDenied is the error of all entries that the caller may not read.
+var errDenied = access.Denied(model.ActionRead, "you may not read this file; 'tiercel whoami --can read PATH' says why")
+
+// deniedAmong decides each path in advance, because the response outlives the call.
+func deniedAmong(c *request.Call, paths []string) ([]bool, error) {
+	denied := make([]bool, len(paths))
+	for i, path := range paths {
+		denied[i] = c.Authorize(access.Read, access.File, path) != nil
+	}
+	return denied, c.DecideEach()
 }
 
 // readPaths reads the body: {"paths":[…]}.
@@ -133,6 +149,7 @@ type tarStream struct {
 	s      *request.Env
 	tenant string
 	paths  []string         // not looked up yet
+	denied []bool           // for each of paths
 	ranges []api.BatchRange // of the entries to come; the last one holds for all that follow
 	ahead  []foundRow       // looked up
 	lost   error            // why the catalog does not answer any more
@@ -177,6 +194,10 @@ func (st *tarStream) lookAhead() error {
 	defer cancel()
 	for i, path := range st.paths[:n] {
 		st.ahead[i].path = path
+		if st.denied[i] {
+			st.ahead[i].err = errDenied
+			continue
+		}
 		if st.ahead[i].err = st.lost; st.lost != nil {
 			continue
 		}
@@ -186,7 +207,7 @@ func (st *tarStream) lookAhead() error {
 		})
 	}
 	asked.Wait()
-	st.paths = st.paths[n:]
+	st.paths, st.denied = st.paths[n:], st.denied[n:]
 	for _, f := range st.ahead {
 		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {
 			return nil

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -21,7 +22,7 @@ import (
 )
 
 // Stat answers POST /batch/stat. Clients leave out writes because of its answer, so it never answers without a
-// master.
+// master. A file that the caller may not read is left out, like one that does not exist.
 func Stat(c *request.Call) error {
 	params, err := parse.StrictQuery(c.Query, "release")
 	if err != nil {
@@ -36,8 +37,12 @@ func Stat(c *request.Call) error {
 	if len(paths) > model.MaxListLimit || ranges != nil {
 		return parse.BadJSON("the body must be {\"paths\":[…]} with at most %d paths", model.MaxListLimit)
 	}
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return !c.May(access.Read, access.File, path) })
 	var found []api.FileDetails
-	if ref, given := params["release"]; given {
+	if ref, given := params["release"]; given && len(paths) > 0 {
 		found, err = statReleased(c, paths, ref)
 	} else {
 		found, err = statAll(c, paths, func(path string) string { return path })

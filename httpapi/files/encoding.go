@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -15,6 +16,9 @@ import (
 
 // ListEncoding answers GET /encoding?prefix= with the tenant's rules.
 func ListEncoding(c *request.Call) error {
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	page, err := firstPage(c)
 	if err != nil {
 		return err
@@ -25,7 +29,7 @@ func ListEncoding(c *request.Call) error {
 	}
 	out := api.EncodingRules{Tenant: page.Tenant, Rules: []api.EncodingRule{}}
 	for _, r := range rules {
-		if strings.HasPrefix(r.Prefix, page.Prefix) {
+		if strings.HasPrefix(r.Prefix, page.Prefix) && visible(c, r.Prefix) {
 			out.Rules = append(out.Rules, RuleOf(r))
 		}
 	}
@@ -55,6 +59,9 @@ func SetEncoding(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if err := c.Authorize(access.SetEncoding, access.Tree, prefix); err != nil {
+		return err
+	}
 	if dryRun {
 		return answerEstimate(c, set)
 	}
@@ -71,6 +78,9 @@ func RemoveEncoding(c *request.Call) error {
 		return err
 	}
 	set := &messages.SetEncoding{Tenant: c.Tenant(), Rule: &messages.EncodingRule{Prefix: prefix}, Remove: true}
+	if err := c.Authorize(access.SetEncoding, access.Tree, prefix); err != nil {
+		return err
+	}
 	missing := model.Errorf(model.CodeNotFound, "remove encoding rule",
 		"no rule has the prefix %q; 'tiercel encoding ls' and GET /encoding list the rules", parse.Clip(prefix))
 	if dryRun {
@@ -89,7 +99,7 @@ func RemoveEncoding(c *request.Call) error {
 func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, err error) {
 	// The audit log cuts a body short, so padding could hide the rule.
 	c.AuditDetail = fmt.Sprintf("tenant=%s prefix=%q encrypt=%t", set.Tenant, set.Rule.Prefix, set.Rule.Encrypt)
-	if !c.Who.Role.Includes(model.RoleAdmin) {
+	if !access.Holds(c.Who, model.ActionAdmin) {
 		rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant)
 		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
 			return false, err
@@ -99,6 +109,9 @@ func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, e
 }
 
 func answerEstimate(c *request.Call, set *messages.SetEncoding) error {
+	if err := c.Authorize(access.Read, access.Tree, set.Rule.Prefix); err != nil {
+		return err
+	}
 	e, err := c.Env.Gateway.EstimateEncoding(c.Context(), set)
 	if err != nil {
 		return err

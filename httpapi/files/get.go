@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -49,6 +50,13 @@ func sendFile(c *request.Call, path string) (err error) {
 	}
 	var release *string
 	if read.version, release, err = requestedState(c.Query); err != nil {
+		return err
+	}
+	op := access.Read
+	if read.version != 0 {
+		op = access.ReadVersion
+	}
+	if err := c.Authorize(op, access.File, path); err != nil {
 		return err
 	}
 	if release != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -20,6 +21,9 @@ var lifecycleFields = []string{
 
 // ListLifecycle answers GET /lifecycle?prefix= with the tenant's rules.
 func ListLifecycle(c *request.Call) error {
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	page, err := firstPage(c)
 	if err != nil {
 		return err
@@ -30,6 +34,9 @@ func ListLifecycle(c *request.Call) error {
 	}
 	out := api.LifecycleRules{Tenant: page.Tenant, Rules: []api.LifecycleRule{}}
 	for _, r := range rules {
+		if !visible(c, r.Prefix) {
+			continue
+		}
 		out.Rules = append(out.Rules, api.LifecycleRule{
 			Prefix: r.Prefix, ExpireAfterSeconds: r.ExpireAfterSeconds, MoveToTier: int(r.MoveToTier),
 			MoveAfterSeconds: r.MoveAfterSeconds, Evict: r.Evict, KeepVersionsSeconds: r.KeepVersionsSeconds,
@@ -48,6 +55,9 @@ func SetLifecycle(c *request.Call) error {
 	if set.Rules = append(set.Rules, decodeLifecycleRule(set.Prefix, f)); f.Err != nil {
 		return f.Err
 	}
+	if err := authorizeLifecycle(c, prefix); err != nil {
+		return err
+	}
 	ctx := c.Context()
 	if dryRun {
 		return answerEffect(c, ctx, set)
@@ -65,6 +75,9 @@ func RemoveLifecycle(c *request.Call) error {
 		return err
 	}
 	set := &messages.SetLifecycle{Tenant: c.Tenant(), Prefix: prefix}
+	if err := authorizeLifecycle(c, prefix); err != nil {
+		return err
+	}
 	ctx := c.Context()
 	missing := model.Errorf(model.CodeNotFound, "remove lifecycle rule",
 		"no rule has the prefix %q; GET /lifecycle lists the rules", parse.Clip(set.Prefix))
@@ -79,6 +92,15 @@ func RemoveLifecycle(c *request.Call) error {
 		return cmp.Or[error](err, missing)
 	}
 	return c.AnswerEmpty(nil)
+}
+
+// authorizeLifecycle checks a change of a rule. Any change can delete files, because the rule that it replaces may have
+// overridden the expiry of a shorter prefix.
+func authorizeLifecycle(c *request.Call, prefix string) error {
+	if err := c.Authorize(access.SetLifecycle, access.Tree, prefix); err != nil {
+		return err
+	}
+	return c.Authorize(access.Destroy, access.Tree, prefix)
 }
 
 // readRemovedPrefix reads the prefix of a rule from the query or the body.
@@ -134,6 +156,9 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 
 // answerEffect answers a dry run.
 func answerEffect(c *request.Call, ctx context.Context, set *messages.SetLifecycle) error {
+	if err := c.Authorize(access.List, access.Tree, set.Prefix); err != nil {
+		return err
+	}
 	e, err := c.Env.Gateway.LifecycleEffect(ctx, set)
 	if err != nil {
 		return err

@@ -1,8 +1,11 @@
 package files
 
 import (
+	"strings"
+
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
@@ -19,7 +22,7 @@ func List(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	reply, err := listPage(c, req)
+	reply, err := listReadable(c, access.List, req)
 	if err != nil {
 		return err
 	}
@@ -30,6 +33,34 @@ func List(c *request.Call) error {
 	c.Scratch = appendList(c.Scratch[:0], reply, cursor, nil)
 	c.AnswerJSON(fasthttp.StatusOK)
 	return nil
+}
+
+// listReadable authorizes a listing, and returns one page. Above the caller's grants, it shows only what they cover.
+func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*messages.ListReply, error) {
+	if req.Delimiter != "" && strings.Count(req.Prefix, "/") < 2 {
+		op = access.Inspect // it looks into no bucket
+	}
+	scope := access.Tree
+	var parts []string
+	switch {
+	case req.OnePath:
+		scope = access.File
+	case req.Of != messages.List_MOMENT && !c.May(access.Inspect, scope, req.Prefix): // a moment is never partial
+		parts = access.Readable(c.Who, req.Prefix)
+	}
+	if len(parts) == 0 {
+		if err := c.Authorize(op, scope, req.Prefix); err != nil {
+			return nil, err
+		}
+		return listPage(c, req)
+	}
+	for _, part := range parts {
+		if err := c.Authorize(op, access.ScopeOf(part), part); err != nil {
+			return nil, err
+		}
+	}
+	return access.ListWithin(func(sub *messages.List) (*messages.ListReply, error) { return listPage(c, sub) },
+		req, parts)
 }
 
 // listPage returns one page of any listing.
@@ -99,4 +130,9 @@ func appendList(dst []byte, reply *messages.ListReply, cursor string, release *m
 		dst = render.AppendJSONString(append(dst, `,"release_id":`...), release.Id)
 	}
 	return append(dst, "}\n"...)
+}
+
+// visible reports whether the caller may know of a rule or a directory: it concerns files that the caller may read.
+func visible(c *request.Call, prefix string) bool {
+	return c.May(access.Inspect, access.Somewhere, prefix)
 }

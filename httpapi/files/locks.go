@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -23,6 +24,18 @@ func ChangeLock(c *request.Call) error {
 	change := &messages.ChangeVersion{
 		Action: messages.ChangeVersion_SET_LOCK, Tenant: c.Tenant(), Path: path, VersionId: f.Count("version"),
 		Lock: messages.LockOf(decodeLock(f, c.Start)), SetRetention: f.Has("retention_mode"), BypassGovernance: bypass,
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	if change.SetRetention {
+		f.Check(c.Authorize(access.SetRetention, access.File, path))
+	}
+	if f.Has("legal_hold") {
+		f.Check(c.Authorize(access.SetLegalHold, access.File, path))
+	}
+	if bypass {
+		f.Check(c.Authorize(access.Bypass, access.File, path))
 	}
 	if f.Err != nil {
 		return f.Err

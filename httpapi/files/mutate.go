@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -29,6 +30,9 @@ func Delete(c *request.Call) error {
 	if _, given := c.Params[request.ParamBypass]; given {
 		return parse.BadQuery("%s goes with version; a delete without it keeps the locked version", request.ParamBypass)
 	}
+	if err := c.Authorize(access.Delete, access.File, path); err != nil {
+		return err
+	}
 	if err := cond.ResolveDate(ctx, c.Env.Gateway, tenant, path); err != nil {
 		return err
 	}
@@ -45,11 +49,17 @@ type relocation struct {
 	overwrite        bool
 }
 
-func readRelocation(c *request.Call, f *parse.Fields) (r relocation, err error) {
+// readRelocation reads and authorizes a move or a copy. source is what it does with its source.
+func readRelocation(c *request.Call, f *parse.Fields, source *access.Operation) (r relocation, err error) {
 	r.tenant, r.from, r.to = c.Tenant(), f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
 	f.Check(parse.CheckWritable(r.from, r.to))
-	r.overwrite = f.Flag("overwrite")
-	return r, f.Err
+	if r.overwrite = f.Flag("overwrite"); f.Err != nil {
+		return r, f.Err
+	}
+	if err := c.Authorize(source, access.File, r.from); err != nil {
+		return r, err
+	}
+	return r, c.Authorize(access.CopyTo, access.File, r.to)
 }
 
 // Move answers POST /move: 200 with {from, path, version, modified_at}, or for a directory {from, to, files}.
@@ -58,7 +68,7 @@ func Move(c *request.Call) error {
 	if strings.HasSuffix(f.Text("from"), "/") {
 		return moveDirectory(c, f)
 	}
-	r, err := readRelocation(c, f)
+	r, err := readRelocation(c, f, access.MoveFrom)
 	if err != nil {
 		return err
 	}
@@ -81,6 +91,12 @@ func moveDirectory(c *request.Call, f *parse.Fields) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if err := c.Authorize(access.MoveFrom, access.Tree, from); err != nil {
+		return err
+	}
+	if err := c.Authorize(access.CopyTo, access.Tree, to); err != nil {
+		return err
+	}
 	files, err := Releases(c).MoveDirectory(c.Context(), from, to, overwrite)
 	if err != nil {
 		return err
@@ -92,7 +108,7 @@ func moveDirectory(c *request.Call, f *parse.Fields) error {
 func Copy(c *request.Call) error {
 	f := c.ReadObject("from", "to", "overwrite", "from_release")
 	release := f.Text("from_release")
-	r, err := readRelocation(c, f)
+	r, err := readRelocation(c, f, access.Read)
 	if err != nil {
 		return err
 	}
@@ -114,6 +130,13 @@ func Copy(c *request.Call) error {
 func Retier(c *request.Call) error {
 	req, err := readRetier(c)
 	if err := cmp.Or(err, parse.CheckWritable(req.Path, req.Prefix)); err != nil {
+		return err
+	}
+	scope := access.Tree
+	if req.Path != "" {
+		scope = access.File
+	}
+	if err := c.Authorize(access.Retier, scope, cmp.Or(req.Path, req.Prefix)); err != nil {
 		return err
 	}
 	result, err := c.Env.Gateway.Retier(c.Within(PutTime(c, -1)), req)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -72,6 +73,9 @@ func readPut(c *request.Call) (req *model.PutRequest, cond WriteConditions, err 
 	if req.Tenant, req.Path, err = c.FilePath(model.CheckPath); err != nil {
 		return nil, cond, err
 	}
+	if err := c.Authorize(access.Write, access.File, req.Path); err != nil {
+		return nil, cond, err
+	}
 	if req.Size, err = c.BodySize(); err != nil {
 		return nil, cond, err
 	}
@@ -102,6 +106,7 @@ func ReadAttributes(c *request.Call, req *model.PutRequest) (err error) {
 	if req.IdempotencyKey, err = parse.IdempotencyKey(c.Headers.IdempotencyKey); err != nil {
 		return err
 	}
+	req.IdempotencyKey = c.OwnKey(req.IdempotencyKey)
 	if c.Headers.Checksum != nil {
 		sum, err := parse.Checksum(c.Headers.Checksum)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -54,6 +55,9 @@ func listReleased(c *request.Call, ref string) error {
 			return parse.BadQuery("the cursor is not one of this listing")
 		}
 	}
+	if err := c.Authorize(access.List, access.Tree, dir); err != nil {
+		return err
+	}
 	ctx, service := c.Context(), Releases(c)
 	r, err := service.Resolve(ctx, dir, pinned)
 	if err != nil {
@@ -61,6 +65,11 @@ func listReleased(c *request.Call, ref string) error {
 	}
 	if ref != model.LatestRelease && ref != r.Name && ref != r.Id {
 		return parse.BadQuery("the cursor belongs to a listing of the release %s", r.Name)
+	}
+	if dir != r.Directory && dir != req.Prefix { // the listing includes names that only begin with the prefix
+		if err := c.Authorize(access.List, access.Tree, req.Prefix); err != nil {
+			return err
+		}
 	}
 	page, err := service.ListFiles(ctx, r, req)
 	if err != nil {

@@ -2,9 +2,11 @@ package files
 
 import (
 	"math"
+	"slices"
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -75,8 +77,22 @@ func Publish(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if err := authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From)); err != nil {
+		return err
+	}
 	r, err := Releases(c).Publish(c.BaseContext(), p)
 	return answerRelease(c, fasthttp.StatusCreated, r, err)
+}
+
+// authorizePublish checks the directory of a new release, and its source, whose files the release takes away.
+func authorizePublish(c *request.Call, dir, from string) error {
+	if from == "" {
+		return c.Authorize(access.Publish, access.Tree, dir)
+	}
+	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil || model.Destination(from) == dir {
+		return err
+	}
+	return c.Authorize(access.MoveFrom, access.Tree, from)
 }
 
 // Activate answers POST /releases/activate with the release.
@@ -85,6 +101,9 @@ func Activate(c *request.Call) error {
 	dir, name, condition := requiredText(f, "directory"), requiredText(f, "name"), ifCurrent(f)
 	if f.Err != nil {
 		return f.Err
+	}
+	if err := c.Authorize(access.Activate, access.Tree, model.AsDirectory(dir)); err != nil {
+		return err
 	}
 	r, err := Releases(c).Activate(c.BaseContext(), dir, name, condition)
 	return answerRelease(c, fasthttp.StatusOK, r, err)
@@ -97,6 +116,14 @@ func KeepRelease(c *request.Call) error {
 	if f.Require(f.Has("keep"), `the field "keep" is required: true or false`); f.Err != nil {
 		return f.Err
 	}
+	if err := c.Authorize(access.Publish, access.Tree, model.AsDirectory(dir)); err != nil {
+		return err
+	}
+	if !keep { // a rule may then delete it
+		if err := c.Authorize(access.Destroy, access.Tree, model.AsDirectory(dir)); err != nil {
+			return err
+		}
+	}
 	r, err := Releases(c).SetKeep(c.Context(), dir, name, keep)
 	return answerRelease(c, fasthttp.StatusOK, r, err)
 }
@@ -107,7 +134,10 @@ func ListReleases(c *request.Call) error {
 		return err
 	}
 	dir, out := c.Params["directory"], api.ReleaseList{Releases: []api.Release{}}
-	if dir != "/" {
+	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
+		return err
+	}
+	if dir != "/" && c.May(access.Inspect, access.Tree, model.AsDirectory(dir)) {
 		all, err := Releases(c).List(c.Context(), dir)
 		if err != nil {
 			return err
@@ -121,6 +151,7 @@ func ListReleases(c *request.Call) error {
 		if out.Directories, err = Releases(c).Directories(c.Context(), dir); err != nil {
 			return err
 		}
+		out.Directories = slices.DeleteFunc(out.Directories, func(d string) bool { return !visible(c, d) })
 	}
 	return c.AnswerValue(out)
 }
@@ -133,12 +164,18 @@ func DeleteRelease(c *request.Call) error {
 	if c.Params["name"] == model.LatestRelease { // a retry could delete a release that was published meanwhile
 		return parse.BadQuery("delete a release by its name, not as %q; GET /releases lists them", model.LatestRelease)
 	}
+	if err := c.Authorize(access.Destroy, access.Tree, model.AsDirectory(c.Params["directory"])); err != nil {
+		return err
+	}
 	return c.AnswerEmpty(Releases(c).Delete(c.Context(), c.Params["directory"], c.Params["name"]))
 }
 
 // DiffReleases answers GET /releases/diff?directory=&from=&to=.
 func DiffReleases(c *request.Call) error {
 	if err := requireParams(c, "directory", "from", "to"); err != nil {
+		return err
+	}
+	if err := c.Authorize(access.List, access.Tree, model.AsDirectory(c.Params["directory"])); err != nil {
 		return err
 	}
 	d, err := Releases(c).Diff(c.Context(), c.Params["directory"], c.Params["from"], c.Params["to"])
@@ -160,6 +197,9 @@ func Stage(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if err := c.Authorize(access.Stage, access.Tree, model.AsDirectory(dir)); err != nil {
+		return err
+	}
 	path, err := Releases(c).Stage(c.Context(), dir)
 	if err != nil {
 		return err
@@ -169,10 +209,14 @@ func Stage(c *request.Call) error {
 
 // ListStagings answers GET /releases/staging.
 func ListStagings(c *request.Call) error {
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	areas, err := Releases(c).Stagings(c.Context())
 	if err != nil {
 		return err
 	}
+	areas = slices.DeleteFunc(areas, func(area string) bool { return !c.May(access.Stage, access.Tree, area) })
 	if err := c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)}); err != nil {
 		return err
 	}
@@ -182,6 +226,9 @@ func ListStagings(c *request.Call) error {
 // Discard answers DELETE /releases/staging?path=: 204.
 func Discard(c *request.Call) error {
 	if err := requireParams(c, "path"); err != nil {
+		return err
+	}
+	if err := c.Authorize(access.Stage, access.Tree, model.AsDirectory(c.Params["path"])); err != nil {
 		return err
 	}
 	return c.AnswerEmpty(Releases(c).Discard(c.Context(), c.Params["path"]))
@@ -195,6 +242,9 @@ func Lease(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
+		return err
+	}
 	ctx, service := c.Context(), Releases(c)
 	lease, err := service.Lease(ctx, dir, ref, renew, seconds)
 	if model.ReasonOf(err) == model.ReasonNoRelease { // dir may be a path in the release
@@ -205,14 +255,19 @@ func Lease(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	return c.AnswerValue(api.Lease{
-		Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: describeRelease(lease.Release),
-	})
+	r := describeRelease(lease.Release)
+	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
+		r.Files, r.SizeBytes, r.Digest = 0, 0, ""
+	}
+	return c.AnswerValue(api.Lease{Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: r})
 }
 
 // EndLease answers DELETE /releases/leases?directory=&id=&lease=: 204.
 func EndLease(c *request.Call) error {
 	if err := requireParams(c, "directory", "id", "lease"); err != nil {
+		return err
+	}
+	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(c.Params["directory"])); err != nil {
 		return err
 	}
 	return c.AnswerEmpty(Releases(c).EndLease(c.Context(), c.Params["directory"], c.Params["id"], c.Params["lease"]))

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -70,6 +71,14 @@ func deleteVersion(c *request.Call, ctx context.Context, tenant, path, version s
 	if err != nil {
 		return err
 	}
+	if err := c.Authorize(access.Destroy, access.File, path); err != nil {
+		return err
+	}
+	if bypass {
+		if err := c.Authorize(access.Bypass, access.File, path); err != nil {
+			return err
+		}
+	}
 	_, err = c.Env.Gateway.ChangeVersion(ctx, &messages.ChangeVersion{
 		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: bypass,
 	})
@@ -85,6 +94,15 @@ func RollBack(c *request.Call) (err error) {
 	}
 	if change.Steps, err = decodeSteps(text); err != nil {
 		return err
+	}
+	for _, step := range change.Steps {
+		op := access.Restore
+		if step.VersionId == 0 {
+			op = access.Delete
+		}
+		if err := c.Authorize(op, access.File, step.Path); err != nil {
+			return err
+		}
 	}
 	_, err = c.Env.Gateway.ChangeVersion(c.Context(), change)
 	return c.AnswerEmpty(err)
@@ -124,7 +142,7 @@ func ListVersions(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	reply, err := listPage(c, req)
+	reply, err := listReadable(c, access.ListVersions, req)
 	if err != nil {
 		return err
 	}
@@ -183,7 +201,7 @@ func readVersionList(c *request.Call, scope string) (*messages.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(place) <= 16 || !utf8.ValidString(place[16:]) {
+	if len(place) <= 16 || !utf8.ValidString(place[16:]) || req.OnePath && place[16:] != req.Prefix {
 		return nil, parse.BadQuery("the cursor is not one of this listing")
 	}
 	numbers := []byte(place[:16])
@@ -208,6 +226,9 @@ var versioningStates = map[string]messages.VersioningState{
 
 // ListVersioning answers GET /versioning with the tenant's rules.
 func ListVersioning(c *request.Call) error {
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	req, err := firstPage(c)
 	if err != nil {
 		return err
@@ -219,6 +240,9 @@ func ListVersioning(c *request.Call) error {
 	}
 	out := api.VersioningRules{Tenant: req.Tenant, Rules: []api.VersioningRule{}}
 	for _, row := range reply.Rules {
+		if !visible(c, row.Prefix) {
+			continue
+		}
 		rule := api.VersioningRule{Prefix: row.Prefix, State: api.VersioningSuspended, KeepSeconds: row.KeepSeconds}
 		if row.State == messages.VersioningState_VERSIONING_ENABLED {
 			rule.State, rule.CompleteSince = api.VersioningEnabled, stampTime(row.CompleteStamp)
@@ -239,6 +263,16 @@ func ChangeVersioning(c *request.Call) error {
 	rule := &messages.SetVersioning{
 		Tenant: c.Tenant(), State: state, Prefix: f.Text("prefix"),
 		SetKeep: f.Has("keep_seconds"), KeepSeconds: f.Count("keep_seconds"), Lock: decodeLockRule(f),
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	f.Check(c.Authorize(access.SetVersioning, access.Tree, rule.Prefix))
+	if rule.Lock != nil {
+		f.Check(c.Authorize(access.SetLockRule, access.Tree, rule.Prefix))
+	}
+	if rule.SetKeep { // it is stored in the lifecycle rule
+		f.Check(authorizeLifecycle(c, rule.Prefix))
 	}
 	if f.Err != nil {
 		return f.Err

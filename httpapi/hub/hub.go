@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/request"
@@ -13,7 +14,7 @@ type Hub struct{ leases *leases }
 // New returns an endpoint that holds no leases yet.
 func New() *Hub { return &Hub{leases: newLeases()} }
 
-// Serve answers a request below Prefix, which request.NeedRead has authorized.
+// Serve answers a request below Prefix.
 func (h *Hub) Serve(rc *request.Call) error {
 	t, err := readTarget(rc)
 	if err != nil {
@@ -21,6 +22,9 @@ func (h *Hub) Serve(rc *request.Call) error {
 	}
 	c := call{Call: rc, target: t, releases: files.Releases(rc)}
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
+	if err := c.authorize(); err != nil {
+		return err
+	}
 	if t.resource == "refs" {
 		return c.sendRefs()
 	}
@@ -32,6 +36,17 @@ func (h *Hub) Serve(rc *request.Call) error {
 		return notFound(rc, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
 	}
 	return err
+}
+
+// authorize requires a grant on the whole repository, because every response tells of its releases.
+func (c call) authorize() error {
+	if c.resource != "resolve" {
+		return c.Authorize(access.List, access.Tree, c.directory())
+	}
+	if err := c.Authorize(access.Inspect, access.Tree, c.directory()); err != nil {
+		return err
+	}
+	return c.Authorize(access.Read, access.File, c.directory()+c.path)
 }
 
 // send answers with the requested resource of a release.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -47,10 +48,10 @@ func ServeCall(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	if tenant := asked.Ref.GetTenant(); !c.Who.Cluster() && c.Who.Tenant != tenant {
-		return c.Refuse(model.Errorf(model.CodePermissionDenied, "authorize",
-			"the token %q is bound to the tenant %q, and the link is not", c.Who.Name, c.Who.Tenant),
-			"permission_denied")
+	// A call without a tenant concerns all of them.
+	r := &access.Request{Who: c.Who, Tenant: cmp.Or(asked.Ref.GetTenant(), "*"), Actions: model.ActionLink, Path: "/"}
+	if err := access.Decide(r).Err(r); err != nil {
+		return c.Refuse(err, "permission_denied")
 	}
 	if err := x.reserveAnswer(asked); err != nil {
 		return err

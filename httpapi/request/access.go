@@ -2,7 +2,9 @@ package request
 
 import (
 	"bytes"
+	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
@@ -10,30 +12,36 @@ import (
 
 // Need is what a route (httpapi/routes.go) requires of its caller.
 type Need struct {
-	Open    bool       // no token at all
-	Role    model.Role // the lowest role allowed
-	Cluster bool       // needs a token bound to the cluster
-	Tenant  bool       // concerns one tenant's files; other routes ignore X-Tenant-ID
-	Audited bool       // a management action: it goes into the audit log, refused ones too
-	Form    bool       // token and tenant may come as an HTML form
+	Open    bool          // no token at all
+	Anybody bool          // a valid token, even one without grants
+	Actions model.Actions // at least one of them, on some path
+	Tenant  bool          // concerns one tenant's files; other routes ignore X-Tenant-ID
+	Audited bool          // a management action: it goes into the audit log, refused ones too
+	Form    bool          // token and tenant may come as an HTML form
 }
 
 // What routes need of their callers.
 var (
-	NeedNothing = Need{Open: true}
-	NeedToken   = Need{Role: model.RoleReadOnly}
-	// Routes for one tenant. The token decides which tenants a request may name.
-	NeedRead  = Need{Role: model.RoleReadOnly, Tenant: true}
-	NeedWrite = Need{Role: model.RoleReadWrite, Tenant: true}
-	NeedForm  = Need{Role: model.RoleReadOnly, Tenant: true, Form: true}
+	NeedNothing  = Need{Open: true}
+	NeedIdentity = Need{Anybody: true}
+	NeedToken    = Need{Actions: model.AllActions &^ (model.ActionLink | model.ActionMetrics)}
+	NeedAdmin    = Need{Actions: model.ActionAdmin, Audited: true}
+	// Routes for the files of one tenant. Their handlers pass each path to Call.Authorize.
+	NeedRead  = Need{Actions: model.ActionRead, Tenant: true}
+	NeedWrite = Need{Actions: model.FileActions &^ model.ActionRead, Tenant: true}
+	NeedForm  = Need{Actions: model.ActionRead, Tenant: true, Form: true}
 	// Of the cluster.
-	NeedWatch  = Need{Role: model.RoleReadOnly, Cluster: true}
-	NeedManage = Need{Role: model.RoleAdmin, Cluster: true, Audited: true}
+	NeedMetrics = Need{Actions: model.ActionMetrics}
+	NeedWatch   = Need{Actions: model.ActionMonitor}
+	NeedManage  = Need{Actions: model.ActionManage, Audited: true}
 	// The route for another cluster. The handler checks the tenant, which is in the body.
-	NeedLink = Need{Role: model.RoleLink}
+	NeedLink = Need{Actions: model.ActionLink}
 )
 
-// authorize identifies the caller, refuses a request that the caller's role does not allow, and sets the tenant. From
+// Paths reports whether the route is about files.
+func (n Need) Paths() bool { return n.Tenant && n.Actions&model.FileActions != 0 }
+
+// authorize identifies the caller, refuses a request that none of its grants can allow, and sets the tenant. From
 // here on X-Tenant-ID is a tenant that the token allows, so no handler can use another one by mistake.
 func (c *Call) authorize() error {
 	if c.Route.Needs.Form {
@@ -60,7 +68,7 @@ func (c *Call) authorize() error {
 	if !c.Route.Needs.Tenant {
 		return nil
 	}
-	return c.resolveTenant()
+	return c.ResolveTenant()
 }
 
 // identify reads the token of a request.
@@ -89,26 +97,21 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 
 // Check returns why a caller may not use a route that needs n; nil if it may.
 func (n Need) Check(who *model.Principal) error {
-	const op = "authorize"
-	if n.Role == model.RoleLink && who.Role != model.RoleLink {
-		n.Cluster = true // an admin of one tenant manages nothing
+	if n.Open || n.Anybody {
+		return nil
 	}
-	switch {
-	case !who.Role.Includes(n.Role):
-		return model.Errorf(model.CodePermissionDenied, op,
-			"this needs the role %s; the token %q has %s", n.Role, who.Name, who.Role).
-			With("needed_role", string(n.Role))
-	case n.Cluster && !who.Cluster():
-		return model.Errorf(model.CodePermissionDenied, op,
-			"this is about the whole cluster; the token %q is bound to the tenant %q, and one bound to the cluster "+
-				"is needed", who.Name, who.Tenant).
-			With("needed_role", string(n.Role)).With("needed_scope", "cluster")
+	r := access.Request{Who: who, Path: "/", Scope: access.Somewhere}
+	for r.Actions = 1; r.Actions <= n.Actions; r.Actions <<= 1 {
+		if r.Actions&n.Actions != 0 && access.Decide(&r).Allowed {
+			return nil
+		}
 	}
-	return nil
+	return access.Denied(n.Actions&-n.Actions, "%q has no grant of %s", who.Name,
+		strings.Join(n.Actions.Names(), " or "))
 }
 
-// resolveTenant checks the request's tenant against its token, and sets the tenant to use.
-func (c *Call) resolveTenant() error {
+// ResolveTenant checks the request's tenant against its token, and sets the tenant to use.
+func (c *Call) ResolveTenant() error {
 	if c.Headers.Tenant == nil && c.Who.Cluster() {
 		return nil // the default tenant
 	}

@@ -171,5 +171,5 @@ func (c *Call) BypassesGovernance() (bool, error) {
 		return false, err
 	}
 	c.bypassed = true
-	return true, Need{Role: model.RoleAdmin}.Check(c.Who)
+	return true, NeedAdmin.Check(c.Who)
 }

@@ -36,6 +36,8 @@ type Call struct {
 	owner   string             // whose share of the node the request counts against; set by admit
 	recheck admission.Check    // of its token; nil without one
 
+	decisions decisions
+
 	Params map[string]string // the query, if the route declares its parameters
 
 	Headers     parse.Headers
@@ -72,6 +74,9 @@ func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
 	err := c.check()
 	if err == nil {
 		err = rt.Serve(c)
+	}
+	if err == nil {
+		err = c.checkDecided()
 	}
 	if err != nil {
 		c.fail(err)
@@ -150,7 +155,7 @@ func (c *Call) end() {
 	if c.session.Revoked() != nil {
 		c.closeAfter()
 	}
-	c.session, c.owner, c.recheck = nil, "", nil
+	c.session, c.owner, c.recheck, c.decisions = nil, "", nil, decisions{}
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
@@ -262,7 +267,7 @@ func (c *Call) fail(err error) {
 		err = parse.BadTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
 			model.MaxPathBytes)
 	}
-	e := c.clientError(err)
+	e := c.hideOthers(c.clientError(err))
 	c.Failed = e.Code
 	c.Route.Metrics.CountError(string(e.Code))
 	if e.Code == model.CodeInternal || e.Code == model.CodeCorrupt {

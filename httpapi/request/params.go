@@ -9,7 +9,12 @@ import (
 )
 
 // Tenant returns the tenant of a request whose route has Need.Tenant. authorize has validated it.
-func (c *Call) Tenant() string { return cmp.Or(string(c.Headers.Tenant), model.DefaultTenant) }
+func (c *Call) Tenant() string {
+	if c.Who != nil && !c.Who.Cluster() {
+		return c.Who.Tenant
+	}
+	return cmp.Or(string(c.Headers.Tenant), model.DefaultTenant)
+}
 
 // FilePath returns the tenant and the path of a request's file.
 func (c *Call) FilePath(check func(string) error) (tenant, path string, err error) {

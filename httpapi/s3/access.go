@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/pipeline"
-	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 )
 
@@ -161,7 +161,7 @@ func (r *request) applyPolicy(action, versionAction string, o *object) (granted 
 	if len(o.key) > model.MaxS3KeyBytes { // bounds the cost of matching
 		return false, errKeyTooLong(o.key)
 	}
-	attempt := &policy.Attempt{AccessKey: r.accessKey(), Action: "s3:" + action, Resource: policy.ARNPrefix + o.bucket}
+	attempt := &policy.Attempt{Principal: r.accessKey(), Action: "s3:" + action, Resource: policy.ARNPrefix + o.bucket}
 	if o.key != "" || action == deleteObject {
 		attempt.Resource += "/" + policyKey(o.bucket, o.key)
 	}

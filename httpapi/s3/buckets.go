@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )

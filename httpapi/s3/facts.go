@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tiercel/httpapi/s3/policy"
+	"tiercel/cluster/access/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )

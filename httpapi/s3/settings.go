@@ -3,13 +3,15 @@ package s3
 import (
 	"cmp"
 	"encoding/xml"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/cors"
-	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
 	"tiercel/httpapi/s3/sse"
@@ -26,10 +28,17 @@ func (r *request) getPolicy() error {
 	return r.replyRaw("application/json", []byte(text))
 }
 
+func errMalformedPolicy(err error) error {
+	if e, ok := errors.AsType[*model.Error](err); ok {
+		return s3err.New(http.StatusBadRequest, "MalformedPolicy", "%s", e.Message)
+	}
+	return err
+}
+
 func (r *request) putPolicy() error {
 	p, err := policy.Parse(r.document, r.bucket)
 	if err != nil {
-		return err
+		return errMalformedPolicy(err)
 	}
 	err = p.Check(policy.Vocabulary{
 		BucketActions: r.actions.bucket, ObjectActions: r.actions.object,
@@ -39,7 +48,7 @@ func (r *request) putPolicy() error {
 		},
 	})
 	if err != nil {
-		return err
+		return errMalformedPolicy(err)
 	}
 	if !r.isAdmin() && p.AllowsByName("s3:"+bypassGovernance) {
 		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)

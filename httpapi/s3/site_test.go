@@ -24,10 +24,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
-	"tiercel/httpapi/s3/policy"
 	"tiercel/messages"
 )
 

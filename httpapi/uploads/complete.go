@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
@@ -36,6 +37,9 @@ type completion struct {
 func Complete(c *request.Call) error {
 	m, err := readCompletion(c)
 	if err != nil {
+		return err
+	}
+	if err := c.Authorize(access.Write, access.File, m.target); err != nil {
 		return err
 	}
 	timeout := c.Env.Config.RequestTimeout
@@ -108,8 +112,8 @@ func readCompletion(c *request.Call) (*completion, error) {
 func (m *completion) choose(
 	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts multipart.Parts,
 ) (multipart.Parts, error) {
-	if begun := u.Row.Path; begun != m.target {
-		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for the path %s", begun)
+	if u.Row.Path != m.target {
+		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for another path")
 	}
 	n := 0
 	for size := uint64(0); n == 0 || size < m.size; n++ {

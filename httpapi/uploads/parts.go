@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
@@ -51,6 +52,6 @@ func readPart(c *request.Call) (u *multipart.Upload, name string, req *model.Put
 			"POST /uploads, conditions to POST /uploads/{id}/complete")
 	}
 	req = &model.PutRequest{Size: sent.Size, Checksum: sent.Checksum, Digests: sent.Digests}
-	u, err = findUpload(c)
+	u, err = findUpload(c, access.Write)
 	return u, multipart.PartName(int32(number)), req, err
 }

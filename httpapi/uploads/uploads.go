@@ -13,6 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/files"
@@ -82,13 +83,19 @@ func requestedUpload(c *request.Call) (u *multipart.Upload, id string, err error
 	return u, id, nil
 }
 
-// findUpload returns the upload that the request names, or not_found.
-func findUpload(c *request.Call) (*multipart.Upload, error) {
+// findUpload returns the upload that the request names, if the caller may do op with its file.
+func findUpload(c *request.Call, op *access.Operation) (*multipart.Upload, error) {
 	u, _, err := requestedUpload(c)
 	if err != nil {
 		return nil, err
 	}
-	return u, u.Find(c.Context())
+	if err := cmp.Or(c.DecideEach(), u.Find(c.Context())); err != nil {
+		return nil, err
+	}
+	if c.Authorize(op, access.File, u.Row.Path) != nil { // that error names the path
+		return nil, access.Denied(op.Actions, "%q may not %s the file of this upload", c.Who.Name, op.Actions)
+	}
+	return u, nil
 }
 
 // Begin answers POST /uploads: 201 with a new upload, or 200 with the one that has the same path and key.
@@ -133,6 +140,9 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	if err := cmp.Or(model.CheckPath(req.Path), parse.CheckWritable(req.Path)); err != nil {
 		return nil, parse.BadQuery("the parameter \"path\": %s", parse.MessageOf(err))
 	}
+	if err := c.Authorize(access.Write, access.File, req.Path); err != nil {
+		return nil, err
+	}
 	req.Tenant = c.Tenant()
 	size, err := c.BodySize()
 	switch err = cmp.Or(err, files.ReadAttributes(c, req)); {
@@ -155,7 +165,7 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 
 // Show answers GET /uploads/{id}.
 func Show(c *request.Call) error {
-	u, err := findUpload(c)
+	u, err := findUpload(c, access.ListParts)
 	if err != nil {
 		return err
 	}
@@ -179,14 +189,19 @@ func List(c *request.Call) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := c.DecideEach(); err != nil {
+		return err
+	}
 	ctx := c.Context()
 	page, err := c.Env.Gateway.List(ctx, req)
 	if err != nil {
 		return err
 	}
-	list := api.UploadList{Uploads: make([]api.Upload, len(page.Uploads))}
-	for i, u := range page.Uploads {
-		list.Uploads[i] = summarize(u.Ref.Name, u.Row)
+	list := api.UploadList{Uploads: []api.Upload{}}
+	for _, u := range page.Uploads {
+		if c.May(access.ListUploads, access.File, u.Row.Path) {
+			list.Uploads = append(list.Uploads, summarize(u.Ref.Name, u.Row))
+		}
 	}
 	if page.Next != "" {
 		list.NextCursor = parse.EncodeCursor(req.Tenant, cursorRoot, "", cursorRoot+page.Next)
@@ -196,7 +211,7 @@ func List(c *request.Call) (err error) {
 
 // Abort answers DELETE /uploads/{id}: 204.
 func Abort(c *request.Call) error {
-	u, err := findUpload(c)
+	u, err := findUpload(c, access.AbortUpload)
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ var layers = []layer{
 	{dir: "httpapi/s3", may: []string{
 		"httpapi/api",
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
-		"cluster/encoding",
+		"cluster/encoding", "cluster/access",
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release",
@@ -100,7 +100,7 @@ var layers = []layer{
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
-		"httpapi/hub", "cluster/pace", "cluster/encoding", "cluster/keys",
+		"httpapi/hub", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{

@@ -36,7 +36,7 @@ type statement struct {
 
 // Attempt is one action on one resource.
 type Attempt struct {
-	AccessKey        string // empty for an unsigned request
+	Principal        string // empty for an unsigned request
 	Action, Resource string
 	// Fact returns the value of a condition key, if the request has one. The key is one of the Key constants; that of a
 	// tag is followed by the tag's name. A decision requests each key at most once.
@@ -69,7 +69,7 @@ func (p *Policy) decide(a *Attempt, allowPublic bool) (result Effect) {
 	for i := range p.statements {
 		s := &p.statements[i]
 		public := slices.Contains(s.principals, everybody) && (allowPublic || s.effect == Deny)
-		if !public && !slices.Contains(s.principals, a.AccessKey) {
+		if !public && !slices.Contains(s.principals, a.Principal) {
 			continue
 		}
 		switch applies := d.applies(s); {

@@ -11,7 +11,7 @@ type Vocabulary struct {
 	IsKey                        func(accessKey string) bool // reports whether the bucket's tenant has an access key
 }
 
-// Check returns MalformedPolicy if a part of a new policy would have no effect, or if its patterns cost too much.
+// Check returns invalid_argument if a part of a new policy would have no effect, or if its patterns cost too much.
 func (p *Policy) Check(v Vocabulary) error {
 	passes := 0
 	for i := range p.statements {

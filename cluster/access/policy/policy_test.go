@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/httpapi/s3/s3err"
+	"tiercel/cluster/model"
 )
 
 var vocabulary = Vocabulary{
@@ -192,7 +192,7 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 			if err == nil {
 				err = p.Check(vocabulary)
 			}
-			assert.Equal(t, "MalformedPolicy", s3err.Code(err), text)
+			assert.Equal(t, model.CodeInvalidArgument, model.CodeOf(err), text)
 			assert.ErrorContains(t, err, message, text)
 		}
 	}
@@ -205,10 +205,10 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text, value string) {
 		p, err := Parse([]byte(text), "pail")
 		if err != nil {
-			require.Equal(t, "MalformedPolicy", s3err.Code(err))
+			require.Equal(t, model.CodeInvalidArgument, model.CodeOf(err))
 			return
 		}
-		require.Contains(t, []string{"", "MalformedPolicy"}, s3err.Code(p.Check(vocabulary)))
+		require.Contains(t, []model.Code{"", model.CodeInvalidArgument}, model.CodeOf(p.Check(vocabulary)))
 		unsigned := get("", "/"+value, nil)
 		unsigned.Fact = func(string) (string, bool) { return value, value != "" }
 		require.NotEqual(t, Allow, p.DecideNamed(unsigned))

@@ -5,11 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
-	"tiercel/httpapi/s3/s3err"
+	"tiercel/cluster/model"
 )
 
 // maxBytes is S3's limit on the text of a policy.
@@ -21,10 +20,10 @@ var (
 )
 
 func malformed(format string, args ...any) error {
-	return s3err.New(http.StatusBadRequest, "MalformedPolicy", format, args...)
+	return model.Errorf(model.CodeInvalidArgument, "read policy", format, args...)
 }
 
-// Parse reads a new or a stored policy of a bucket. It returns MalformedPolicy for any part that it cannot evaluate.
+// Parse reads a new or a stored policy of a bucket. It returns invalid_argument for any part that it cannot evaluate.
 func Parse(text []byte, bucket string) (*Policy, error) {
 	switch {
 	case len(text) > maxBytes:
@@ -62,6 +61,9 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 	return p, nil
 }
 
+// ParseSession reads the policy of a session, which names no principals and applies to all buckets.
+func ParseSession(text string) (*Policy, error) { return Parse([]byte(text), "") }
+
 type statementJSON struct {
 	Sid              string
 	Effect           Effect
@@ -78,7 +80,13 @@ func (j *statementJSON) parse(bucket string) (statement, error) {
 	elsewhere := func(resource string) bool {
 		name, _, _ := strings.Cut(resource, "/")
 		p := compile(name)
-		return !p.matches(ARNPrefix + bucket)
+		return bucket != "" && !p.matches(ARNPrefix+bucket)
+	}
+	if bucket == "" {
+		if s.principals != nil {
+			return s, errPrincipal
+		}
+		s.principals = []string{everybody}
 	}
 	switch {
 	case s.effect != Allow && s.effect != Deny:

@@ -1,0 +1,150 @@
+package access
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/model"
+)
+
+// EmptySegment stands in a path for an empty segment of an S3 key, other than the last. Like the "/" after it, it sorts
+// after the other ASCII names that begin with a dot.
+const EmptySegment = ".~"
+
+// KeyOf returns the S3 key of a file of a bucket, or the common prefix for a prefix of paths.
+func KeyOf(bucket, path string) string {
+	path = path[len(bucket)+1:]
+	if dir, marked := strings.CutSuffix(path, "/"+model.DirectoryMarker); marked {
+		path = dir + "/"
+	}
+	for strings.Contains(path, "/"+EmptySegment+"/") {
+		path = strings.ReplaceAll(path, "/"+EmptySegment+"/", "//")
+	}
+	return path[1:]
+}
+
+func (r *Request) attempt(action, resource string) *policy.Attempt {
+	a := &policy.Attempt{Action: action, Resource: resource, Fact: r.Fact}
+	if r.Who != nil {
+		a.Principal = r.Who.Name
+	}
+	return a
+}
+
+// s3Effect applies a policy to an S3 request. Every object has a version, so naming it must not get around a Deny of
+// the plain action.
+func (r *Request) s3Effect(decide func(*policy.Attempt) policy.Effect) (effect policy.Effect, action string) {
+	a := r.attempt(r.S3.Action, r.S3.Resource)
+	if effect = decide(a); effect != policy.Deny && r.S3.VersionAction != "" {
+		a.Action = r.S3.VersionAction
+		effect = decide(a)
+	}
+	return effect, a.Action
+}
+
+// sessionAllows applies the policy of a session, which can allow only S3 requests.
+func (r *Request) sessionAllows() bool {
+	if r.Who == nil || r.Who.SessionPolicy == "" {
+		return true
+	}
+	if r.S3 == nil {
+		return false
+	}
+	session := r.S3.Session
+	if session == nil {
+		var err error
+		if session, err = policy.ParseSession(r.Who.SessionPolicy); err != nil {
+			return false
+		}
+	}
+	effect, _ := r.s3Effect(session.Decide)
+	return effect == policy.Allow
+}
+
+// bucketEffect applies the bucket policies.
+func (r *Request) bucketEffect() (effect policy.Effect, bucket, action string) {
+	switch {
+	case r.S3 != nil && r.Policy != nil && r.Who == nil && r.RestrictPublic:
+		effect, action = r.s3Effect(r.Policy.DecideNamed)
+	case r.S3 != nil && r.Policy != nil:
+		effect, action = r.s3Effect(r.Policy.Decide)
+	case r.Like != nil && len(r.Policies) > 0 && r.Scope != Somewhere && r.missing() == 0: // others learn of no policy
+		if bucket, action = r.deniedAnywhere(); action != "" {
+			effect = policy.Deny
+		}
+	}
+	return effect, bucket, action
+}
+
+// deniedAnywhere returns an equivalent action that the policy of a bucket may deny on a path of the request.
+func (r *Request) deniedAnywhere() (bucket, action string) {
+	path := model.Destination(r.Path)
+	first, _, inBucket := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	switch {
+	case strings.HasPrefix(path, model.LostFoundDir), r.Scope == Tree && strings.HasPrefix(model.LostFoundDir, path):
+		first = "" // these files can come from any bucket
+	case inBucket:
+		return first, r.deniedIn(first, r.keyIn(first, path), r.Scope == Tree)
+	case r.Scope == File:
+		return "", ""
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(r.Policies)) {
+		if !strings.HasPrefix(bucket, first) {
+			continue
+		}
+		if action := r.deniedIn(bucket, "", true); action != "" {
+			return bucket, action
+		}
+	}
+	return "", ""
+}
+
+// keyIn is KeyOf. It drops the last name of a tree's prefix if that can begin a name that stands for an empty segment.
+func (r *Request) keyIn(bucket, path string) string {
+	end := strings.LastIndexByte(path, '/') + 1
+	if name := path[end:]; r.Scope == Tree &&
+		(strings.HasPrefix(EmptySegment, name) || strings.HasPrefix(model.DirectoryMarker, name)) {
+		path = path[:end]
+	}
+	return KeyOf(bucket, path)
+}
+
+// deniedIn returns an equivalent action that a bucket's policy may deny on a key, or on the keys that begin with it.
+func (r *Request) deniedIn(bucket, key string, tree bool) string {
+	p, like, fact := r.Policies[bucket], r.Like, r.Fact
+	if p == nil {
+		return ""
+	}
+	if like.Bucket != "" {
+		a := r.attempt(like.Bucket, policy.ARNPrefix+bucket)
+		a.Fact = func(name string) (string, bool) {
+			if name == policy.KeyPrefix || fact == nil {
+				return key, name == policy.KeyPrefix
+			}
+			return fact(name)
+		}
+		if p.MayDeny(a, false, like.unknown) {
+			return like.Bucket
+		}
+	}
+	for _, action := range like.Objects {
+		if p.MayDeny(r.attempt(action, policy.ARNPrefix+bucket+"/"+key), tree, like.unknown) {
+			return action
+		}
+	}
+	return ""
+}
+
+// unknown reports whether a condition key can have any value. New keys do, until they are listed here.
+func (e *Equivalent) unknown(key string) bool {
+	switch key {
+	case policy.KeySourceIP, policy.KeySecureTransport, policy.KeyReferer, policy.KeyUserAgent, policy.KeyPrefix:
+		return false
+	case policy.KeyACL, policy.KeyEncryption, policy.KeyEncryptionKey, policy.KeyCustomerAlgorithm,
+		policy.KeyCopySource, policy.KeyMetadataDirective:
+		return e.Copies // a plain write has none of them
+	}
+	return e.Copies || !strings.HasPrefix(key, policy.KeyRequestTag)
+}

@@ -1,0 +1,81 @@
+package access
+
+import "tiercel/cluster/model"
+
+// Operation is something that an interface other than S3 does with files.
+type Operation struct {
+	Actions model.Actions // all must be granted
+	Like    Equivalent
+}
+
+// Equivalent is what S3 would need for the same effect. A bucket policy that denies any of it denies the operation.
+type Equivalent struct {
+	Bucket  string   // an action on the bucket, or ""
+	Objects []string // actions on the objects
+	Copies  bool     // content and tags come from other files
+}
+
+const (
+	s3Get           = "s3:GetObject"
+	s3GetVersion    = "s3:GetObjectVersion"
+	s3Put           = "s3:PutObject"
+	s3Delete        = "s3:DeleteObject"
+	s3DeleteVersion = "s3:DeleteObjectVersion"
+)
+
+func onObjects(actions model.Actions, names ...string) *Operation {
+	return &Operation{actions, Equivalent{Objects: names}}
+}
+
+func copying(actions model.Actions, names ...string) *Operation {
+	return &Operation{actions, Equivalent{Objects: names, Copies: true}}
+}
+
+func onBucket(actions model.Actions, name string) *Operation {
+	return &Operation{actions, Equivalent{Bucket: name}}
+}
+
+// The operations. They are never modified.
+var (
+	Inspect      = onObjects(model.ActionRead) // see that a directory, a rule or a release exists
+	Read         = onObjects(model.ActionRead, s3Get)
+	ReadVersion  = onObjects(model.ActionRead, s3Get, s3GetVersion)
+	List         = onBucket(model.ActionRead, "s3:ListBucket")
+	ListVersions = onBucket(model.ActionRead, "s3:ListBucketVersions")
+	ListUploads  = onBucket(model.ActionRead, "s3:ListBucketMultipartUploads")
+	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")
+
+	Write       = onObjects(model.ActionWrite, s3Put)
+	Stage       = onObjects(model.ActionWrite) // each staged file is a Write
+	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
+	CopyTo      = copying(model.ActionWrite, s3Put)
+	Retier      = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put)
+	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3Put)
+
+	Delete   = onObjects(model.ActionDelete, s3Delete)
+	Destroy  = onObjects(model.ActionDelete, s3Delete, s3DeleteVersion) // versions or releases, now or by a rule
+	MoveFrom = onObjects(model.ActionRead|model.ActionDelete, s3Get, s3Delete)
+
+	Publish  = copying(model.ActionPublish, s3Put)           // the directory stays as it is
+	Activate = copying(model.ActionPublish, s3Put, s3Delete) // the directory becomes equal to a release
+
+	SetLifecycle  = onBucket(model.ActionConfigure, "s3:PutLifecycleConfiguration")
+	SetVersioning = onBucket(model.ActionConfigure, "s3:PutBucketVersioning")
+	SetEncoding   = onBucket(model.ActionConfigure, "s3:PutEncryptionConfiguration")
+	SetLockRule   = onBucket(model.ActionConfigure, "s3:PutBucketObjectLockConfiguration")
+	SetRetention  = onObjects(model.ActionConfigure, "s3:PutObjectRetention")
+	SetLegalHold  = onObjects(model.ActionConfigure, "s3:PutObjectLegalHold")
+	Bypass        = onObjects(model.ActionAdmin, "s3:BypassGovernanceRetention")
+)
+
+// Typical returns the usual use of each of some actions, as one operation.
+func Typical(actions model.Actions) *Operation {
+	all := &Operation{Actions: actions}
+	for _, op := range []*Operation{Read, Write, Delete, Activate} {
+		if op.Actions&actions != 0 {
+			all.Like.Objects = append(all.Like.Objects, op.Like.Objects...)
+			all.Like.Copies = all.Like.Copies || op.Like.Copies
+		}
+	}
+	return all
+}

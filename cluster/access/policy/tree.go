@@ -1,0 +1,45 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// MayDeny reports whether a Deny can apply to an attempt that is only partly known. With tree, the attempt is on all
+// resources that begin with its own. A key for which open reports true can have any value, or none.
+func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool {
+	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
+	fails := func(c condition) bool {
+		if c.actions != nil && !slices.ContainsFunc(c.actions, func(p pattern) bool { return p.matches(d.action) }) {
+			return !c.ifAbsent
+		}
+		return !open(c.key) && c.holds(&d) == no
+	}
+	for i := range p.statements {
+		switch s := &p.statements[i]; {
+		case s.effect != Deny || d.matchAny(s.actions, d.action) == no:
+		case !slices.Contains(s.principals, everybody) && !slices.Contains(s.principals, a.Principal):
+		case tree && !slices.ContainsFunc(s.resources, func(r pattern) bool { return r.canBegin(a.Resource) }):
+		case !tree && d.matchAny(s.resources, a.Resource) == no:
+		case !slices.ContainsFunc(s.conditions, fails):
+			return true
+		}
+	}
+	return false
+}
+
+// canBegin reports whether the pattern matches any text that begins with prefix.
+func (p *pattern) canBegin(prefix string) bool {
+	for _, want := range p.text {
+		if prefix == "" || want == '*' {
+			return true
+		}
+		got, size := utf8.DecodeRuneInString(prefix)
+		if want != '?' && want != got {
+			return false
+		}
+		prefix = prefix[size:]
+	}
+	return prefix == ""
+}
