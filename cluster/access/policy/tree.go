@@ -43,3 +43,11 @@ func (p *pattern) canBegin(prefix string) bool {
 	}
 	return prefix == ""
 }
+
+// DenyAll returns a policy that can stand for one that cannot be read.
+func DenyAll() *Policy {
+	all := []pattern{compile("*")}
+	return &Policy{statements: []statement{
+		{effect: Deny, principals: []string{everybody}, actions: all, resources: all},
+	}}
+}

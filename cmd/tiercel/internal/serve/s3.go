@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -10,7 +11,10 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi/backend"
 	"tiercel/httpapi/s3"
+	"tiercel/internal/edge"
+	"tiercel/messages"
 )
 
 // listenS3 opens the port of the S3 interface. The default one may belong to another node of this machine.
@@ -39,6 +43,18 @@ func (s *serving) s3Ready() string {
 	return " s3=" + s.s3.Addr().String()
 }
 
+// s3Store makes a change of a bucket's policy apply to this node's other interfaces at once.
+type s3Store struct {
+	*edge.Client
+	policies *backend.PolicyCache
+}
+
+// ChangeBucket implements s3.Store. A change that fails may have been applied, too.
+func (s s3Store) ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error {
+	defer s.policies.Forget(change.Tenant)
+	return s.Client.ChangeBucket(ctx, change)
+}
+
 // openKeys has the keys of a node without --auth-tokens.
 type openKeys struct{}
 
@@ -57,7 +73,7 @@ func (s *serving) serveS3() error {
 		keys = s.identity
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
-		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+		Store: s3Store{s.client, s.policies}, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 		Audit: s.auditS3,
 	}))
 }

@@ -23,6 +23,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
+	"tiercel/httpapi/backend"
 	"tiercel/httpapi/connection"
 	"tiercel/internal/edge"
 	"tiercel/internal/identity"
@@ -130,6 +131,7 @@ type serving struct {
 	listener net.Listener
 	s3       net.Listener // nil: off
 	http     *httpapi.Server
+	policies *backend.PolicyCache
 	windows  connection.Windows
 	halted   chan error
 	state    atomic.Pointer[readiness]
@@ -214,12 +216,13 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	s.registerMetrics()
 	s.links = s.newLinks()
+	s.policies = backend.NewPolicyCache(s.client.List)
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
-		Overloaded: s.client.Overloaded,
+		Overloaded: s.client.Overloaded, Policies: s.policies,
 	}), s.client)
 	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())

@@ -1,0 +1,134 @@
+package httpapi
+
+import (
+	"context"
+	"sync/atomic"
+
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// The files that the tests of grants ask for.
+const (
+	modelDir   = "/models/llm/"
+	modelFile  = modelDir + "f"
+	otherDir   = "/models/llm2/"
+	otherFile  = otherDir + "f"
+	uploadName = "up0123456789abcdef0123456789abcdef"
+)
+
+// tripwire is a gateway that notes when a request reaches files, and then fails it. It has one rule of each kind, one
+// upload and one staging area, all in modelDir.
+type tripwire struct {
+	*fakeGateway
+	reached  atomic.Bool
+	policies map[string]*policy.Policy
+	failure  error // of reading the policies
+}
+
+func (g *tripwire) All(context.Context, string) (map[string]*policy.Policy, error) {
+	return g.policies, g.failure
+}
+
+func (g *tripwire) trip() error {
+	g.reached.Store(true)
+	return model.Errorf(model.CodeConflict, "test", "reached")
+}
+
+func (g *tripwire) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	switch req.Of {
+	case messages.List_RULES:
+		return &messages.ListReply{Rules: []*messages.VersioningRow{{Prefix: modelDir}}}, nil
+	case messages.List_STAGINGS:
+		return &messages.ListReply{Prefixes: []string{model.StagingAddress(modelDir, 1)}}, nil
+	case messages.List_RELEASE_DIRECTORIES:
+		return &messages.ListReply{Prefixes: []string{modelDir}}, nil
+	case messages.List_UPLOADS:
+		return &messages.ListReply{Uploads: []*messages.ListedUpload{{
+			Ref: &messages.MultipartRef{Name: uploadName},
+			Row: &messages.MultipartRow{Path: modelFile, File: &messages.FileRow{Version: 1}},
+		}}}, nil
+	}
+	return nil, g.trip()
+}
+
+func (g *tripwire) PutBatch(
+	_ context.Context, req *model.BatchRequest, _ func(int, string, *messages.PutReply, error),
+) error {
+	it, err := req.Next()
+	if err == nil && it.Err == nil {
+		return g.trip()
+	}
+	return err
+}
+
+func (g *tripwire) Lifecycle(context.Context, string, string) ([]*messages.LifecycleRule, error) {
+	return []*messages.LifecycleRule{{Prefix: modelDir}}, nil
+}
+
+func (g *tripwire) EncodingRules(context.Context, string) ([]*messages.EncodingRule, error) {
+	return []*messages.EncodingRule{{Prefix: modelDir}}, nil
+}
+
+func (g *tripwire) SetVersioning(context.Context, *messages.SetVersioning) error { return g.trip() }
+
+func (g *tripwire) Put(context.Context, *model.PutRequest) (*messages.PutReply, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) Stat(context.Context, string, string, bool) (*messages.StatReply, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) StatVersion(context.Context, string, string, uint64, bool) (*messages.StatReply, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) Delete(context.Context, string, string, *messages.Conditions) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) Move(context.Context, string, string, string, bool) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) Copy(context.Context, string, string, string, bool) (*messages.PutReply, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) Retier(context.Context, *model.RetierRequest) (*model.RetierResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) LifecycleEffect(context.Context, *messages.SetLifecycle) (*messages.LifecycleEffect, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) EstimateEncoding(context.Context, *messages.SetEncoding) (*messages.EncodingEstimate, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) SetLifecycle(context.Context, *messages.SetLifecycle) (int, error) {
+	return 0, g.trip()
+}
+
+func (g *tripwire) SetEncoding(context.Context, *messages.SetEncoding) (bool, error) {
+	return false, g.trip()
+}
+
+func (g *tripwire) ChangeMultipart(context.Context, *messages.ChangeMultipart) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) MoveDirectory(context.Context, *messages.MoveDirectory) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) ChangeVersion(context.Context, *messages.ChangeVersion) (*messages.CommandResult, error) {
+	return nil, g.trip()
+}
