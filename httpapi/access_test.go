@@ -88,6 +88,12 @@ var allowed = map[string]string{
 
 	"POST /api/v1/storage/quotas": "A", "POST /api/v1/storage/quotas/verify": "A",
 
+	"GET /api/v1/storage/tokens": "aA", "POST /api/v1/storage/tokens": "aA",
+	"DELETE /api/v1/storage/tokens/{name}": "aA", "GET /api/v1/storage/keys": "aA",
+	"POST /api/v1/storage/keys": "aA", "DELETE /api/v1/storage/keys/{name}": "aA",
+	"GET /api/v1/storage/principals": "aA", "PUT /api/v1/storage/principals/{name}": "aA",
+	"DELETE /api/v1/storage/principals/{name}": "aA", "POST /api/v1/storage/access/resume": "aA",
+
 	"GET /api/v1/storage/cluster/links":                 "RWA",
 	"POST /api/v1/storage/cluster/links":                "A",
 	"GET /api/v1/storage/cluster/links/{name}":          "RWA",
@@ -158,7 +164,7 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 // saidNeeds are the role and the scope that the document names, by who is let in.
 var saidNeeds = map[string][2]string{
 	"-rwaRWA": {}, "rwaRWA": {"read-only"}, "waWA": {"read-write"}, "RWA": {"read-only", "cluster"},
-	"A":   {"admin", "cluster"},
+	"A": {"admin", "cluster"}, "aA": {"admin"},
 	"lLA": {"link"}, "rwaRWAlL": {"read-only"},
 }
 

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admin"
 	"tiercel/httpapi/batch"
+	"tiercel/httpapi/credentials"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
@@ -144,6 +145,28 @@ func clusterRoutes() []declaration {
 	}
 }
 
+// credentialRoutes lists the routes below BasePath that manage principals, tokens and keys.
+func credentialRoutes() []declaration {
+	const page, one = "?tenant&cluster&name&limit&cursor", "/{name}?tenant&cluster"
+	json := (*request.Call).ExpectJSON
+	change := request.NeedAdmin
+	change.Tenant = true
+	list := change
+	list.Audited = false // the dashboard polls
+	return []declaration{
+		{"GET", "/tokens" + page, list, credentials.Tokens.List, nil},
+		{"POST", "/tokens", change, credentials.Tokens.Create, json},
+		{"DELETE", "/tokens" + one, change, credentials.Tokens.Delete, nil},
+		{"GET", "/keys" + page, list, credentials.Keys.List, nil},
+		{"POST", "/keys", change, credentials.Keys.Create, json},
+		{"DELETE", "/keys" + one, change, credentials.Keys.Delete, nil},
+		{"GET", "/principals" + page, list, credentials.ListPrincipals, nil},
+		{"PUT", "/principals/{name}", change, credentials.SetPrincipal, json},
+		{"DELETE", "/principals" + one, change, credentials.Principals.Delete, nil},
+		{"POST", "/access/resume", change, credentials.Resume, json},
+	}
+}
+
 // otherRoutes lists the routes outside BasePath. The probes are open, because load balancers and service managers have
 // no token. So is the page of the dashboard, which holds nothing of the cluster: it asks /cluster/status with the token
 // that it is given. Metrics sum up all tenants, so they want a token that is bound to the cluster.
@@ -208,7 +231,7 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 	r.RedirectFixedPath = false
 	r.HandleOPTIONS = false
 	r.HandleMethodNotAllowed = true
-	for _, d := range storageRoutes() {
+	for _, d := range append(storageRoutes(), credentialRoutes()...) {
 		s.routes = append(s.routes, s.newRoute(request.BasePath, d))
 	}
 	for _, d := range s.otherRoutes() {

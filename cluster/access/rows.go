@@ -56,10 +56,11 @@ func OwnerKey(row *messages.AccessRow) string {
 	if row.GetToken() == nil && row.GetKey() == nil {
 		return ""
 	}
-	return rowKey(messages.AccessKind_ACCESS_PRINCIPAL, row.Tenant, ownerName(row))
+	return rowKey(messages.AccessKind_ACCESS_PRINCIPAL, row.Tenant, OwnerName(row))
 }
 
-func ownerName(row *messages.AccessRow) string {
+// OwnerName returns the name of the principal of a token or key, or "" for another row.
+func OwnerName(row *messages.AccessRow) string {
 	return cmp.Or(row.GetToken().GetPrincipal(), row.GetKey().GetPrincipal())
 }
 
@@ -127,7 +128,7 @@ func BadField(row *messages.AccessRow) string {
 		return "role"
 	case badGrants(row.GetPrincipal().GetGrants()), badGrants(row.GetAuditRule().GetWatched()):
 		return "list of grants"
-	case owned && CheckName(ownerName(row)) != nil:
+	case owned && CheckName(OwnerName(row)) != nil:
 		return "principal"
 	case row.GetToken() != nil && len(row.GetToken().Sha256) != sha256.Size,
 		row.GetJoinToken() != nil && len(row.GetJoinToken().Sha256) != sha256.Size:

@@ -79,11 +79,15 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Warning returns a warning for the creator of a token, or "". The admin role adds nothing to a tenant's token, because
-// all admin routes concern the whole cluster (httpapi/routes.go).
+// Warning returns what the creator of a token may not expect of its rights, or "".
 func (e *Entry) Warning() string {
-	if e.Role == model.RoleAdmin && !e.Cluster {
-		return "an admin bound to a tenant has only read-write rights; only an admin bound to the cluster can manage it"
+	switch {
+	case e.Cluster:
+	case e.Role == model.RoleAdmin:
+		return "an admin bound to a tenant can manage its credentials, read its audit log and delete versions under " +
+			"a governance retention; only an admin bound to the cluster can manage the cluster"
+	case e.Role == model.RoleMetrics:
+		return "the role metrics allows nothing unless it is bound to the cluster"
 	}
 	return ""
 }

@@ -133,7 +133,7 @@ func TestNewTable_ListsAllThatIsWrongAndMakesNone(t *testing.T) {
 	assert.ErrorContains(t, problems[0], "at most")
 }
 
-func TestEntry_RemarksThatAnAdminOfATenantManagesNothing(t *testing.T) {
+func TestEntry_WarnsOnlyOfAnAdminOfATenant(t *testing.T) {
 	for _, role := range model.Roles {
 		bound, free := access.Entry{Role: role, Tenant: "acme"}, access.Entry{Role: role, Cluster: true}
 		assert.Equal(t, role == model.RoleAdmin, bound.Warning() != "", role)

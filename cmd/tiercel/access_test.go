@@ -91,10 +91,10 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 }
 
 // It is still accepted, and the commands that create or list it explain its rights.
-func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
+func TestToken_AnAdminOfATenantIsToldItsRights(t *testing.T) {
 	c := newShell(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
-	const says = "tiercel: note: boss: an admin bound to a tenant has only read-write rights"
+	const says = "tiercel: note: boss: an admin bound to a tenant can manage its credentials"
 	o := c.run("token", "create", "--file", file, "--name", "boss", "--role", "admin", "--tenant", "acme")
 	require.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Contains(t, o.stderr, says)

@@ -72,7 +72,7 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
 	c := newShell(t)
 	for line, want := range map[string]string{
-		"token create --role ":   "read-only read-write admin link",
+		"token create --role ":   "read-only read-write admin metrics link",
 		"dev --license-level ":   "free standard professional enterprise",
 		"license issue --level ": "free standard professional enterprise",
 		"tier set 1 --disk ":     "any nvme ssd hdd default",
@@ -89,7 +89,7 @@ func TestHelpAndCompletion_OfWhatIsNotThereIsWrongUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"completion tcsh": `there is no completion for "tcsh"; choose from bash, fish, powershell, zsh`,
 		"completion":      "a shell is missing",
-		"help nosuch":     "unknown command \"nosuch\" for \"tiercel\"; choose from actors, audit, backup, ",
+		"help nosuch":     "unknown command \"nosuch\" for \"tiercel\"; choose from access, actors, ",
 		"help stauts":     "did you mean status?",
 		"help config ste": "unknown command \"ste\" for \"tiercel config\"; did you mean set?",
 		"help put a":      "it has no subcommands",

@@ -55,3 +55,21 @@ func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
 	_, _, err = table.Key(made.AccessKey, time.Now())
 	require.Error(t, err)
 }
+
+func TestTokenFile_KeepsGrantsAndSaysWhatItDoesNotRevoke(t *testing.T) {
+	c := newShell(t)
+	for _, kind := range []string{"token", "key"} {
+		file := "--file=" + filepath.Join(t.TempDir(), "tokens.yaml")
+		revoke := func(works bool) {
+			o := c.run(kind, "revoke", "a", file)
+			assert.Equal(t, works, o.status == 0)
+			assert.Contains(t, o.stderr, "tiercel access "+kind+" revoke a")
+		}
+		revoke(false)
+		c.must(kind, "create", file, "--name=a", "--principal=p", "--tenant=acme", "--grant=read,write:/a:b,c/")
+		assert.Contains(t, c.must(kind, "list", file, "-o", "json"),
+			`"principal":"p","role":"","grants":[{"prefix":"/a:b,c/","actions":["read","write"]}]`)
+		revoke(true)
+		revoke(false)
+	}
+}

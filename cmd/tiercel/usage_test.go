@@ -15,7 +15,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		want string
 	}{
 		{"", "a subcommand is missing"},
-		{"frobnicate", `unknown command "frobnicate"; choose from actors, audit, `},
+		{"frobnicate", `unknown command "frobnicate"; choose from access, actors, `},
 		{"upload a.bin /models/", "did you mean put?\nTry 'tiercel put a.bin /models/', and see 'tiercel put --help'."},
 		{"cat /models/a", "did you mean get?\nTry 'tiercel get /models/a -', and see"},
 		{"delete /a /b", "did you mean rm?\nTry 'tiercel rm /a /b', and see"},

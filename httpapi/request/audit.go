@@ -137,7 +137,7 @@ func (c *Call) AuditAction() *backend.Action {
 		Route: PlainPattern(c.Route.Pattern),
 	}, c.Who, c.Start))
 	a.Affected = a.Tenant
-	if c.Who != nil && c.Route.Needs.Tenant {
+	if c.Who != nil && c.Route.Needs.Paths() {
 		a.Affected = cmp.Or(a.Tenant, model.DefaultTenant)
 		if a.Operator && model.CheckTenant(c.Tenant()) == nil {
 			a.Affected = c.Tenant()

@@ -56,6 +56,13 @@ func (p *Policy) Public() bool {
 	})
 }
 
+// AllowsPrincipal reports whether a statement allows anything to a principal by its name, under any conditions.
+func (p *Policy) AllowsPrincipal(name string) bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.effect == Allow && slices.Contains(s.principals, name)
+	})
+}
+
 // AllowsByName reports whether a statement allows an action by its name, and not only by a pattern.
 func (p *Policy) AllowsByName(action string) bool {
 	action = strings.ToLower(action)

@@ -8,6 +8,7 @@ import { useGet } from "./api/poll";
 import { identity, may, signOut } from "./api/session";
 import { Files } from "./files/browse";
 import { messageOf, until } from "./format";
+import { Access } from "./pages/access";
 import { Jobs } from "./pages/jobs";
 import { Licence } from "./pages/licence";
 import { Lifecycle } from "./pages/lifecycle";
@@ -32,6 +33,7 @@ const pages: { name: IconName; title: string; View: FunctionComponent; forTenant
   { name: "files", title: "Files", View: Files, forTenants: true },
   { name: "placement", title: "Why is it here", View: Placement, forTenants: true },
   { name: "tenants", title: "Tenants", View: Tenants, forTenants: true },
+  { name: "access", title: "Access", View: Access },
   { name: "tiers", title: "Tiers", View: Tiers, forTenants: true },
   { name: "lifecycle", title: "Lifecycle", View: Lifecycle, forTenants: true },
   { name: "links", title: "Links", View: Links },
@@ -42,7 +44,7 @@ const pages: { name: IconName; title: string; View: FunctionComponent; forTenant
 function Shell() {
   const main = useRef<HTMLElement>(null);
   useWorkerNames();
-  const allowed = pages.filter((page) => page.forTenants || may.watch);
+  const allowed = pages.filter((page) => (page.View === Access ? may.admin : page.forTenants || may.watch));
   const current = allowed.find((page) => page.name === route.value.page || !route.value.page);
   // The focus follows the navigation, so that a screen reader reads the new page.
   useEffect(
@@ -91,7 +93,7 @@ function Account() {
     <div class="account small">
       <b>{who.authenticated ? who.name : "No sign-in needed"}</b>
       <div class="muted">
-        {who.authenticated ? `${who.role} · ${who.tenant ?? "whole cluster"}` : "This node has no tokens."}
+        {who.authenticated ? `${who.role || "scoped"} · ${who.tenant ?? "whole cluster"}` : "This node has no tokens."}
       </div>
       {who.expires_at && <div class="muted">Token expires {until(who.expires_at)}</div>}
       <div class="actions">

@@ -2,6 +2,7 @@
 // SHOTS=DIR keeps a screenshot of every page that is checked.
 import "./setup.js";
 import "./access.js";
+import "./credentials.js";
 import "./files.js";
 import "./previews.js";
 import "./manage.js";

@@ -31,6 +31,7 @@ type contract struct {
 	base      string
 	via       http.RoundTripper
 	token     func(*operation) string // of who sends an operation's example; nil: of who prepares it
+	open      bool                    // the cluster has no authentication
 	leaving   string                  // the worker that is removed in the end
 	peer      string                  // URL of the cluster at the other end of the link
 }
@@ -93,7 +94,9 @@ var prepare = map[string]func(*contract) []string{
 	"removeLink": (*contract).link, "pauseLink": (*contract).link, "resumeLink": (*contract).link,
 	"compareLink": (*contract).link, "switchLink": (*contract).link, "promoteLink": (*contract).link,
 	"listLinks": (*contract).link, "listLinkFiles": (*contract).link,
-	"showJob": (*contract).job, "pauseJob": (*contract).job, "cancelJob": (*contract).job,
+	"createToken": loader(""), "createKey": loader(""), "revokeToken": loader("/tokens"), "revokeKey": loader("/keys"),
+	"deletePrincipal": loader("/tokens"),
+	"showJob":         (*contract).job, "pauseJob": (*contract).job, "cancelJob": (*contract).job,
 	"resumeJob": func(w *contract) []string {
 		pair := w.job()
 		w.must("POST", "/cluster/jobs/"+pair[1]+"/pause", "")
@@ -107,6 +110,11 @@ var whole = map[string]string{"explainPlacement": "a path, a tier, or both"}
 // refused are operations whose example cannot succeed here, with the status that is
 // right, and why.
 var refused = map[string]int{}
+
+// needAuthentication are the operations that a node without authentication rejects with 409.
+var needAuthentication = []string{
+	"createToken", "revokeToken", "createKey", "revokeKey", "setPrincipal", "deletePrincipal", "resumeAccess",
+}
 
 // again lists the transient error statuses of each operation, other than 503 and 429.
 var again = map[string]int{
@@ -122,7 +130,7 @@ func TestContract_EveryExampleInTheDocumentIsAnsweredAsItSays(t *testing.T) {
 	c := cluster(t, 3)
 	// The document says that a token is needed; one that nobody asks for does no harm.
 	nobody := func(*operation) string { return "asked-for-by-nobody" }
-	w := &contract{t: t, c: c, base: c.Nodes[0].Server(), via: http.DefaultTransport, token: nobody}
+	w := &contract{t: t, c: c, base: c.Nodes[0].Server(), via: http.DefaultTransport, token: nobody, open: true}
 	w.walk(w.read())
 }
 
@@ -173,6 +181,9 @@ func (w *contract) try(o *operation, everything bool) {
 		return req
 	})
 	want, isRefused := refused[o.OperationID]
+	if w.open && slices.Contains(needAuthentication, o.OperationID) {
+		want, isRefused = http.StatusConflict, true
+	}
 	if isRefused {
 		assert.Equal(w.t, want, resp.StatusCode, "%s", body)
 	} else {

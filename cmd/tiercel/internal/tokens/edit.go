@@ -16,12 +16,12 @@ import (
 // Add appends a token to a file, creating the file if needed. Existing entries and comments are kept. The result is
 // checked before it is written.
 func Add(path string, e access.Entry) error {
-	return add(path, "token", e.Name, line{grantOf(e), e.Hash.String()})
+	return add(path, "token", e.Name, line{credentialOf(e), e.Hash.String()})
 }
 
 // AddKey appends an S3 key to a file, creating the file if needed. Afterwards only its owner can read the file.
 func AddKey(path string, k access.Key) error {
-	return add(path, "key", k.Name, keyLine{grantOf(k.Entry), k.Access, k.Secret})
+	return add(path, "key", k.Name, keyLine{credentialOf(k.Entry), k.Access, k.Secret})
 }
 
 // add appends an item to the list of its kind: "token" or "key".
@@ -51,7 +51,7 @@ func RemoveKey(path, name string) error { return remove(path, "key", name) }
 
 func remove(path, kind, name string) error {
 	op := "revoke a " + kind
-	return edit(op, path, kind+"s", false, func(list *yaml.Node) error {
+	err := edit(op, path, kind+"s", false, func(list *yaml.Node) error {
 		if i := named(list, name); i >= 0 {
 			list.Content = append(list.Content[:i:i], list.Content[i+1:]...)
 			return nil
@@ -59,6 +59,12 @@ func remove(path, kind, name string) error {
 		return model.Errorf(model.CodeNotFound, op,
 			"there is no %s %q in %s; 'tiercel %[1]s list --file %[3]s' shows them", kind, name, path)
 	})
+	if e, ok := errors.AsType[*model.Error](err); ok && (e.Code == model.CodeNotFound || errors.Is(e, os.ErrNotExist)) {
+		return model.Errorf(e.Code, op,
+			"%s. Nothing was revoked; if the cluster stores it, use 'tiercel access %s revoke %s'", e.Message, kind,
+			name)
+	}
+	return err
 }
 
 // named returns the index of the named token or key, or -1.

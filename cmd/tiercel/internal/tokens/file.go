@@ -38,43 +38,63 @@ func (p *Problems) Error() string {
 	return b.String()
 }
 
-// grant has the fields that tokens and keys share in the file.
+// credential has the fields that tokens and keys share in the file.
+type credential struct {
+	Name      string     `yaml:"name"`
+	Principal string     `yaml:"principal,omitempty"`
+	Role      model.Role `yaml:"role,omitempty"`
+	Grants    []grant    `yaml:"grants,omitempty"`
+	Tenant    string     `yaml:"tenant,omitempty"`
+	Cluster   bool       `yaml:"cluster,omitempty"`
+	Expires   string     `yaml:"expires,omitempty"`
+}
+
 type grant struct {
-	Name    string     `yaml:"name"`
-	Role    model.Role `yaml:"role"`
-	Tenant  string     `yaml:"tenant,omitempty"`
-	Cluster bool       `yaml:"cluster,omitempty"`
-	Expires string     `yaml:"expires,omitempty"`
+	Prefix  string   `yaml:"prefix"`
+	Actions []string `yaml:"actions,flow"`
 }
 
-func grantOf(e access.Entry) grant {
-	g := grant{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster}
+func credentialOf(e access.Entry) credential {
+	c := credential{Name: e.Name, Principal: e.PrincipalName, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster}
+	for _, g := range e.Grants {
+		c.Grants = append(c.Grants, grant{g.Prefix, g.Actions.Names()})
+	}
 	if !e.Expires.IsZero() {
-		g.Expires = e.Expires.UTC().Format(time.RFC3339)
+		c.Expires = e.Expires.UTC().Format(time.RFC3339)
 	}
-	return g
+	return c
 }
 
-// entry reverses grantOf. An error is about the expiry; the other fields are set in any case.
-func (g grant) entry() (e access.Entry, err error) {
-	e = access.Entry{Name: g.Name, Role: g.Role, Tenant: g.Tenant, Cluster: g.Cluster}
-	if g.Expires != "" {
-		e.Expires, err = ParseTime(g.Expires)
+// entry reverses credentialOf. It returns the errors in the actions and the expiry, and sets the other fields anyway.
+func (c credential) entry() (e access.Entry, problems []error) {
+	e = access.Entry{Name: c.Name, PrincipalName: c.Principal, Role: c.Role, Tenant: c.Tenant, Cluster: c.Cluster}
+	for _, g := range c.Grants {
+		actions, err := model.ParseActions(g.Actions...)
+		if err != nil {
+			problems = append(problems, fmt.Errorf("grants: %s", err.(*model.Error).Message))
+		}
+		e.Grants = append(e.Grants, model.Grant{Prefix: g.Prefix, Actions: actions})
 	}
-	return e, err
+	if c.Expires != "" {
+		var err error
+		if e.Expires, err = ParseTime(c.Expires); err != nil {
+			problems = append(problems, fmt.Errorf("expires: %w", err))
+		}
+	}
+	return e, problems
 }
 
 // line is one token as the file has it.
 type line struct {
-	grant  `yaml:",inline"`
-	SHA256 string `yaml:"sha256"`
+	credential `yaml:",inline"`
+	SHA256     string `yaml:"sha256"`
 }
 
 // keyLine is one key of S3 as the file has it.
 type keyLine struct {
-	grant     `yaml:",inline"`
-	AccessKey string `yaml:"access_key"`
-	SecretKey string `yaml:"secret_key"`
+	credential `yaml:",inline"`
+	AccessKey  string `yaml:"access_key"`
+	SecretKey  string `yaml:"secret_key"`
 }
 
 type document struct {
@@ -158,10 +178,10 @@ func decode(text []byte) (*access.Table, []error) {
 	}
 	keys := make([]access.Key, len(doc.Keys))
 	for i, l := range doc.Keys {
-		e, err := l.entry()
+		e, found := l.entry()
 		keys[i] = access.Key{Entry: e, Access: l.AccessKey, Secret: l.SecretKey}
-		if err != nil {
-			problems = append(problems, fmt.Errorf("key %d (%s): expires: %w", i+1, l.Name, err))
+		for _, err := range found {
+			problems = append(problems, fmt.Errorf("key %d (%s): %w", i+1, l.Name, err))
 		}
 	}
 	table, found := access.NewTable(entries, keys...)
@@ -172,13 +192,11 @@ func decode(text []byte) (*access.Table, []error) {
 	return table, nil
 }
 
-// into fills e from the line, and returns the errors in its expiry and hash.
+// into fills e from the line, and returns the errors in its actions, expiry and hash.
 func (l *line) into(e *access.Entry, number int) (problems []error) {
-	var err error
-	if *e, err = l.entry(); err != nil {
-		problems = append(problems, fmt.Errorf("expires: %w", err))
-	}
+	*e, problems = l.entry()
 	if l.SHA256 != "" {
+		var err error
 		if e.Hash, err = access.ParseHash(l.SHA256); err != nil {
 			problems = append(problems, fmt.Errorf("sha256: %s", err.(*model.Error).Message))
 			binary.BigEndian.PutUint64(e.Hash[:], uint64(number)) // avoids errors for a missing or duplicate hash

@@ -16,15 +16,21 @@ export function signOut(reason = "") {
   refusal.value = reason;
 }
 
-/** What the token allows. This only hides controls; the node decides. */
+const holdsAny = (...actions: Schema<"Grant">["actions"]) =>
+  identity.value?.grants.some((grant) => grant.actions.some((action) => actions.includes(action))) ?? false;
+
+/** What the token allows on some path. This only hides controls; the node decides. */
 export const may = {
   get watch() {
-    return identity.value?.tenant === null;
+    return holdsAny("monitor");
   },
   get write() {
-    return identity.value?.role !== "read-only";
+    return holdsAny("write", "delete", "publish", "configure");
+  },
+  get admin() {
+    return holdsAny("admin");
   },
   get manage() {
-    return this.watch && identity.value?.role === "admin";
+    return holdsAny("manage");
   },
 };

@@ -8,6 +8,7 @@ const outlines = {
   file: "M6 3h8l5 5v13H6zM14 3v5h5",
   jobs: "M4 8h15l-4-4M20 16H5l4 4",
   tenants: "M12 4a4 4 0 1 0 .01 0M4 21c1-8 15-8 16 0",
+  access: "M7 8a4 4 0 1 0 .01 0M11 12h10v4M17 12v3",
   tiers: "M9 5h6M6 12h12M3 19h18",
   lifecycle: "M5 3h14M5 21h14M7 3v4l10 10v4M17 3v4L7 17v4",
   links: "M3 9h6v6H3zM15 9h6v6h-6zM9 12h6",

@@ -14,5 +14,6 @@ and 'tiercel key' edit a node's token file instead.`,
 		Example: `  tiercel access token create trainer --tenant acme --grant read,write:/models/llm/ --expires 30d
   tiercel access token revoke trainer`,
 	})
+	cmd.AddCommand(clusterTokens.command(), clusterKeys.command(), principalCommand(), resumeAccessCommand())
 	return cmd
 }

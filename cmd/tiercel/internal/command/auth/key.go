@@ -12,15 +12,16 @@ import (
 func keyCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "key",
-		Short: "Create and revoke the keys that S3 clients sign requests with",
+		Short: "Create and revoke the S3 keys in a node's token file",
 		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads, which also holds the
 tokens of the HTTP API. A key is a pair: the access key identifies the client, and the
 secret key signs its requests. The server must know the secret to check a signature, so the
 file holds it, and no other user of the machine may read the file. Give the same file to
 every node: servers reload it within seconds of a change.
 
-Roles, tenants and the cluster mean the same as for tokens ('tiercel token --help').
-Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
+These commands neither see nor revoke the keys that the cluster stores: 'tiercel access key'
+does. Rights, tenants and the cluster mean the same as for tokens ('tiercel token --help').
+Without authentication the access key and the secret key are both tiercel-dev.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
   tiercel key list
   tiercel key revoke backup`,
@@ -31,7 +32,7 @@ func createKeyCommand() *cli.Command {
 	var f entryFlags
 	var k access.Key
 	cmd := fileCommand(&cli.Command{
-		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
+		Use:   "create --name NAME (--role ROLE | --grant GRANT) (--tenant TENANT | --cluster)",
 		Short: "Create a key, add it to the file and show it",
 		Long: `Generates a random key pair, adds it to the file, which is created if needed, and prints two
 lines that set environment variables in a shell.`,
@@ -58,9 +59,13 @@ lines that set environment variables in a shell.`,
 			})
 		}
 		c.Notef("added %s to %s", k.Name, file)
-		return c.Printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
+		if remark := k.Warning(); remark != "" {
+			c.Notef("note: %s: %s", k.Name, remark)
+		}
+		return c.Printf(keyVariables, k.Access, k.Secret)
 	})
-	f.addTo(cmd.Flags(), &k.Entry, "key", "read-only, read-write or admin")
+	f.addTo(cmd, &k.Entry, "key")
+	cmd.Flags().Lookup("role").Usage = "`ROLE`: read-only, read-write or admin"
 	cmd.Flags().Lookup("cluster").Usage += ": the files of the default tenant"
 	return cmd
 }
@@ -95,12 +100,10 @@ func listKeysCommand() *cli.Command {
 func revokeKeyCommand() *cli.Command {
 	return fileCommand(&cli.Command{
 		Use: "revoke NAME", Short: "Remove a key from the file; servers that read it reject the key within seconds",
-		Long: "Removes the key of that name from the file. Each node reads its own copy: " +
-			"give the file to all of them.",
+		Long: `Removes the key of that name from the file. Each node reads its own copy: give the file to
+all of them. It does not revoke a key that the cluster stores: 'tiercel access key revoke' does.`,
 		Example: "  tiercel key revoke backup",
 	}, func(c *cli.Call, file string) error {
-		err := tokens.RemoveKey(file, c.Args[0])
-		return c.Result(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, err,
-			"revoked %s in %s\n", c.Args[0], file)
+		return showRevoked(c, "key", file, tokens.RemoveKey(file, c.Arg()))
 	})
 }

@@ -9,13 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/httpapi/api"
 )
 
 // fileCommand completes a command that reads or edits the token file.
@@ -27,26 +26,26 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 func tokenCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "token",
-		Short: "Create and revoke the bearer tokens that a server requires",
+		Short: "Create and revoke the bearer tokens in a node's token file",
 		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads. The file holds
 only hashes; a token is shown once, when it is created. Give the same file to
 every node: servers reload it within seconds of a change, without a restart.
 
-A token has a role and is bound to one tenant or to the cluster:
+The file is for the first admin and for emergencies. These commands neither see nor revoke
+the tokens that the cluster stores: 'tiercel access token' does.
 
-  read-only    reads files
-  read-write   writes, moves and deletes them, too
-  admin        bound to the cluster: manages it, too; bound to a tenant: as read-write
-  link         lets another cluster link files with this one (see 'tiercel link add --help')
+` + rightsHelp + `
 
-A tenant's token reaches only that tenant. A cluster token sees status, workers, jobs,
-metrics and the files of the default tenant. With the admin role it reaches every tenant.
+A tenant's token reaches only that tenant. A cluster token with the role read-only or
+read-write sees status, workers, jobs, metrics and the files of the default tenant.
 
 The format of the file, which allows no other fields:
 
   tokens:
     - name: trainer          # unique; goes into logs
-      role: read-write       # read-only, read-write, admin or link
+      role: read-write       # a role, grants, or both
+      grants: [{prefix: /models/, actions: [read, write]}]
+      principal: training    # in bucket policies; default: the name
       tenant: acme           # or "cluster: true"
       expires: 2027-01-31    # a day or a time, or left out
       sha256: 5f0c…          # as 'tiercel token hash' prints it
@@ -65,13 +64,12 @@ func createTokenCommand() *cli.Command {
 		f entryFlags
 	)
 	cmd := fileCommand(&cli.Command{
-		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
+		Use:   "create --name NAME (--role ROLE | --grant GRANT) (--tenant TENANT | --cluster)",
 		Short: "Create a token, add its hash to the file and show it once",
 		Long: `Generates a random token, adds its hash to the file, which is created if needed, and prints
 the token alone to standard output. It cannot be shown again.
 
-Only an admin token bound to the cluster can manage it. An admin token bound to a tenant has
-the rights of read-write.`,
+` + rightsHelp,
 		Example: `  tiercel token create --name ops --role admin --cluster
   tiercel token create --name ci --role read-only --tenant acme --expires 2027-01-31
   TIERCEL_TOKEN=$(tiercel token create --name me --role read-write --tenant acme)`,
@@ -104,26 +102,33 @@ the rights of read-write.`,
 		}
 		return c.Printf("%s\n", secret)
 	})
-	f.addTo(cmd.Flags(), &e, "token", "read-only, read-write, admin or link")
-	cli.CompleteFlag(cmd, "role", "read-only", "read-write", "admin", "link")
+	f.addTo(cmd, &e, "token")
 	return cmd
 }
 
 // entryFlags are the flags that a new token and a new key share. In its methods, kind is "token" or "key".
-type entryFlags struct{ role, expires string }
-
-func (f *entryFlags) addTo(flags *pflag.FlagSet, e *access.Entry, kind, roles string) {
-	flags.StringVar(&e.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
-	flags.StringVar(&f.role, "role", "", "`ROLE`: "+roles)
-	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
-	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
-	flags.StringVar(&f.expires, "expires", "",
-		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
+type entryFlags struct {
+	rights  rightsFlags
+	expires string
 }
 
-// complete sets the role and expiry of an entry, and refuses one without a name or a scope.
+func (f *entryFlags) addTo(cmd *cli.Command, e *access.Entry, kind string) {
+	f.rights.addTo(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&e.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
+	flags.StringVar(&e.PrincipalName, "principal", "",
+		"`NAME` of its principal in bucket policies and the audit log (default: --name)")
+	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
+	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
+	flags.StringVar(&f.expires, "expires", "", expiresUsage+" (default: never)")
+}
+
+// complete sets the rights and expiry of an entry, and refuses one without a name or a scope.
 func (f *entryFlags) complete(e *access.Entry, kind string) (err error) {
-	e.Role = model.Role(f.role)
+	e.Role = model.Role(f.rights.role)
+	if e.Grants, err = f.rights.parseGrants(); err != nil {
+		return err
+	}
 	switch e.Expires, err = parseExpiry(f.expires, time.Now()); {
 	case err != nil:
 		return cli.Usagef("--expires: %w", err)
@@ -155,19 +160,21 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 
 // shownToken is a token as list shows it.
 type shownToken struct {
-	Name    string     `json:"name"`
-	Role    model.Role `json:"role"`
-	Tenant  string     `json:"tenant"`
-	Cluster bool       `json:"cluster"`
-	Expires *time.Time `json:"expires"`
-	Expired bool       `json:"expired"`
-	Remark  string     `json:"remark"`
+	Name      string      `json:"name"`
+	Principal string      `json:"principal"`
+	Role      model.Role  `json:"role"`
+	Grants    []api.Grant `json:"grants"`
+	Tenant    string      `json:"tenant"`
+	Cluster   bool        `json:"cluster"`
+	Expires   *time.Time  `json:"expires"`
+	Expired   bool        `json:"expired"`
+	Remark    string      `json:"remark"`
 }
 
 func showToken(e *access.Entry) shownToken {
 	t := shownToken{
 		Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()),
-		Remark: e.Warning(),
+		Principal: e.Principal().Name, Grants: apiGrants(e.Grants), Remark: e.Warning(),
 	}
 	if !e.Expires.IsZero() {
 		t.Expires = &e.Expires
@@ -197,17 +204,14 @@ secrets.`,
 
 func printTokens(c *cli.Call, list []shownToken) {
 	for row, t := range cli.Table(c, "NAME\tROLE\tBOUND TO\tEXPIRES", list) {
-		bound, expires := "the cluster", "never"
-		if t.Tenant != "" {
-			bound = "tenant " + t.Tenant
-		}
+		expires := "never"
 		if t.Expires != nil {
 			expires = t.Expires.UTC().Format(time.RFC3339)
 		}
 		if t.Expired {
 			expires += ", expired"
 		}
-		row(t.Name, t.Role, bound, expires)
+		row(t.Name, formatRights(string(t.Role), t.Grants), access.Binding(t.Tenant), expires)
 	}
 	for _, t := range list {
 		if t.Remark != "" {
@@ -222,15 +226,23 @@ func revokeTokenCommand() *cli.Command {
 		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
 all of them, or the token stays valid on nodes with the old file. A node's audit log records
 the reload ('tiercel audit --action "reload tokens"') and later uses of the token
-('tiercel audit --outcome unauthenticated').`,
+('tiercel audit --outcome unauthenticated').
+
+It does not revoke a token that the cluster stores: 'tiercel access token revoke' does.`,
 		Example: "  tiercel token revoke trainer\n  tiercel token revoke trainer --file /etc/tiercel/tokens.yaml",
 	}, func(c *cli.Call, file string) error {
-		err := tokens.Remove(file, c.Args[0])
-		return c.Show(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, err, func() {
-			fmt.Fprintf(c, "revoked %s in %s\n", c.Args[0], file)
-			c.Notef("note: nodes that read %s refuse it within seconds; give the file to nodes that read another "+
-				"copy. 'tiercel token list --file %[1]s' lists the remaining tokens", file)
-		})
+		return showRevoked(c, "token", file, tokens.Remove(file, c.Arg()))
+	})
+}
+
+// showRevoked reports the removal of a "token" or "key" from a file, and what stays valid.
+func showRevoked(c *cli.Call, kind, file string, err error) error {
+	remark := fmt.Sprintf("nodes that read %s refuse it within seconds; give the file to nodes that read another "+
+		"copy. 'tiercel %s list --file %[1]s' lists the rest. If the cluster stores a %s of this name, it stays "+
+		"valid until 'tiercel access %[2]s revoke %s'", file, kind, c.Arg())
+	return c.Show(map[string]any{"name": c.Arg(), "file": file, "revoked": true, "remark": remark}, err, func() {
+		fmt.Fprintf(c, "revoked %s in %s\n", c.Arg(), file)
+		c.Notef("note: %s", remark)
 	})
 }
 

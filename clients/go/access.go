@@ -1,0 +1,96 @@
+package tiercel
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"net/url"
+
+	"tiercel/httpapi/api"
+)
+
+// Scope selects the principals and credentials of one tenant, or those that are bound to the cluster. The zero value
+// selects Options.Tenant, or else all that the caller manages.
+type Scope struct {
+	Tenant  string
+	Cluster bool
+}
+
+func (s Scope) query(pairs ...string) url.Values {
+	query := given(append(pairs, "tenant", s.Tenant)...)
+	if s.Cluster {
+		query.Set("cluster", "true")
+	}
+	return query
+}
+
+// CreateToken creates a bearer token. Its secret cannot be read again. If the response is lost, revoke the token and
+// create it again.
+func (c *Client) CreateToken(ctx context.Context, r api.CredentialRequest) (api.Credential, error) {
+	return doJSON[api.Credential](ctx, c, order{
+		op: "create token " + r.Name, method: http.MethodPost, path: "/tokens", body: r,
+	})
+}
+
+// CreateKey is CreateToken for an S3 key.
+func (c *Client) CreateKey(ctx context.Context, r api.CredentialRequest) (api.Credential, error) {
+	return doJSON[api.Credential](ctx, c, order{
+		op: "create key " + r.Name, method: http.MethodPost, path: "/keys", body: r,
+	})
+}
+
+// Tokens yields the tokens of the cluster and of the responding node's token file. An empty name matches all.
+func (c *Client) Tokens(ctx context.Context, s Scope, name string) iter.Seq2[api.Credential, error] {
+	return Pages(func(cursor string) ([]api.Credential, string, error) {
+		page, err := get[api.TokenList](ctx, c, "list tokens", "/tokens", s.query("name", name, "cursor", cursor))
+		return page.Tokens, page.NextCursor, err
+	})
+}
+
+// Keys is Tokens for S3 keys.
+func (c *Client) Keys(ctx context.Context, s Scope, name string) iter.Seq2[api.Credential, error] {
+	return Pages(func(cursor string) ([]api.Credential, string, error) {
+		page, err := get[api.S3KeyList](ctx, c, "list keys", "/keys", s.query("name", name, "cursor", cursor))
+		return page.Keys, page.NextCursor, err
+	})
+}
+
+// Principals yields the principals that the cluster stores. An empty name matches all.
+func (c *Client) Principals(ctx context.Context, s Scope, name string) iter.Seq2[api.Principal, error] {
+	return Pages(func(cursor string) ([]api.Principal, string, error) {
+		query := s.query("name", name, "cursor", cursor)
+		page, err := get[api.PrincipalList](ctx, c, "list principals", "/principals", query)
+		return page.Principals, page.NextCursor, err
+	})
+}
+
+// RevokeToken revokes a token. It returns conflict if the name is ambiguous in the scope, or only in a token file.
+func (c *Client) RevokeToken(ctx context.Context, s Scope, name string) error {
+	return c.do(ctx,
+		order{op: "revoke token", method: http.MethodDelete, path: below("/tokens", name), query: s.query()})
+}
+
+// RevokeKey is RevokeToken for an S3 key.
+func (c *Client) RevokeKey(ctx context.Context, s Scope, name string) error {
+	return c.do(ctx, order{op: "revoke key", method: http.MethodDelete, path: below("/keys", name), query: s.query()})
+}
+
+// SetPrincipal creates a principal, or replaces its rights.
+func (c *Client) SetPrincipal(ctx context.Context, name string, r api.PrincipalRequest) (api.Principal, error) {
+	return doJSON[api.Principal](ctx, c, order{
+		op: "set principal " + name, method: http.MethodPut, path: below("/principals", name), body: r,
+		repeatable: true,
+	})
+}
+
+// DeletePrincipal deletes a principal, and revokes its credentials.
+func (c *Client) DeletePrincipal(ctx context.Context, s Scope, name string) error {
+	return c.do(ctx, order{
+		op: "delete principal " + name, method: http.MethodDelete, path: below("/principals", name), query: s.query(),
+	})
+}
+
+// ResumeAccess ends the suspension of credentials and issuers after a restore.
+func (c *Client) ResumeAccess(ctx context.Context, r api.ResumeRequest) (api.Resumed, error) {
+	return doJSON[api.Resumed](ctx, c, order{op: "resume", method: http.MethodPost, path: "/access/resume", body: r})
+}

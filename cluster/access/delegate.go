@@ -1,0 +1,254 @@
+package access
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const opDelegate = "manage access"
+
+// Delegator plans the changes of a table that one caller may make. Each change requires the rows on which the decision
+// depended, so the catalog rejects it if one of them has changed meanwhile.
+type Delegator struct {
+	table *Table
+	who   *model.Principal
+	own   []*messages.AccessRow // the caller's principal and credential, if they are in the log
+}
+
+// NewDelegator returns the delegator of an authenticated caller. The rights of a principal in the log are those that it
+// has in t.
+func NewDelegator(t *Table, who *model.Principal, now time.Time) (*Delegator, error) {
+	if who.Source == model.SourceSession {
+		return nil, model.Errorf(model.CodePermissionDenied, opDelegate, "an STS session cannot manage credentials")
+	}
+	d := &Delegator{table: t, who: new(*who)}
+	for _, id := range []uint64{who.ID, who.CredentialID} {
+		if id == 0 {
+			continue
+		}
+		row := t.ByID(id)
+		if err := Usable(row, now); err != nil {
+			return nil, err
+		}
+		if p := row.GetPrincipal(); p != nil {
+			d.who.Role, d.who.Grants = model.Role(p.Role), GrantsOf(p.Grants)
+		}
+		d.own = append(d.own, row)
+	}
+	if !Holds(d.who, model.ActionAdmin) {
+		return nil, model.Errorf(model.CodePermissionDenied, opDelegate, "%q lacks the action admin", who.Name)
+	}
+	return d, nil
+}
+
+// Reaches returns permission_denied unless the caller manages the rows of a tenant, or with "" those of the cluster.
+func (d *Delegator) Reaches(tenant string) error {
+	own := cmp.Or(d.who.Tenant, model.DefaultTenant)
+	if tenant == own || Holds(d.who, model.ActionManage) {
+		return nil
+	}
+	return model.Errorf(model.CodePermissionDenied, opDelegate, "%q manages only the tenant %q", d.who.Name, own)
+}
+
+// Covers returns permission_denied unless the caller reaches p's tenant and has all rights of p.
+func (d *Delegator) Covers(p *model.Principal) error {
+	return cmp.Or(d.Reaches(p.Tenant), Includes(d.who, p))
+}
+
+// CoversPolicies returns permission_denied if a bucket's policy allows something to another principal by name, and the
+// caller lacks full rights on that bucket. A credential of that principal could then do more than the caller.
+func (d *Delegator) CoversPolicies(tenant, name string, byBucket map[string]*policy.Policy) error {
+	if tenant == d.who.Tenant && name == d.who.Name {
+		return nil
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(byBucket)) {
+		if byBucket[bucket].AllowsPrincipal(name) && model.FileActions&^d.who.Granted("/"+bucket+"/") != 0 {
+			return model.Errorf(model.CodePermissionDenied, opDelegate,
+				"a bucket policy gives rights to %q, so this needs %s on that bucket", name, model.FileActions)
+		}
+	}
+	return nil
+}
+
+// outlivedBy reports whether an expiry, in which 0 means never, is after that of the caller's stored credential. An
+// issuer's tokens set no limit: they last minutes, and their holder can get another.
+func (d *Delegator) outlivedBy(unixMs int64) bool {
+	limited := !d.who.Expires.IsZero() && d.who.Source != model.SourceIssuer
+	return limited && (unixMs == 0 || unixMs > d.who.Expires.UnixMilli())
+}
+
+// Expiry returns when a new credential expires. A zero wanted means as late as possible, and a zero result never.
+func (d *Delegator) Expiry(wanted time.Time) (time.Time, error) {
+	switch {
+	case wanted.IsZero() && d.outlivedBy(0):
+		return d.who.Expires, nil
+	case !wanted.IsZero() && d.outlivedBy(wanted.UnixMilli()):
+		return wanted, model.Errorf(model.CodePermissionDenied, opDelegate,
+			"your credential expires at %s, and cannot create one that expires later",
+			d.who.Expires.UTC().Format(time.RFC3339))
+	}
+	return wanted, nil
+}
+
+// Change returns an empty change that requires the caller's own rows.
+func (d *Delegator) Change() *messages.ChangeAccess {
+	return &messages.ChangeAccess{Require: slices.Clone(d.own)}
+}
+
+// Create plans a new token or key, which is the last row that the change puts. If rights is nil, its principal must
+// exist. Otherwise the principal is created with the role and grants of rights, or must already have equal rights.
+func (d *Delegator) Create(
+	credential *messages.AccessRow, rights *model.Principal, expires time.Time,
+) (*messages.ChangeAccess, error) {
+	tenant, name := credential.Tenant, OwnerName(credential)
+	expires, err := d.Expiry(expires)
+	if err := cmp.Or(d.Reaches(tenant), err); err != nil {
+		return nil, err
+	}
+	existing := d.table.Principal(tenant, name)
+	wanted := existing
+	if rights != nil {
+		wanted = &model.Principal{Name: name, Tenant: tenant, Role: rights.Role, Grants: rights.Grants}
+	}
+	if wanted == nil {
+		return nil, model.Errorf(model.CodeNotFound, opDelegate,
+			"the cluster stores no principal %q for %s; give a role or grants to create it", name, Binding(tenant))
+	}
+	if err := d.Covers(wanted); err != nil {
+		return nil, err
+	}
+	change := d.Change()
+	switch {
+	case d.table.Row(KindOf(credential), tenant, credential.Name) != nil:
+		return nil, model.Errorf(model.CodeConflict, opDelegate,
+			"the name %q is taken in %s; choose another, or revoke the credential first",
+			credential.Name, Binding(tenant))
+	case existing == nil:
+		change.Put = append(change.Put, d.newPrincipal(wanted, true))
+	case Includes(existing, wanted) != nil || Includes(wanted, existing) != nil:
+		return nil, model.Errorf(model.CodeConflict, opDelegate,
+			"the principal %q exists with other rights; choose another name, or give it as the principal without a "+
+				"role or grants", name)
+	default:
+		change.Require = append(change.Require, d.table.ByID(existing.ID))
+	}
+	credential = proto.CloneOf(credential)
+	credential.CreatedBy = d.who.Name
+	if !expires.IsZero() {
+		credential.ExpiresUnixMs = expires.UnixMilli()
+	}
+	change.Put = append(change.Put, credential)
+	return change, nil
+}
+
+// Binding returns "tenant NAME", or "the cluster" for an empty tenant.
+func Binding(tenant string) string {
+	if tenant == "" {
+		return "the cluster"
+	}
+	return "tenant " + tenant
+}
+
+func (d *Delegator) newPrincipal(p *model.Principal, implicit bool) *messages.AccessRow {
+	rights := &messages.PrincipalRow{Role: string(p.Role), Grants: GrantRows(p.Grants), Implicit: implicit}
+	return &messages.AccessRow{
+		Tenant: p.Tenant, Name: p.Name, CreatedBy: d.who.Name, Kind: &messages.AccessRow_Principal{Principal: rights},
+	}
+}
+
+// SetPrincipal plans to create a principal or to replace its rights. The caller must cover the old and the new rights.
+// Afterwards the principal is not implicit.
+func (d *Delegator) SetPrincipal(p *model.Principal) (*messages.ChangeAccess, error) {
+	if err := d.Covers(p); err != nil {
+		return nil, err
+	}
+	row, old := d.newPrincipal(p, false), d.table.Principal(p.Tenant, p.Name)
+	if old != nil {
+		if err := d.Covers(old); err != nil {
+			return nil, err
+		}
+		if Includes(old, p) != nil && d.outlivedByCredentialOf(p) {
+			return nil, model.Errorf(model.CodePermissionDenied, opDelegate,
+				"%q has a credential or an issuer that outlives your credential, so you cannot add to its rights",
+				p.Name)
+		}
+		stored := proto.CloneOf(d.table.ByID(old.ID))
+		stored.Kind = row.Kind
+		row = stored
+	}
+	change := d.Change()
+	change.Put = append(change.Put, row)
+	return change, nil
+}
+
+// outlivedByCredentialOf reports whether somebody can authenticate as p after the caller's credential has expired.
+func (d *Delegator) outlivedByCredentialOf(p *model.Principal) bool {
+	mapped := func(m *messages.ClaimMapping) bool { return m.Tenant == p.Tenant && m.Principal == p.Name }
+	for _, kind := range []messages.AccessKind{
+		messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY, messages.AccessKind_ACCESS_ISSUER,
+	} {
+		for _, row := range d.table.Rows(kind) {
+			held := row.Tenant == p.Tenant && OwnerName(row) == p.Name
+			if (held || slices.ContainsFunc(row.GetIssuer().GetMappings(), mapped)) && d.outlivedBy(row.ExpiresUnixMs) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// control adds to change what the caller's control of a row depends on, or returns permission_denied. Rows that belong
+// to no principal need all rights of an admin.
+func (d *Delegator) control(change *messages.ChangeAccess, row *messages.AccessRow) error {
+	name := OwnerName(row)
+	if row.GetPrincipal() != nil {
+		name = row.Name
+	}
+	p := d.table.Principal(row.Tenant, name)
+	if p == nil {
+		return d.Covers(&model.Principal{Name: row.Name, Tenant: row.Tenant, Role: model.RoleAdmin})
+	}
+	if err := d.Covers(p); err != nil {
+		return err
+	}
+	change.Require = append(change.Require, d.table.ByID(p.ID))
+	return nil
+}
+
+// Delete plans to revoke a credential, or to delete a principal with its credentials.
+func (d *Delegator) Delete(row *messages.AccessRow) (*messages.ChangeAccess, error) {
+	change := d.Change()
+	if err := d.control(change, row); err != nil {
+		return nil, err
+	}
+	change.Delete = append(change.Delete, row)
+	return change, nil
+}
+
+// Resume plans to end the suspension of rows, in as many changes as the limits of a command need. It fails unless the
+// caller controls all of them.
+func (d *Delegator) Resume(rows []*messages.AccessRow) (changes []*messages.ChangeAccess, err error) {
+	const batchBytes = 128 << 10 // leaves room for a row and its principal of the largest size
+	var change *messages.ChangeAccess
+	for _, row := range rows {
+		if change == nil || len(change.Put)+len(change.Require)+2 > MaxChangeRows || proto.Size(change) > batchBytes {
+			change = d.Change()
+			changes = append(changes, change)
+		}
+		if err := d.control(change, row); err != nil {
+			return nil, err
+		}
+		row = proto.CloneOf(row)
+		row.Suspended = false
+		change.Put = append(change.Put, row)
+	}
+	return changes, nil
+}

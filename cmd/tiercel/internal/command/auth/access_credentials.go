@@ -1,0 +1,189 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"math"
+	"strings"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+// credentialKind has the differences between the commands for tokens and for keys.
+type credentialKind struct {
+	noun, title, prints string
+
+	create func(*tiercel.Client, context.Context, api.CredentialRequest) (api.Credential, error)
+	list   func(*tiercel.Client, context.Context, tiercel.Scope, string) iter.Seq2[api.Credential, error]
+	revoke func(*tiercel.Client, context.Context, tiercel.Scope, string) error
+}
+
+var (
+	clusterTokens = credentialKind{
+		"token", "bearer tokens", "the token alone to standard output",
+		(*tiercel.Client).CreateToken, (*tiercel.Client).Tokens, (*tiercel.Client).RevokeToken,
+	}
+	clusterKeys = credentialKind{
+		"key", "S3 keys", "two lines that set environment variables in a shell",
+		(*tiercel.Client).CreateKey, (*tiercel.Client).Keys, (*tiercel.Client).RevokeKey,
+	}
+)
+
+const keyVariables = "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n"
+
+func (k credentialKind) examples(lines ...string) string {
+	start := "  tiercel access " + k.noun + " "
+	return start + strings.Join(lines, "\n"+start)
+}
+
+func (k credentialKind) command() *cli.Command {
+	return cli.Group(&cli.Command{
+		Use:     k.noun,
+		Short:   "Create, list and revoke the cluster's " + k.title,
+		Long:    "The cluster stores these " + k.title + ", so they work on every node.",
+		Example: k.examples("create trainer --tenant acme --grant read,write:/models/llm/", "list", "revoke trainer"),
+	}, k.createCommand(), k.listCommand(), k.revokeCommand())
+}
+
+func (k credentialKind) createCommand() *cli.Command {
+	var rights rightsFlags
+	var principal, expires string
+	cmd := scopedCommand(&cli.Command{
+		Use:   "create NAME",
+		Short: "Create a " + k.noun + " and show it once",
+		Long: "Creates a " + k.noun + ", and prints " + k.prints + `.
+The secret cannot be shown again. Without --tenant and --cluster it is bound to your tenant,
+or to the default tenant.
+
+--role and --grant also create a principal of the same name. To rotate a credential, create
+another with --principal, and then revoke the old one.
+
+` + rightsHelp,
+		Example: k.examples("create trainer --tenant acme --grant read,write:/models/llm/ --expires 30d",
+			"create trainer-2 --tenant acme --principal trainer", "create owner --tenant acme --role admin"),
+	}, func(c *cli.Call, s tiercel.Scope) error {
+		if !rights.given() && principal == "" {
+			return cli.Usagef("give the %s rights with --grant or --role, or an existing --principal", k.noun)
+		}
+		grants, err := rights.parseGrants()
+		if err != nil {
+			return err
+		}
+		r := api.CredentialRequest{
+			Name: c.Arg(), Tenant: s.Tenant, Cluster: s.Cluster, Principal: principal, Role: rights.role,
+			Grants: apiGrants(grants),
+		}
+		now := time.Now()
+		at, err := parseExpiry(expires, now)
+		if err != nil {
+			return cli.Usagef("--expires: %w", err)
+		}
+		if !at.IsZero() {
+			r.ExpiresInSeconds = max(1, int64(math.Ceil(at.Sub(now).Seconds())))
+		}
+		made, err := k.create(c.Conn, c.Context(), r)
+		if err != nil || c.JSON {
+			return c.Show(made, err, nil)
+		}
+		if !c.Quiet {
+			c.Notef("created the %s %s of %s (expires: %s); keep it, it is not shown again", k.noun, made.Name,
+				access.Binding(cli.Text(made.Tenant)), formatExpiry(made.ExpiresAt))
+		}
+		if made.Token != "" {
+			return c.Printf("%s\n", made.Token)
+		}
+		return c.Printf(keyVariables, made.AccessKey, made.SecretKey)
+	})
+	rights.addTo(cmd)
+	cmd.Flags().StringVar(&principal, "principal", "", "`NAME` of its principal (default: its own name)")
+	cmd.Flags().StringVar(&expires, "expires", "", expiresUsage+" (default: with your own token, or never)")
+	return cmd
+}
+
+func formatExpiry(at *api.Timestamp) string {
+	if at == nil {
+		return "never"
+	}
+	return at.Time().Format(time.RFC3339)
+}
+
+func (k credentialKind) listCommand() *cli.Command {
+	return scopedCommand(&cli.Command{
+		Use: "list [NAME]", Aliases: []string{"ls"},
+		Short: "List " + k.title + ", without their secrets",
+		Long: "Lists the " + k.title + ` of all tenants that you manage. Those with the source "file" are in
+the token file of the responding node.`,
+		Example: k.examples("list", "list --tenant acme --output json"),
+	}, func(c *cli.Call, s tiercel.Scope) error {
+		list, err := cli.Collect(k.list(c.Conn, c.Context(), s, c.Arg()))
+		return c.Show(map[string]any{k.noun + "s": list}, err, func() {
+			for row, t := range cli.Table(c, "NAME\tBOUND TO\tPRINCIPAL\tSOURCE\tSTATE\tEXPIRES\tRIGHTS", list) {
+				row(strings.TrimSpace(t.Name+" "+t.AccessKey), access.Binding(cli.Text(t.Tenant)), t.Principal,
+					t.Source, t.State, formatExpiry(t.ExpiresAt), formatRights(t.Role, t.Grants))
+			}
+		})
+	})
+}
+
+func (k credentialKind) revokeCommand() *cli.Command {
+	return scopedCommand(&cli.Command{
+		Use:   "revoke NAME",
+		Short: "Revoke a " + k.noun + " on all nodes",
+		Long: "Nodes reject the " + k.noun + ` within seconds, and end its requests in flight. A node that is cut
+off accepts it until its lease ends (access.lease_seconds). Other credentials of its
+principal stay valid. --tenant or --cluster is needed only if the name is ambiguous.`,
+		Example: k.examples("revoke trainer", "revoke trainer --tenant acme"),
+	}, func(c *cli.Call, s tiercel.Scope) error {
+		// The listing comes first, because callers may revoke their own token.
+		named, err := cli.Collect(k.list(c.Conn, c.Context(), s, c.Arg()))
+		if err != nil {
+			return err
+		}
+		if err := k.revoke(c.Conn, c.Context(), s, c.Arg()); err != nil {
+			return err
+		}
+		for _, t := range named {
+			if t.Source == string(model.SourceFile) {
+				c.Notef("warning: the node's token file also has a %s %s, which stays valid; see 'tiercel %[1]s "+
+					"revoke --help'", k.noun, t.Name)
+			}
+		}
+		return c.Result(map[string]any{"name": c.Arg(), "revoked": true}, nil, "revoked the %s %s\n", k.noun, c.Arg())
+	})
+}
+
+func resumeAccessCommand() *cli.Command {
+	var all bool
+	cmd := scopedCommand(&cli.Command{
+		Use:   "resume [TYPE] [NAME]",
+		Short: "Let credentials work again after a restore or a recovery",
+		Long: `A restore or a recovery may lose revocations, so it suspends all credentials and issuers.
+First repeat the revocations and the changes of principals that were lost; 'tiercel audit'
+lists them. Then resume the rest. TYPE is token, key, issuer or join-token.
+
+Authenticate with the token file or a node's local token, which are never suspended.`,
+		Example: `  tiercel access resume token trainer
+  tiercel access resume --all --tenant acme
+  tiercel access resume --all`,
+	}, func(c *cli.Call, s tiercel.Scope) error {
+		if all == (len(c.Args) == 2) {
+			return cli.Usagef("give either TYPE and NAME, or --all")
+		}
+		r := api.ResumeRequest{
+			All: all, Kind: strings.ReplaceAll(c.Arg(), "-", "_"), Tenant: s.Tenant, Cluster: s.Cluster,
+		}
+		if !all {
+			r.Name = c.Args[1]
+		}
+		done, err := c.Conn.ResumeAccess(c.Context(), r)
+		return c.Result(done, err, "resumed %s\n", cli.Count(done.Resumed, cmp.Or(c.Arg(), "credential")))
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "resume all that are suspended, or all of TYPE")
+	return cmd
+}

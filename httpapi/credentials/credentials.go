@@ -1,0 +1,165 @@
+package credentials
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// Kind is a kind of rows. Its exported methods are handlers.
+type Kind messages.AccessKind
+
+// The kinds that have routes here.
+const (
+	Tokens     = Kind(messages.AccessKind_ACCESS_TOKEN)
+	Keys       = Kind(messages.AccessKind_ACCESS_KEY)
+	Principals = Kind(messages.AccessKind_ACCESS_PRINCIPAL)
+)
+
+// String returns the name of the kind in the API, such as "token".
+func (k Kind) String() string {
+	return strings.ToLower(strings.TrimPrefix(messages.AccessKind(k).String(), "ACCESS_"))
+}
+
+const maxLifetimeSeconds = 100 * 365 * 24 * 3600
+
+// Create answers POST /tokens and POST /keys.
+func (k Kind) Create(c *request.Call) error {
+	f := readBody(c, "name", "principal", "expires_in_seconds")
+	s, name := bodyScope(c, f), f.Text("name")
+	holder := cmp.Or(f.Text("principal"), name)
+	f.Check(cmp.Or(checkName(name), checkName(holder)))
+	rights := readRights(f, s.tenant, holder)
+	f.Require(rights != nil || f.Text("principal") != "", `give "grants", a "role" or an existing "principal"`)
+	var expires time.Time
+	if seconds := f.Count("expires_in_seconds"); f.Has("expires_in_seconds") {
+		f.Require(seconds > 0 && seconds <= maxLifetimeSeconds, `"expires_in_seconds" must be from 1 to %d`,
+			int64(maxLifetimeSeconds))
+		expires = time.Now().Add(time.Duration(seconds) * time.Second)
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	var made api.Credential
+	err := commit(c, scope{tenant: s.tenant}, func(v *view) (*messages.ChangeAccess, error) {
+		if found := v.items(k, name); len(found) > 0 && found[0].row == nil {
+			return nil, model.Errorf(model.CodeConflict, op,
+				"this node's token file has a %s %q; choose another name", k, name)
+		}
+		if err := v.claimName(c, holder); err != nil {
+			return nil, err
+		}
+		row := &messages.AccessRow{Tenant: s.tenant, Name: name}
+		secret, err := k.generate(c, row, holder)
+		if err != nil {
+			return nil, err
+		}
+		change, err := v.Create(row, rights, expires)
+		if err != nil {
+			return nil, err
+		}
+		made = showRow(change.Put[len(change.Put)-1], cmp.Or(v.table.Principal(s.tenant, holder), rights))
+		made.Token, made.SecretKey = secret.Token, secret.SecretKey
+		return change, nil
+	})
+	if err != nil {
+		return err
+	}
+	made.CreatedAt = render.OptionalTimestamp(time.Now().UnixMilli())
+	c.AuditDetail = fmt.Sprintf("created the %s %s for the principal %s of %s", k, name, holder,
+		access.Binding(s.tenant))
+	if k == Keys {
+		c.AuditDetail += ", with the access key " + made.AccessKey
+	}
+	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
+	return c.AnswerValueAs(fasthttp.StatusCreated, made)
+}
+
+// generate returns a new secret, and puts its stored form into row.
+func (k Kind) generate(c *request.Call, row *messages.AccessRow, holder string) (secret api.Credential, err error) {
+	if k == Tokens {
+		if secret.Token, err = access.NewSecret(rand.Reader); err != nil {
+			return secret, err
+		}
+		hash, err := access.HashOf(secret.Token)
+		row.Kind = &messages.AccessRow_Token{Token: &messages.TokenRow{Principal: holder, Sha256: hash[:]}}
+		return secret, err
+	}
+	key := &messages.S3KeyRow{Principal: holder}
+	row.Kind = &messages.AccessRow_Key{Key: key}
+	if key.AccessKey, secret.SecretKey, err = access.NewKey(rand.Reader); err != nil {
+		return secret, err
+	}
+	purpose := access.KeyPurpose(key.AccessKey)
+	key.SealedSecret, err = c.Env.Config.Access.Seal(c.Context(), purpose, []byte(secret.SecretKey))
+	return secret, err
+}
+
+// List answers GET /tokens and GET /keys.
+func (k Kind) List(c *request.Call) error {
+	shown, next, err := page(c, k, (*view).showCredential)
+	if err != nil {
+		return err
+	}
+	if k == Keys {
+		return c.AnswerValue(api.S3KeyList{Keys: shown, NextCursor: next})
+	}
+	return c.AnswerValue(api.TokenList{Tokens: shown, NextCursor: next})
+}
+
+func (v *view) showCredential(i item) api.Credential {
+	if i.row != nil {
+		return showRow(i.row, v.principalOf(i))
+	}
+	row := &messages.AccessRow{Name: i.name}
+	if !i.entry.Expires.IsZero() {
+		row.ExpiresUnixMs = i.entry.Expires.UnixMilli()
+	}
+	shown := showRow(row, v.principalOf(i))
+	shown.Source, shown.AccessKey = string(model.SourceFile), i.entry.Access
+	return shown
+}
+
+func showRow(row *messages.AccessRow, holder *model.Principal) api.Credential {
+	p := showPrincipal(holder)
+	shown := api.Credential{
+		Name: row.Name, Tenant: p.Tenant, Principal: p.Name, Role: p.Role, Grants: p.Grants,
+		Source: string(model.SourceCluster), State: "active", AccessKey: row.GetKey().GetAccessKey(),
+		ExpiresAt: render.OptionalTimestamp(row.ExpiresUnixMs),
+		CreatedAt: render.OptionalTimestamp(row.CreatedUnixMs), CreatedBy: row.CreatedBy,
+	}
+	if row.ExpiresUnixMs != 0 && row.ExpiresUnixMs <= time.Now().UnixMilli() {
+		shown.State = "expired"
+	} else if row.Suspended {
+		shown.State = "suspended"
+	}
+	return shown
+}
+
+// Delete answers DELETE of a token, a key or a principal.
+func (k Kind) Delete(c *request.Call) error {
+	s, err := queryScope(c)
+	if err != nil {
+		return err
+	}
+	return c.AnswerEmpty(commit(c, s, func(v *view) (*messages.ChangeAccess, error) {
+		row, err := v.find(k, pathName(c))
+		if err != nil {
+			return nil, err
+		}
+		c.AuditDetail = fmt.Sprintf("the %s %s of %s", k, row.Name, access.Binding(row.Tenant))
+		c.AuditTenant = row.Tenant
+		return v.Delete(row)
+	}))
+}

@@ -1,0 +1,7 @@
+// Package credentials serves the routes that manage principals, tokens and S3 keys. It reads requests and writes
+// responses; access.Delegator decides who may change what.
+//
+// A secret appears only in the response that creates it.
+//
+// Read first: view.go, credentials.go.
+package credentials
