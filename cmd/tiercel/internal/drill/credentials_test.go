@@ -141,9 +141,8 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	assert.Equal(t, unknown, d.answer(leaked, "llm/b"))
 	s.kill()
 
-	disks := &encrypted{t: t, dir: dir}
-	assert.NotEmpty(t, disks.search(kept.AccessKey), "the search sees the rows")
-	assert.Empty(t, disks.search(admin, kept.Token, kept.SecretKey, leaked.Token, leaked.SecretKey))
+	assert.NotEmpty(t, filesWith(t, dir, kept.AccessKey), "the search sees the rows")
+	assert.Empty(t, filesWith(t, dir, admin, kept.Token, kept.SecretKey, leaked.Token, leaked.SecretKey))
 }
 
 // loader returns the preparation of an example about the principal "loader". It has a credential under path, unless

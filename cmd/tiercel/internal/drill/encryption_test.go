@@ -197,8 +197,11 @@ func (d *encrypted) readAll() map[string]string {
 }
 
 // search returns the files of all data directories and logs that contain a marker.
-func (d *encrypted) search(markers ...string) (found []string) {
-	require.NoError(d.t, filepath.WalkDir(d.dir, func(path string, e fs.DirEntry, err error) error {
+func (d *encrypted) search(markers ...string) []string { return filesWith(d.t, d.dir, markers...) }
+
+// filesWith returns the files below dir that contain a marker.
+func filesWith(t *testing.T, dir string, markers ...string) (found []string) {
+	require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		var text []byte
 		if err == nil && e.Type().IsRegular() {
 			text, err = os.ReadFile(path)
