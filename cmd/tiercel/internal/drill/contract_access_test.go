@@ -70,7 +70,7 @@ func TestContract_UnderTLSAndTokensEachIsAnsweredAsTheDocumentSays(t *testing.T)
 	}
 	operations := w.read()
 	w.refuse(operations, callers)
-	w.hideOtherTenants(operations, f.other)
+	w.hideOtherTenants(operations, f.boss)
 	w.walk(operations)
 }
 
@@ -114,7 +114,7 @@ func (w *contract) hideOtherTenants(operations []*operation, token string) {
 		seen++
 		t.Run(o.OperationID+" of another tenant", func(t *testing.T) {
 			w.t = t
-			req, resp, body := w.exampleOf(o, token, w.base, "acme")
+			req, resp, body := w.exampleOf(o, token, w.base, "umbrella")
 			assert.Equal(t, http.StatusNotFound, resp.StatusCode, "%s", body)
 			w.hold(req, resp, body)
 		})
