@@ -98,6 +98,7 @@ var layers = []layer{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
 		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
+		"httpapi/credentials",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
 		"httpapi/hub", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",

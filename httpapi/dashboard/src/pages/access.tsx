@@ -145,12 +145,12 @@ function useList<K extends Kind | "principal">(kind: K) {
 function Credentials({ kind, title }: { kind: Kind; title: string }) {
   const { route, query, pager } = useList(kind);
   const buttons = (c: Schema<"Credential">) => (
-    <div class="actions">
+    <>
       {c.state === "suspended" && <Action run={() => resume(kind, c)}>Resume</Action>}
       <Action kind="danger" run={() => remove(kind, c)}>
         Revoke
       </Action>
-    </div>
+    </>
   );
   return (
     <Card title={title} actions={<Action run={() => create(kind)}>Create a {kind}</Action>}>
@@ -182,14 +182,14 @@ function Credentials({ kind, title }: { kind: Kind; title: string }) {
 function Principals() {
   const { route, query, pager } = useList("principal");
   const buttons = (p: Principal) => (
-    <div class="actions">
+    <>
       <Action run={() => setPrincipal(p)}>Change rights</Action>
       <Action run={() => create("token", p)}>Add a token</Action>
       <Action run={() => create("key", p)}>Add a key</Action>
       <Action kind="danger" run={() => remove("principal", p)}>
         Delete
       </Action>
-    </div>
+    </>
   );
   return (
     <Card title="Principals" actions={<Action run={setPrincipal}>Set a principal</Action>}>
