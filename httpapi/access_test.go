@@ -86,6 +86,8 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/license": "RWA", "PUT /api/v1/storage/license": "A",
 	"POST /api/v1/storage/cluster/rewrite": "A",
 
+	"POST /api/v1/storage/cluster/sealing-key": "A",
+
 	"POST /api/v1/storage/quotas": "A", "POST /api/v1/storage/quotas/verify": "A",
 
 	"GET /api/v1/storage/tokens": "aA", "POST /api/v1/storage/tokens": "aA",

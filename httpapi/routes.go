@@ -105,6 +105,7 @@ func clusterRoutes() []declaration {
 		{"GET", "/cluster/rebalance", request.NeedWatch, admin.ListRebalances, nil},
 		{"POST", "/cluster/scrub", request.NeedManage, admin.StartScrub, json},
 		{"POST", "/cluster/rewrite?cursor", request.NeedManage, admin.Rewrite, nil},
+		{"POST", "/cluster/sealing-key", request.NeedManage, admin.RotateSealingKey, nil},
 		{"GET", "/cluster/jobs?kind&state", request.NeedWatch, admin.ListJobs, nil},
 		{"GET", "/cluster/jobs/{id}", request.NeedWatch, admin.ShowJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", request.NeedManage, admin.PauseJob, nil},

@@ -29,6 +29,7 @@ var (
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{},
 		api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{}, api.KeyAccount{}, api.RewriteStep{},
+		api.SealingRotation{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{}, api.Decision{},
 		api.Actors{}, api.Actor{}, api.NodeList{}, api.Node{}, api.Locations{}, api.Location{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},

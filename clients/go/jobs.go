@@ -56,6 +56,13 @@ func (c *Client) Rewrite(ctx context.Context, cursor string) (api.RewriteStep, e
 	})
 }
 
+// RotateSealingKey replaces the key that encrypts the cluster's secrets. All STS sessions end.
+func (c *Client) RotateSealingKey(ctx context.Context) (api.SealingRotation, error) {
+	return doJSON[api.SealingRotation](ctx, c, order{
+		op: "rotate the sealing key", method: http.MethodPost, path: "/cluster/sealing-key", longer: 5 * time.Minute,
+	})
+}
+
 // Drain starts to empty a worker, or with dryRun returns what would move.
 func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started, error) {
 	o := order{op: "drain " + worker, method: http.MethodPost, path: below("/cluster/workers", worker, "drain")}

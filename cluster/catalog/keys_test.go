@@ -197,3 +197,21 @@ func TestRetiredKey_ReplayedContentIsUsableAndLaterBackupsNeedTheKey(t *testing.
 	account := keys.AccountOf(&messages.ClusterStatusReply{Cluster: r.c.Cluster()})
 	assert.Equal(t, keys.StateInBackups, account.Versions[0].State)
 }
+
+func TestChangeKey_NeverStrandsASealingKey(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(activateKey(1, 11))
+	r.mustDo(activateKey(2, 12))
+	wrap := func(with uint64) *messages.Command {
+		row := &messages.AccessRow{Name: "key-1", Id: 1, Kind: &messages.AccessRow_SealingKey{
+			SealingKey: &messages.SealingKeyRow{KeyringKey: with},
+		}}
+		row.Version = r.accessRow(row).GetVersion()
+		return putAccess(row)
+	}
+	r.mustDo(wrap(11))
+	r.refusesFor("key_in_use", retireKey(11))
+	r.mustDo(wrap(12))
+	r.mustDo(retireKey(11))
+	r.refusesFor("key_retired", wrap(11))
+}

@@ -35,6 +35,7 @@ var (
 	CertificateExpired  = declare("certificate_expired", Critical, "tiercel certs node --help")
 	KeyReadable         = declare("key_readable", Warning, "chmod o-r FILE")
 	KeyMissing          = declare("key_missing", Critical, "tiercel keyring ls")
+	SealingKeyMissing   = declare("sealing_key_missing", Critical, "tiercel access key --help")
 	KeyPending          = declare("key_pending", Warning, "tiercel keyring ls FILE")
 	AccessSuspended     = declare("access_suspended", Warning, "tiercel access resume --help")
 	TokenFilesDiffer    = declare("token_files_differ", Warning, "tiercel token --help")

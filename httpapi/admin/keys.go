@@ -48,3 +48,15 @@ func Rewrite(c *request.Call) error {
 	step.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(step.NextCursor))
 	return c.AnswerValue(step)
 }
+
+// RotateSealingKey answers POST /cluster/sealing-key.
+func RotateSealingKey(c *request.Call) error {
+	if c.Env.Config.Node == nil {
+		return request.NoRoute(c)
+	}
+	done, err := c.Env.Config.Node.RotateSealingKey(c.Context())
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(done)
+}

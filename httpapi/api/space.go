@@ -60,6 +60,14 @@ type KeyVersion struct {
 	BackupIDs    []uint64 `json:"backup_ids,omitempty"` // with in_backups
 }
 
+// SealingRotation is the result of a rotation of the sealing key.
+type SealingRotation struct {
+	Key        string `json:"key"`
+	Wrapped    bool   `json:"wrapped"`
+	Sealed     int    `json:"sealed"`
+	Unreadable int    `json:"unreadable"`
+}
+
 // RewriteStep is the result of one step of a rewrite.
 type RewriteStep struct {
 	Records      int64         `json:"records"`

@@ -52,4 +52,6 @@ type Node interface {
 	// Rewrite does one step of re-encoding existing content. The first step activates new keys, and the last one
 	// retires unused ones.
 	Rewrite(ctx context.Context, cursor string) (api.RewriteStep, error)
+	// RotateSealingKey replaces the sealing key, and reseals the secrets of all rows.
+	RotateSealingKey(ctx context.Context) (api.SealingRotation, error)
 }

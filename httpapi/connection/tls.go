@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/model"
@@ -38,6 +39,27 @@ type tlsConn struct {
 	*tls.Conn
 	owner      *tlsListener
 	gotRequest bool // the client has sent something above TLS; read by the goroutine that reads
+	closed     atomic.Bool
+}
+
+// recheckEvery is how often the certificate of a client is verified again.
+const recheckEvery = time.Second
+
+// recheck repeats the VerifyConnection of the TLS config, and ends the connection when that fails.
+func (c *tlsConn) recheck() {
+	switch {
+	case c.closed.Load():
+	case c.owner.limits.TLS.VerifyConnection(c.ConnectionState()) != nil:
+		_ = Of(c).Conn.Close() // the server's goroutine notices, and releases the rest
+	default:
+		time.AfterFunc(recheckEvery, c.recheck)
+	}
+}
+
+// Close implements net.Conn.
+func (c *tlsConn) Close() error {
+	c.closed.Store(true)
+	return c.Conn.Close()
 }
 
 // Read implements net.Conn.
@@ -51,6 +73,9 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 // says so. Any other connection without TLS is closed.
 func (c *tlsConn) Handshake() error {
 	err := c.Conn.Handshake()
+	if err == nil && c.owner.limits.TLS.VerifyConnection != nil {
+		c.recheck()
+	}
 	var header tls.RecordHeaderError
 	if !errors.As(err, &header) || header.Conn == nil || !beginsHTTP(header.RecordHeader) {
 		return err

@@ -92,7 +92,7 @@ func lacks(table *access.Table, row *messages.AccessRow, cause error) []*message
 	if errors.Is(cause, errLost) {
 		text += ". Replace them, or restart one node with a copy of " + FileName + " in its data directory"
 	}
-	return warning.KeyMissing.Each(text)
+	return warning.SealingKeyMissing.Each(text)
 }
 
 func describe(row *messages.AccessRow) string {

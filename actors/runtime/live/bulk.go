@@ -180,45 +180,48 @@ func (n *Node) stopBulk() {
 }
 
 // acceptLane serves the lane of a peer in the background, until it fails or the node stops. conn is raw, or TLS on it.
-func (n *Node) acceptLane(raw, conn net.Conn) {
+func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 	b := &n.bulks
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ended {
-		_ = raw.Close() // nothing was sent
+		_, _ = raw.Close(), conn.Close() // nothing was sent
 		return
 	}
 	b.accepted.Store(raw, nil)
 	b.wg.Go(func() {
-		if err := n.carry(raw, newWire(conn)); model.CodeOf(err) == model.CodeCorrupt ||
+		if err := n.carry(raw, newWire(conn), bound); model.CodeOf(err) == model.CodeCorrupt ||
 			model.ReasonOf(err) == model.ReasonFormat {
 			n.countDrop(&n.counters.RefusedFrames, raw.RemoteAddr().String(), err.Error())
 		}
 		b.accepted.Delete(raw)
-		_ = raw.Close() // the peer notices by itself what was lost
+		_, _ = raw.Close(), conn.Close() // the peer notices by itself what was lost
 	})
 }
 
-func (n *Node) carry(raw net.Conn, w *wire) error {
+func (n *Node) carry(raw net.Conn, w *wire, bound model.NodeID) error {
 	<-n.started
 	handshake := time.AfterFunc(handshakeTimeout, func() { _ = raw.Close() })
 	from, err := w.greet(n.Address())
 	handshake.Stop()
 	for receiver := (&bulk.Receiver{}); err == nil; {
-		err = n.receiveFrame(from, w, receiver)
+		err = n.receiveFrame(from, bound, w, receiver)
 	}
 	return err
 }
 
-func (n *Node) receiveFrame(from string, w *wire, receiver *bulk.Receiver) error {
+func (n *Node) receiveFrame(from string, bound model.NodeID, w *wire, receiver *bulk.Receiver) error {
 	f := &messages.BulkFrame{}
 	bytes, err := w.read(f)
-	if err != nil {
+	if err := cmp.Or(err, n.checkMember(bound)); err != nil {
 		return err
 	}
 	ping := f.Ping
 	complete, ack, err := receiver.ReceiveFrom(f, w.r, bytes)
 	if complete != nil {
+		if err := n.checkOrigin(bound, complete.Envelope); err != nil {
+			return err
+		}
 		n.deliverBulk(complete)
 	}
 	if ack == nil || n.silent.Load() {

@@ -2,6 +2,7 @@ package live
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"strconv"
@@ -60,8 +61,11 @@ type Config struct {
 	// HTTP is the URL for clients. It is shown to a client that connects to the RPC port by mistake.
 	HTTP string
 	// TLS is called for each incoming and outgoing connection. Its result needs a certificate, RootCAs and ClientCAs. A
-	// peer without a certificate signed by ClientCAs is refused; VerifyConnection may add checks. Nil means plain TCP.
+	// peer without a certificate signed by ClientCAs is refused; VerifyConnection may add checks, and is repeated
+	// while the connection lasts. Nil means plain TCP.
 	TLS func() *tls.Config
+	// NodeOf returns the only node that may use a certificate, or "" for any. It may be nil.
+	NodeOf func(*x509.Certificate) model.NodeID
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
 	Insecure bool
@@ -97,6 +101,12 @@ func (c *Config) check() error {
 	}
 	if c.RPC == "" {
 		return nil
+	}
+	if c.TLS != nil && c.NodeOf != nil {
+		if bound := c.NodeOf(c.TLS().Certificates[0].Leaf); bound != "" && bound != c.Node {
+			return model.Errorf(model.CodeInvalidArgument, op,
+				"the certificate is bound to the node %s, but this is %s; give it its own", bound, c.Node)
+		}
 	}
 	host, _, err := splitAddress(c.RPC)
 	if err != nil {

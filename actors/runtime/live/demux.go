@@ -45,7 +45,7 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	}
 	peeked = peek(secured)
 	if begin, err := peeked.r.Peek(len(laneMagic)); err == nil && string(begin) == laneMagic {
-		s.node.acceptLane(conn, peeked)
+		s.node.acceptLane(conn, peeked, s.node.boundTo(info))
 		return nil, nil, credentials.ErrConnDispatched
 	}
 	return peeked, info, nil

@@ -19,7 +19,7 @@ import (
 
 func (n *Node) credentials() credentials.TransportCredentials {
 	if n.config.TLS != nil {
-		return currentTLS{n.config.TLS}
+		return currentTLS{n.config.TLS, n}
 	}
 	return insecure.NewCredentials()
 }

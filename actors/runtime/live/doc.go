@@ -13,6 +13,7 @@
 //     does not keep up, or cannot be reached, loses messages.
 //   - No message passes between nodes of different formats (format.go).
 //   - Outside loopback the network is mutual TLS, unless Config says otherwise.
+//   - A TLS connection ends when its peer is no longer trusted, or speaks as another node (peers.go).
 //
 // Read first: config.go, node.go, edge.go.
 package live

@@ -44,14 +44,14 @@ func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInf
 	if err := stream.SendHeader(ownFormat()); err != nil {
 		return err
 	}
+	from, _ := peer.FromContext(stream.Context())
 	header, _ := metadata.FromIncomingContext(stream.Context())
 	if err := checkFormat("the connecting node", header); err != nil {
-		from, _ := peer.FromContext(stream.Context())
 		n.countDrop(&n.counters.RefusedFrames, from.Addr.String(), err.Error())
 		// Wait for the first message. Otherwise a program before format 17 may report io.EOF instead of the cause.
 		_ = stream.RecvMsg(&remote.RemoteMessage{})
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	<-n.started // a peer's watch would be answered through n.remote
-	return handler(srv, &inStream{stream, n})
+	return handler(srv, &inStream{stream, n, n.boundTo(from.AuthInfo)})
 }

@@ -92,7 +92,8 @@ func refuseUnary(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler)
 // inStream is the stream from a peer. It filters out unsafe messages.
 type inStream struct {
 	grpc.ServerStream
-	node *Node
+	node  *Node
+	bound model.NodeID // by the peer's certificate
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -100,8 +101,12 @@ func (s *inStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
+	if err := s.node.checkMember(s.bound); err != nil {
+		return err
+	}
 	if message, ok := m.(*remote.RemoteMessage); ok {
 		s.node.screen(message.GetMessageBatch())
+		return s.node.checkBatch(s.bound, message.GetMessageBatch())
 	}
 	return nil
 }

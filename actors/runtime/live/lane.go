@@ -109,6 +109,7 @@ func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
 	if err != nil {
 		return nil, err
 	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // ends its rechecks
 	w := newWire(conn)
 	_, err = w.greet(l.node.Address())
 	return w, err

@@ -133,6 +133,7 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 		n.log.Warn("peer link lost", slog.String("address", l.address), slog.Any("error", cause))
 	}
 	n.logMismatch(l, cause)
+	n.haltIfRemoved(cause)
 	n.endWatches(l.address)
 	return backoff
 }

@@ -3,6 +3,7 @@ package live
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 
 	"google.golang.org/grpc/credentials"
@@ -10,7 +11,10 @@ import (
 
 // currentTLS implements credentials.TransportCredentials by fetching the TLS config for every connection, so that a
 // replaced certificate or authority applies to the next one. crypto/tls does the verification.
-type currentTLS struct{ now func() *tls.Config }
+type currentTLS struct {
+	now  func() *tls.Config
+	node *Node
+}
 
 var _ credentials.TransportCredentials = currentTLS{}
 
@@ -18,15 +22,27 @@ var _ credentials.TransportCredentials = currentTLS{}
 func (c currentTLS) ClientHandshake(
 	ctx context.Context, authority string, raw net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	return credentials.NewTLS(c.now().Clone()).ClientHandshake(ctx, authority, raw)
+	conn, info, err := credentials.NewTLS(c.now().Clone()).ClientHandshake(ctx, authority, raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	if bound := c.node.boundTo(info); c.node.checkMember(bound) != nil {
+		_ = raw.Close() // nothing was sent
+		return nil, nil, fmt.Errorf("the certificate is that of %s, which was removed", bound)
+	}
+	return c.node.rechecked(raw, conn, info), info, nil
 }
 
 // ServerHandshake implements credentials.TransportCredentials. It always requires a verified client certificate,
-// whatever the config says.
+// whatever the config says. A removed node passes, so that its stream can tell it why it is rejected.
 func (c currentTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	config := c.now().Clone()
 	config.ClientAuth = tls.RequireAndVerifyClientCert
-	return credentials.NewTLS(config).ServerHandshake(raw)
+	conn, info, err := credentials.NewTLS(config).ServerHandshake(raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.node.rechecked(raw, conn, info), info, nil
 }
 
 // Info implements credentials.TransportCredentials.

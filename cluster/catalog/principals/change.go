@@ -10,6 +10,8 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/keys"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -140,6 +142,9 @@ func (p *plan) delete(row *messages.AccessRow) *result {
 func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 	if field := access.BadField(given); field != "" {
 		return refusal.BadField(field)
+	}
+	if v := keys.Find(p.c.ClusterRow.Keys, model.KeyID(given.GetSealingKey().GetKeyringKey())); v.GetRetiredAt() != 0 {
+		return refusal.New("key_retired", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 	}
 	key, row := access.RowKey(given), proto.CloneOf(given)
 	old := p.kept(key)

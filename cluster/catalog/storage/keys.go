@@ -3,8 +3,10 @@ package storage
 import (
 	"slices"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -27,11 +29,23 @@ func (c *State) ChangeKey(e core.Entry, m *messages.ChangeKey) *messages.Command
 			return refusal.New("key_in_use", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 		}
 	}
+	if c.wrapsSealingKey(v.Id) {
+		return refusal.New("key_in_use", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
+	}
 	if v.RetiredAt == 0 {
 		v.RetiredAt = e.Index
 		c.SetCluster(cluster)
 	}
 	return &messages.CommandResult{}
+}
+
+func (c *State) wrapsSealingKey(id uint64) (wraps bool) {
+	prefix := access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_SealingKey{}})
+	table.Access.Scan(c, prefix, "", func(_ string, row *messages.AccessRow) bool {
+		wraps = row.GetSealingKey().GetKeyringKey() == id
+		return !wraps
+	})
+	return wraps
 }
 
 func (c *State) activateKey(v *messages.KeyVersion) *messages.CommandResult {

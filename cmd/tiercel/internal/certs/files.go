@@ -115,3 +115,38 @@ func readFile(name string) ([]byte, error) {
 	}
 	return os.ReadFile(name)
 }
+
+// readCertificates returns the certificates of a file: at least one.
+func readCertificates(path string) (all []*x509.Certificate, err error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			all = append(all, c)
+		}
+	}
+	if len(all) == 0 {
+		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate",
+			"%s holds no certificate in PEM form", path)
+	}
+	return all, nil
+}
+
+// Names returns the host names and addresses that the certificate in a file covers.
+func Names(path string) ([]string, error) {
+	all, err := readCertificates(path)
+	if err != nil {
+		return nil, err
+	}
+	return namesOf(all[0]), nil
+}
+
+func namesOf(leaf *x509.Certificate) (names []string) {
+	names = append(names, leaf.DNSNames...)
+	for _, ip := range leaf.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return names
+}

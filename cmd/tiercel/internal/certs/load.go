@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -25,6 +26,8 @@ type Files struct {
 	Cert, Key, CA string
 	// Clients requires HTTP clients to present a certificate signed by CA.
 	Clients bool
+	// Advertised is the host by which other nodes reach this one. With CA, the certificate must cover it.
+	Advertised string
 }
 
 // Paths lists the files that are named.
@@ -34,8 +37,9 @@ func (f Files) Paths() []string {
 
 // loaded is one reading of the files; it never changes.
 type loaded struct {
-	cert  tls.Certificate
-	roots *x509.CertPool // nil without CA
+	cert        tls.Certificate
+	roots       *x509.CertPool      // nil without CA
+	authorities []*x509.Certificate // those of roots
 	// authorityEnd is when the authorities stop vouching for cert; zero without CA.
 	authorityEnd time.Time
 }
@@ -110,7 +114,7 @@ func load(files Files, now time.Time) (*loaded, []error) {
 		problems = append(problems, fmt.Errorf("tls-cert %s and tls-key %s: %w", files.Cert, files.Key, err))
 	}
 	if files.CA != "" {
-		if read.roots, err = Authorities(files.CA); err != nil {
+		if read.roots, read.authorities, err = readAuthorities(files.CA); err != nil {
 			problems = append(problems, fmt.Errorf("tls-ca %s: %w", files.CA, err))
 		}
 	}
@@ -133,16 +137,20 @@ func ReadPair(pair Pair) (*tls.Certificate, error) {
 
 // Authorities reads the certificates that a file holds.
 func Authorities(path string) (*x509.CertPool, error) {
-	text, err := readFile(path)
+	pool, _, err := readAuthorities(path)
+	return pool, err
+}
+
+func readAuthorities(path string) (*x509.CertPool, []*x509.Certificate, error) {
+	all, err := readCertificates(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate",
-			"%s holds no certificate in PEM form", path)
+	for _, c := range all {
+		pool.AddCert(c)
 	}
-	return pool, nil
+	return pool, all, nil
 }
 
 // check verifies the certificate as other nodes would.
@@ -174,6 +182,10 @@ func (l *loaded) check(files Files, now time.Time) (problems []error) {
 			break
 		}
 		l.authorityEnd = authorityEnd(chains)
+	}
+	if host := files.Advertised; host != "" && leaf.VerifyHostname(host) != nil {
+		problems = append(problems, fmt.Errorf("tls-cert %s: it covers %q, but not the advertised address %s; "+
+			"issue it with that name, or correct --advertise", files.Cert, namesOf(leaf), host))
 	}
 	if err := checkMark(leaf); err != nil {
 		problems = append(problems, fmt.Errorf("tls-cert %s: %w", files.Cert, err))
@@ -219,11 +231,25 @@ func checkMark(leaf *x509.Certificate) error {
 }
 
 // verifyNode implements tls.Config.VerifyConnection, after the chain was verified.
-func verifyNode(state tls.ConnectionState) error {
+func (l *Live) verifyNode(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
 		return model.Errorf(model.CodeUnauthenticated, "verify a peer", "it has no certificate")
 	}
-	return checkMark(state.PeerCertificates[0])
+	return cmp.Or(checkMark(state.PeerCertificates[0]), l.stillTrusts(state))
+}
+
+// stillTrusts returns an error unless a chain that a handshake has verified is valid now, and ends at a current
+// authority. It checks no signature, so it is cheap enough to repeat for each established connection.
+func (l *Live) stillTrusts(state tls.ConnectionState) error {
+	now, authorities := l.now(), l.current.Load().authorities
+	expired := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
+	for _, chain := range state.VerifiedChains {
+		if slices.ContainsFunc(authorities, chain[len(chain)-1].Equal) && !slices.ContainsFunc(chain, expired) {
+			return nil
+		}
+	}
+	return model.Errorf(model.CodeUnauthenticated, "verify a peer",
+		"its certificate has expired, or its authority was withdrawn")
 }
 
 // HTTP returns the TLS configuration of the API: TLS 1.2 and later, with forward secrecy and authenticated encryption
@@ -245,6 +271,7 @@ func (l *Live) HTTP() *tls.Config {
 	if !l.files.Clients {
 		return config
 	}
+	config.VerifyConnection = l.stillTrusts
 	strict := config.Clone()
 	strict.ClientAuth = tls.RequireAndVerifyClientCert
 	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -265,7 +292,7 @@ func (l *Live) Nodes() func() *tls.Config {
 		now := l.current.Load()
 		return &tls.Config{
 			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{now.cert}, RootCAs: now.roots,
-			ClientCAs: now.roots, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: verifyNode,
+			ClientCAs: now.roots, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: l.verifyNode,
 		}
 	}
 }

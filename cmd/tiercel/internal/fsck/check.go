@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/internal/sealing"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
@@ -59,7 +60,11 @@ func Check(ctx context.Context, dir string, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return checkFS(ctx, below, o)
+	report, err := checkFS(ctx, below, o)
+	if damage := sealing.CheckFile(dir); damage != nil && err == nil {
+		report.add(Problem{Kind: KindKey, Message: sealing.FileName + ": " + damage.Error()})
+	}
+	return report, err
 }
 
 // checkFS is Check over any file system.

@@ -23,9 +23,10 @@ const (
 	KindRecord   Kind = "record"   // damage in a volume outside of any file
 	KindFile     Kind = "file"     // a file's content cannot be read with the right checksum
 	KindLost     Kind = "lost"     // a file's content is known to be gone
+	KindKey      Kind = "key"      // the file of the sealing keys is damaged or unprotected
 )
 
-var kinds = [...]Kind{KindSnapshot, KindLog, KindCatalog, KindVolume, KindRecord, KindFile, KindLost}
+var kinds = [...]Kind{KindSnapshot, KindLog, KindCatalog, KindVolume, KindRecord, KindFile, KindLost, KindKey}
 
 // Problem is one thing that is wrong. Tenant and Path are those of a file.
 type Problem struct {

@@ -1,8 +1,11 @@
 package serve
 
 import (
+	"context"
 	"time"
 
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/internal/sealing"
 	"tiercel/internal/services"
 )
@@ -10,6 +13,9 @@ import (
 const (
 	maintainSealingEvery = 2 * time.Second
 	maintainSealingRetry = 5 * time.Second
+	// The status lists all workers, so the nodes of a large cluster read it less often.
+	excludeEvery          = 2 * time.Second
+	excludeEveryPerWorker = 20 * time.Millisecond
 )
 
 // openSealing creates the node's services and its sealer, and keeps the sealing keys current.
@@ -39,4 +45,24 @@ func (s *serving) openSealing() (err error) {
 		}
 	})
 	return nil
+}
+
+// RotateSealingKey implements httpapi.Node.
+func (s *serving) RotateSealingKey(ctx context.Context) (api.SealingRotation, error) {
+	done, err := s.sealer.Rotate(ctx)
+	return api.SealingRotation(done), err
+}
+
+// excludeRemoved tells the network which nodes were removed. A removal is permanent, so a stale status does no harm.
+func (s *serving) excludeRemoved() {
+	for pause := time.Duration(0); s.secrets.certs.Nodes() != nil && sleep(s.secrets.base, pause); {
+		status, err := s.client.Cluster(s.secrets.base)
+		pause = excludeEvery + time.Duration(len(status.GetWorkers()))*excludeEveryPerWorker
+		if err != nil {
+			continue
+		}
+		for _, node := range services.Removed(status) {
+			s.node.Exclude(model.NodeID(node))
+		}
+	}
 }

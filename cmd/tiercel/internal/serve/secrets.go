@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"os/signal"
 	"sync"
@@ -93,7 +94,14 @@ func CheckFiles(cfg config.Server) error {
 }
 
 func certFiles(cfg config.Server) certs.Files {
-	return certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA, Clients: cfg.TLSClients == "require"}
+	host, _, _ := net.SplitHostPort(cfg.Advertise) // package config reports a malformed one
+	if bound, err := net.ResolveTCPAddr("tcp", cfg.RPC); host == "" && err == nil && bound.IP != nil &&
+		!bound.IP.IsUnspecified() {
+		host = bound.IP.String()
+	}
+	return certs.Files{
+		Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA, Clients: cfg.TLSClients == "require", Advertised: host,
+	}
 }
 
 // watch calls reload when the files change, and on SIGHUP. A node without watched files still exits on SIGHUP. reload

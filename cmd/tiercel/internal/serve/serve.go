@@ -21,6 +21,7 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
 	"tiercel/httpapi/backend"
@@ -70,6 +71,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	if s.s3 != nil {
 		go func() { failed <- s.serveS3() }()
 	}
+	s.secrets.watches.Go(s.excludeRemoved)
 	defer s.notifySystemd(ctx)()
 	select {
 	case <-s.ready:
@@ -193,7 +195,7 @@ func (s *serving) open(ctx context.Context) error {
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) {
 			s.halted <- reason
 		},
-		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage,
+		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf,
 	})
 	if err != nil {
 		return err

@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -53,10 +55,10 @@ func nodeCertCommand() *cli.Command {
 		Short: "Create the certificate of a node: NAME.crt and NAME.key",
 		Long: `Creates a certificate for a node, signed by the CA in --dir. --names are the host names
 and addresses by which clients and other nodes reach it; connections by any other name fail.
-Existing files are overwritten only with --replace. A running server loads the new files
-within seconds, without a restart.`,
+Existing files are overwritten only with --replace, which keeps the names unless --names is
+given. A running server loads the new files within seconds, without a restart.`,
 		Example: `  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1
-  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1 --replace`,
+  tiercel certs node node-1 --replace`,
 	})
 	cmd.Flags().String("names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
 	return cmd
@@ -82,6 +84,14 @@ func issueCommand(r certs.Request, cmd *cli.Command) *cli.Command {
 		for name := range strings.SplitSeq(names, ",") {
 			if name = strings.TrimSpace(name); name != "" {
 				r.Names = append(r.Names, name)
+			}
+		}
+		if r.Replace && !r.Client && !c.Flags().Changed("names") {
+			switch kept, err := certs.Names(certs.PairOf(r.Dir, r.Name).Cert); {
+			case err == nil:
+				r.Names = kept
+			case !errors.Is(err, fs.ErrNotExist):
+				return cli.Usagef("the names of the old certificate cannot be read (%v); give --names", err)
 			}
 		}
 		pair, err := certs.Issue(r, time.Now())

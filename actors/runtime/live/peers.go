@@ -1,0 +1,148 @@
+package live
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/remote"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// recheckEvery is how often the peer of a TLS connection is verified again.
+const recheckEvery = time.Second
+
+// errRemoved ends the stream of a removed node. No other error has its code.
+var errRemoved = status.Error(codes.PermissionDenied, "the node was removed from the cluster")
+
+// Exclude ends the connections of a node that was removed, and rejects its new ones. That node then halts.
+func (n *Node) Exclude(node model.NodeID) {
+	n.excluded.Store(node, nil)
+	n.excludes.Store(true)
+}
+
+func (n *Node) checkMember(node model.NodeID) error {
+	if _, removed := n.excluded.Load(node); removed {
+		return errRemoved
+	}
+	return nil
+}
+
+// haltIfRemoved halts this node if a verified peer has ended a stream with errRemoved.
+func (n *Node) haltIfRemoved(cause error) {
+	if n.config.TLS != nil && errors.Is(cause, errRemoved) && !n.closing.Load() {
+		go n.Halt(model.Errorf(model.CodeConflict, "connect to a peer", "the worker %s was permanently removed from "+
+			"this cluster; to add it again, use an empty data directory", n.config.Node))
+	}
+}
+
+// boundTo returns the node to which the certificate of a peer is bound, or "".
+func (n *Node) boundTo(info credentials.AuthInfo) model.NodeID {
+	secured, ok := info.(credentials.TLSInfo)
+	if !ok || n.config.NodeOf == nil {
+		return ""
+	}
+	return n.config.NodeOf(secured.State.PeerCertificates[0])
+}
+
+// checkBatch applies checkOrigin to a batch that has passed screen.
+func (n *Node) checkBatch(bound model.NodeID, b *remote.MessageBatch) error {
+	if bound == "" && !n.excludes.Load() {
+		return nil
+	}
+	for _, sent := range b.GetEnvelopes() {
+		if b.TypeNames[sent.TypeId] != envelopeType {
+			continue
+		}
+		var e messages.Envelope
+		if err := proto.Unmarshal(sent.MessageData, &e); err != nil {
+			return err
+		}
+		if err := n.checkOrigin(bound, &e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOrigin rejects a message of a removed node, and one that names another sender than the peer's certificate.
+func (n *Node) checkOrigin(bound model.NodeID, e *messages.Envelope) error {
+	if bound != "" && (e.GetOrigin() != string(bound) || claimedBy(e) != string(bound)) {
+		why := fmt.Sprintf("the certificate of %s was used for another node", bound)
+		n.countDrop(&n.counters.RefusedFrames, "", why)
+		return status.Error(codes.Unauthenticated, why)
+	}
+	return n.checkMember(model.NodeID(e.GetOrigin()))
+}
+
+// claimedBy returns the node that joins, sends a heartbeat or calls a service; for other messages, their origin.
+func claimedBy(e *messages.Envelope) string {
+	switch e.Type {
+	case "tiercel.v1.Greet":
+		return decoded(e, &messages.Greet{}).GetNode()
+	case "tiercel.v1.Heartbeat":
+		return decoded(e, &messages.Heartbeat{}).GetNode()
+	case "tiercel.v1.CallNode":
+		return decoded(e, &messages.CallNode{}).GetHeader().GetOrigin()
+	}
+	return e.Origin
+}
+
+// decoded returns the message of an envelope, or nil if it is malformed.
+func decoded[M proto.Message](e *messages.Envelope, m M) (none M) {
+	if messages.UnmarshalShared(e.Joined(), m) != nil {
+		return none
+	}
+	return m
+}
+
+// recheckedConn is a TLS connection that ends when its peer is no longer trusted.
+type recheckedConn struct {
+	net.Conn
+	stop func()
+}
+
+// Close implements net.Conn.
+func (c *recheckedConn) Close() error {
+	c.stop()
+	return c.Conn.Close()
+}
+
+// rechecked closes raw when the peer of conn is removed, or fails the VerifyConnection of the current TLS config.
+func (n *Node) rechecked(raw, conn net.Conn, info credentials.AuthInfo) net.Conn {
+	closed, bound, state := make(chan struct{}), n.boundTo(info), info.(credentials.TLSInfo).State
+	go func() {
+		var err error
+		for err == nil {
+			select {
+			case <-closed:
+				return
+			case <-time.After(recheckEvery):
+				err = n.recheck(bound, state)
+			}
+		}
+		n.log.Warn("connection closed: the peer is no longer trusted",
+			slog.String("address", raw.RemoteAddr().String()), slog.Any("error", err))
+		_ = raw.Close() // it may have ended already
+	}()
+	return &recheckedConn{conn, sync.OnceFunc(func() { close(closed) })}
+}
+
+func (n *Node) recheck(bound model.NodeID, state tls.ConnectionState) error {
+	if verify := n.config.TLS().VerifyConnection; verify != nil {
+		if err := verify(state); err != nil {
+			return err
+		}
+	}
+	return n.checkMember(bound)
+}
