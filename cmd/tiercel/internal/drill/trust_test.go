@@ -63,9 +63,11 @@ func TestTrust_AnAuthorityIsRotatedUnderLoadAndARemovedNodeIsCutOff(t *testing.T
 	require.Empty(t, load.Failures())
 	require.NoError(t, load.Verify())
 
-	removed := f.Nodes[2]
+	master, err := f.Master(t.Context())
+	require.NoError(t, err)
+	removed := f.Nodes[master.Number()%3]
 	id := regexp.MustCompile(`node_id: (\S+)`).FindStringSubmatch(f.textOf(removed.Dir(), "node.yaml"))[1]
-	require.NoError(t, f.Do(f.Nodes[0], "DELETE", "/cluster/workers/"+id+"?force=true", nil, "", nil))
+	require.NoError(t, f.Do(master, "DELETE", "/cluster/workers/"+id+"?force=true", nil, "", nil))
 	f.await("its peers reject it", func() bool {
 		_, err := removed.WaitEnd(procs.Timeout)
 		require.NoError(t, err)
@@ -136,7 +138,7 @@ func TestTrust_TheSealingKeyMovesIntoAKeyringAndOutlivesItsVersions(t *testing.T
 	var created struct {
 		Secret string `json:"secret_key"`
 	}
-	out := run(1, "access", "key", "create", "job", "--tenant", "acme", "--role", "read-only", "--json")
+	out := run(1, "access", "key", "create", "job", "--tenant", "acme", "--role", "read-only", "-o", "json")
 	require.NoError(t, json.Unmarshal([]byte(out), &created))
 	key := strings.Fields(f.textOf(f.Nodes[1].Dir(), sealing.FileName))[1]
 	raw, err := hex.DecodeString(key)

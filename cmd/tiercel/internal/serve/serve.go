@@ -192,9 +192,7 @@ func (s *serving) open(ctx context.Context) error {
 	s.node, err = live.New(live.Config{
 		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC,
 		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
-		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) {
-			s.halted <- reason
-		},
+		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) { s.halted <- reason },
 		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf,
 	})
 	if err != nil {
