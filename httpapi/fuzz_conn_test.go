@@ -160,7 +160,7 @@ func FuzzConnection(f *testing.F) {
 // namedIn reports whether a connection has a token in it that may write for a tenant.
 func namedIn(raw []byte, tenant string) bool {
 	for secret, who := range fixtures.Tokens {
-		if who.Role.Includes(model.RoleReadWrite) && bytes.Contains(raw, []byte(secret)) {
+		if who.Granted("/")&model.ActionWrite != 0 && bytes.Contains(raw, []byte(secret)) {
 			if _, err := who.TenantFor(tenant); err == nil {
 				return true
 			}

@@ -7,6 +7,5 @@
 // A secret is 256 random bits, so an unsalted SHA-256 is enough to keep it: there is
 // nothing to guess that a slow hash would protect.
 //
-// Read first: secret.go, table.go. What a role may do is in cluster/model/access.go,
-// which role a request needs in httpapi/routes.go.
+// Read first: decide.go, which decides the requests of all interfaces; then operations.go and table.go.
 package access

@@ -373,26 +373,6 @@ func errItemTooLarge(size int64) error {
 		model.MaxExtentBytes, TypeTar)
 }
 
-// growing is a buffer that grows as data arrives, and is charged to a memory share.
-type growing struct {
-	memory *request.Share
-	data   []byte
-}
-
-// room makes room for n more bytes. It charges twice the buffer's size, to cover a decoder's copy of it.
-func (g *growing) room(n int) error {
-	need := len(g.data) + n
-	if need <= cap(g.data) {
-		return nil
-	}
-	larger := max(need, 2*cap(g.data), 4<<10)
-	if err := g.memory.Take(2 * int64(larger-cap(g.data))); err != nil {
-		return err
-	}
-	g.data = append(make([]byte, 0, larger), g.data...)
-	return nil
-}
-
 // malformed returns the error for a body that cannot be read any further: err itself, if it has a code.
 func malformed(err error, format string, args ...any) error {
 	var coded *model.Error
