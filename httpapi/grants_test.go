@@ -59,6 +59,7 @@ func TestGrants_AListingIsAsIfOnlyTheReadableFilesExisted(t *testing.T) {
 	}
 	wantError(t, all.get("?prefix=/m/", asJob), 403, "permission_denied")
 	wantError(t, all.get("/z/y", asJob), 404, "not_found")
+	assert.Contains(t, string(all.do("GET", storageURL+"/versions?path=/z/y", nil, asJob).body), `"versions":[]`)
 	forged := parse.EncodeCursor(model.DefaultTenant, "/a/f", "versions", strings.Repeat("\x01", 16)+"/a/f2")
 	wantError(t, all.do("GET", storageURL+"/versions?path=/a/f&cursor="+forged, nil, asJob), 400, "invalid_argument")
 }
@@ -69,6 +70,13 @@ func TestGrants_ABatchReadDecidesEachPath(t *testing.T) {
 	w.stored("/b/1", []byte("x"))
 	r := w.do("POST", storageURL+"/batch/read", strings.NewReader(`{"paths":["/b/1","/a/1"]}`), asJob)
 	assert.Equal(t, []entryOf{{"b/1", "", "permission_denied"}, {"a/1", "x", ""}}, readTar(t, r.body))
+}
+
+func TestGrants_AWriterLooksFilesUpAndFindsNone(t *testing.T) {
+	s := newGrantedServer()
+	s.who.Grants = []model.Grant{{Prefix: modelDir, Actions: model.ActionWrite}}
+	_, response := s.gets(t, `POST /batch/stat {"paths":["$F"]}`)
+	assert.Contains(t, response, `{"files":[]}`)
 }
 
 func TestGrants_EachPrincipalHasItsOwnIdempotencyKeys(t *testing.T) {

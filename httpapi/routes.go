@@ -73,7 +73,7 @@ func storageRoutes() []declaration {
 		{"PUT", "/uploads/{id}?part", request.NeedWrite, uploads.PutPart, uploads.ExpectPart},
 		{"DELETE", "/uploads/{id}", request.NeedWrite, uploads.Abort, nil},
 		{"POST", "/uploads/{id}/complete", request.NeedWrite, uploads.Complete, json},
-		{"POST", "/batch/stat?*", request.NeedRead, batch.Stat, nil},
+		{"POST", "/batch/stat?*", request.NeedLookup, batch.Stat, nil},
 		{"POST", "/batch?*", request.NeedWrite, batch.Post, batch.Expect},
 		{"POST", "/batch/read?*", request.NeedRead, batch.Read, nil}, // POST for its list of paths; it changes nothing
 	}, clusterRoutes()...)

@@ -49,7 +49,10 @@ func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*m
 		parts = access.Readable(c.Who, req.Prefix)
 	}
 	if len(parts) == 0 {
-		if err := c.Authorize(op, scope, req.Prefix); err != nil {
+		switch err := c.Authorize(op, scope, req.Prefix); {
+		case model.CodeOf(err) == model.CodeNotFound: // the name of a directory, which has no versions
+			return &messages.ListReply{}, nil
+		case err != nil:
 			return nil, err
 		}
 		return listPage(c, req)

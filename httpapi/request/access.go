@@ -30,6 +30,8 @@ var (
 	NeedRead  = Need{Actions: model.ActionRead, Tenant: true}
 	NeedWrite = Need{Actions: model.FileActions &^ model.ActionRead, Tenant: true}
 	NeedForm  = Need{Actions: model.ActionRead, Tenant: true, Form: true}
+	// Clients look files up before they write them, also if they may read none.
+	NeedLookup = Need{Actions: model.ActionRead | model.ActionWrite, Tenant: true}
 	// Of the cluster.
 	NeedMetrics = Need{Actions: model.ActionMetrics}
 	NeedWatch   = Need{Actions: model.ActionMonitor}

@@ -31,7 +31,7 @@ const FilesPrefix = BasePath + "/files/"
 type Route struct {
 	Method, Pattern string
 	Needs           Need              // what the caller must have
-	Audit string // the kind of each call's audit record; empty: it has none
+	Audit           string            // the kind of each call's audit record; empty: it has none
 	Serve           func(*Call) error // answers a request
 	Expect          func(*Call) error // validates a request before 100 Continue; may be nil
 	Metrics         *meters.Route
@@ -85,7 +85,7 @@ func (s *Env) counterOf(rt *Route) *meters.Counter {
 		return &t[history.S3Writes]
 	}
 	switch rt.Needs {
-	case NeedRead:
+	case NeedRead, NeedLookup:
 		return &t[history.RESTReads]
 	case NeedWrite:
 		return &t[history.RESTWrites]
