@@ -215,8 +215,7 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 	s.registerMetrics()
-	s.links = s.newLinks()
-	s.policies = backend.NewPolicyCache(s.client.List)
+	s.links, s.policies = s.newLinks(), backend.NewPolicyCache(s.client.List)
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),

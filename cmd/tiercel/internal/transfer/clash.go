@@ -61,7 +61,16 @@ func (s *clashes) holds(ctx context.Context, d *remoteDirectory, target string) 
 			return d.subdirectories[target+"/"], nil
 		}
 	}
-	return s.c.Holds(ctx, target)
+	below, err := s.c.Holds(ctx, target)
+	return below, unlessDenied(err)
+}
+
+// unlessDenied drops permission_denied: a token may be allowed to write where it cannot look for clashes.
+func unlessDenied(err error) error {
+	if model.CodeOf(err) == model.CodePermissionDenied {
+		return nil
+	}
+	return err
 }
 
 // subdirectories returns nil if the listing fails or is too long.
@@ -92,7 +101,11 @@ func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	}
 	parentKnown := dir != "" && s.known[strings.TrimSuffix(path.Dir(dir), "/")] != nil
 	s.mu.Unlock()
-	d.once.Do(func() { d.empty, d.err = s.checkDirectory(ctx, dir, parentKnown) })
+	d.once.Do(func() {
+		empty, err := s.checkDirectory(ctx, dir, parentKnown)
+		d.err = unlessDenied(err)
+		d.empty = empty || err != nil && d.err == nil // asking for each of its files would be denied, too
+	})
 	if d.err != nil && model.CodeOf(d.err) != model.CodeInvalidArgument {
 		s.mu.Lock()
 		delete(s.known, dir)
