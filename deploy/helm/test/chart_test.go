@@ -4,9 +4,11 @@ import (
 	"crypto/tls"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +25,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the plain manifests")
 
+const ownSecrets = "generate: {certificates: false, tokens: false}"
+
 const everything = `
 image: {name: "registry.example/tiercel:v2", pullPolicy: Always, pullSecrets: [registry]}
 replicas: 100
@@ -32,6 +36,7 @@ service: {type: LoadBalancer, annotations: {a: b}}
 s3: {enabled: true, service: {type: NodePort, annotations: {a: b}}}
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
 shutdownDelaySeconds: 600
+generate: {names: [storage.example]}
 clusterDomain: k8s.example
 extraArgs: [--log-format=json]
 extraEnv: [{name: OTEL_EXPORTER_OTLP_HEADERS, valueFrom: {secretKeyRef: {name: tiercel-metrics, key: token}}}]
@@ -43,9 +48,9 @@ priorityClassName: high
 `
 
 func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
-	s := makeSecrets(t)
 	for name, values := range map[string]string{
 		"defaults": "", "everything": everything, "one free node": `{replicas: 1, secrets: {license: ""}}`,
+		"own secrets":  ownSecrets,
 		"init by hand": `{init: {enabled: false}, persistence: {size: 1.5Ti, storageClass: fast, diskType: nvme}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,6 +63,7 @@ func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 			if r.job != nil {
 				assertRestricted(t, &r.job.Spec.Template)
 			}
+			s := makeSecrets(t, r)
 			s.mount(t, spec, root)
 			args, env := s.commandLine(t, &spec.Containers[0], "tiercel-0", "")
 			for i := range args {
@@ -139,7 +145,7 @@ func TestChart_TheMonitorGivesTheAlertsAJobForEachClusterAndTheQuotas(t *testing
 }
 
 func TestChart_TheGuideMakesRulesForTheOperator(t *testing.T) {
-	sh := exec.Command("sh", "-ec", commandsOfGuide(1)+"cat rules.yaml")
+	sh := exec.Command("sh", "-ec", commandsOfGuide(2)+"cat rules.yaml")
 	sh.Dir = t.TempDir()
 	require.NoError(t, os.Symlink(must(filepath.Abs("../..")), filepath.Join(sh.Dir, "deploy")))
 	var rules monitoring.PrometheusRule
@@ -148,13 +154,34 @@ func TestChart_TheGuideMakesRulesForTheOperator(t *testing.T) {
 	assert.Contains(t, fmt.Sprint(rules.Spec.Groups), "{{ $labels.instance }}")
 }
 
-func TestChart_TheCertificateOfTheGuideHasEveryNameOfTheServices(t *testing.T) {
-	s := makeSecrets(t)
-	cert := must(tls.X509KeyPair(s.read("tiercel-tls", "tls.crt"), s.read("tiercel-tls", "tls.key"))).Leaf
-	for _, domain := range []string{"", ".tiercel", ".tiercel.svc", ".tiercel.svc.cluster.local"} {
-		assert.NoError(t, cert.VerifyHostname("tiercel"+domain))
-		assert.NoError(t, cert.VerifyHostname("tiercel-s3"+domain))
+func TestChart_TheCertificateHasEveryNameOfTheServices(t *testing.T) {
+	for _, values := range []string{"", ownSecrets} {
+		s := makeSecrets(t, render(t, values))
+		cert := must(tls.X509KeyPair(s.read("tiercel-tls", "tls.crt"), s.read("tiercel-tls", "tls.key"))).Leaf
+		for _, domain := range []string{"", ".tiercel", ".tiercel.svc", ".tiercel.svc.cluster.local"} {
+			assert.NoError(t, cert.VerifyHostname("tiercel"+domain))
+			assert.NoError(t, cert.VerifyHostname("tiercel-s3"+domain))
+		}
 	}
+}
+
+func TestChart_AnUpgradeRenewsTheCertificateAndKeepsAllOtherSecrets(t *testing.T) {
+	before := render(t, "").generated
+	present := slices.Collect(maps.Values(before))
+	after := render(t, "", present...).generated
+	require.Len(t, after, 5)
+	for name, secret := range before {
+		for key, value := range secret.Data {
+			renewed := name == "tiercel-tls" && key != "ca.crt"
+			assert.Equal(t, renewed, !slices.Equal(value, after[name].Data[key]), "%s %s", name, key)
+		}
+	}
+	_, err := template("", before["tiercel-tls"])
+	assert.ErrorContains(t, err, "tiercel-tls-ca is missing")
+	for _, secret := range present {
+		secret.Annotations = nil
+	}
+	assert.Empty(t, render(t, "", present...).generated, "the operator has created them")
 }
 
 func TestChart_RefusesBadValuesByName(t *testing.T) {
@@ -173,7 +200,7 @@ func TestChart_RefusesBadValuesByName(t *testing.T) {
 func TestChart_ThePlainManifestsAreCurrent(t *testing.T) {
 	const file = "../../kubernetes/tiercel.yaml"
 	want := "# Generated from deploy/helm/tiercel by 'make manifests'. See docs/operations/kubernetes.md.\n" +
-		render(t, "").text
+		render(t, ownSecrets).text
 	if *update {
 		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 	}

@@ -44,7 +44,8 @@ type pod struct {
 
 func newCluster(t *testing.T, values string) *cluster {
 	syscall.Umask(0o022)
-	c := &cluster{release: render(t, values), t: t, dir: t.TempDir(), secrets: makeSecrets(t), network: newNetwork(t)}
+	c := &cluster{release: render(t, values), t: t, dir: t.TempDir(), network: newNetwork(t)}
+	c.secrets = makeSecrets(t, c.release)
 	c.pods, c.service = make([]*pod, *c.set.Spec.Replicas), newService(c.secrets)
 	shell(t, "mount -t tmpfs none %s; install -m 755 %s %[1]s/program", c.dir, program)
 	t.Cleanup(func() {

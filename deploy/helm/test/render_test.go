@@ -1,6 +1,7 @@
 package test
 
 import (
+	"context"
 	"maps"
 	"os"
 	"os/exec"
@@ -21,8 +22,12 @@ import (
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
@@ -34,12 +39,13 @@ const (
 
 // release is a rendered chart.
 type release struct {
-	text     string
-	set      *apps.StatefulSet
-	job      *batch.Job
-	budget   *policy.PodDisruptionBudget
-	monitor  *monitoring.ServiceMonitor
-	services map[string]*core.Service
+	text      string
+	set       *apps.StatefulSet
+	job       *batch.Job
+	budget    *policy.PodDisruptionBudget
+	monitor   *monitoring.ServiceMonitor
+	services  map[string]*core.Service
+	generated map[string]*core.Secret
 }
 
 // must returns the value of a call that fails only if the machine or the test is broken.
@@ -58,14 +64,35 @@ func valuesOf(text string) map[string]any {
 	return values
 }
 
-func template(values string) (map[string]string, error) {
+// existing is the API server from which the chart reads secrets back.
+type existing struct {
+	dynamic.NamespaceableResourceInterface
+	secrets []*core.Secret
+}
+
+func (e existing) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	return e, false, nil
+}
+
+func (e existing) Get(
+	_ context.Context, name string, _ meta.GetOptions, _ ...string,
+) (*unstructured.Unstructured, error) {
+	for _, s := range e.secrets {
+		if s.Name == name {
+			return &unstructured.Unstructured{Object: must(runtime.DefaultUnstructuredConverter.ToUnstructured(s))}, nil
+		}
+	}
+	return nil, errors.NewNotFound(core.Resource("secrets"), name)
+}
+
+func template(values string, present ...*core.Secret) (map[string]string, error) {
 	chart := must(loader.Load(chartDir))
 	options := common.ReleaseOptions{Name: "tiercel", Namespace: "tiercel", IsInstall: true}
 	all, err := util.ToRenderValues(chart, valuesOf(values), options, nil)
 	if err != nil {
 		return nil, err
 	}
-	return engine.Render(chart, all)
+	return engine.RenderWithClientProvider(chart, all, existing{secrets: present})
 }
 
 func strictDecoder(t *testing.T) runtime.Decoder {
@@ -74,19 +101,24 @@ func strictDecoder(t *testing.T) runtime.Decoder {
 }
 
 // render renders the chart, and decodes it strictly into the types of Kubernetes.
-func render(t *testing.T, values string) *release {
-	files, err := template(values)
+func render(t *testing.T, values string, present ...*core.Secret) *release {
+	files, err := template(values, present...)
 	require.NoError(t, err)
 	decoder := strictDecoder(t)
-	r := &release{services: map[string]*core.Service{}}
+	r := &release{services: map[string]*core.Service{}, generated: map[string]*core.Secret{}}
+	var documents []string
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		text := strings.TrimSpace(files[name])
-		if path.Ext(name) != ".yaml" || text == "" {
+		if path.Ext(name) == ".yaml" {
+			documents = append(documents, strings.Split(files[name], "\n---\n")...)
+		}
+	}
+	for _, text := range documents {
+		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
 		r.text += "---\n" + text + "\n"
 		object, _, err := decoder.Decode([]byte(text), nil, nil)
-		require.NoError(t, err, name)
+		require.NoError(t, err, text)
 		switch o := object.(type) {
 		case *apps.StatefulSet:
 			r.set = o
@@ -96,6 +128,8 @@ func render(t *testing.T, values string) *release {
 			r.budget = o
 		case *monitoring.ServiceMonitor:
 			r.monitor = o
+		case *core.Secret:
+			r.generated[o.Name] = o
 		case *core.Service:
 			r.services[o.Name] = o
 		}
@@ -114,11 +148,8 @@ const fakeKubectl = `kubectl() {
 `
 
 const optionalSecrets = `
-mkdir tiercel-metrics links keyring
+mkdir links keyring
 tiercel keyring create keyring/keyring.yaml
-tiercel key create --file tiercel-tokens/tokens.yaml --name s3 --role read-write --cluster
-token=$(tiercel token create --file tiercel-tokens/tokens.yaml --name metrics --role read-only --cluster)
-printf %s "$token" > tiercel-metrics/token
 echo "secrets: []" > links/link-secrets.yaml
 `
 
@@ -127,13 +158,23 @@ func commandsOfGuide(block int) string {
 	return string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(must(os.ReadFile(guide)), -1)[block][1])
 }
 
-// makeSecrets runs the commands of the guide.
-func makeSecrets(t *testing.T) secrets {
-	sh := exec.Command("sh", "-ec", fakeKubectl+commandsOfGuide(0)+optionalSecrets)
+// makeSecrets runs the commands of the guide, and adds the secrets that the chart has generated.
+func makeSecrets(t *testing.T, r *release) secrets {
+	script := fakeKubectl + commandsOfGuide(0) + optionalSecrets
+	if len(r.generated) == 0 {
+		script += commandsOfGuide(1)
+	}
+	sh := exec.Command("sh", "-ec", script)
 	sh.Dir = t.TempDir()
 	sh.Env = []string{"PATH=" + filepath.Dir(must(filepath.Abs(program))) + ":" + os.Getenv("PATH")}
 	out, err := sh.CombinedOutput()
 	require.NoError(t, err, "%s", out)
+	for name, secret := range r.generated {
+		require.NoError(t, os.Mkdir(filepath.Join(sh.Dir, name), 0o700))
+		for key, value := range secret.Data {
+			require.NoError(t, os.WriteFile(filepath.Join(sh.Dir, name, key), value, 0o600))
+		}
+	}
 	return secrets(sh.Dir)
 }
 

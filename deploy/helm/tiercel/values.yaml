@@ -1,4 +1,4 @@
-# docs/operations/kubernetes.md shows how to make the image and the secrets.
+# docs/operations/kubernetes.md shows how to install the chart.
 
 image:
   # Required: the REGISTRY/NAME:TAG that you gave to 'make image-push'.
@@ -9,7 +9,17 @@ image:
 # One pod needs no licence. Three or more replace a dead master by themselves.
 replicas: 3
 
-# Names of secrets that you create. Pods see changed certificates, tokens and keyrings without a restart.
+# The chart generates these secrets, unless you have created them. Set both to false for tools that use 'helm template',
+# such as Argo CD: they cannot read secrets back, and would replace the CA and the tokens each time.
+generate:
+  # secrets.tls, and its CA in a secret whose name ends with -ca. Each 'helm upgrade' renews it for 825 days.
+  certificates: true
+  # More DNS names for the certificate, such as those of load balancers.
+  names: []
+  # secrets.tokens, init.tokenSecret and serviceMonitor.tokenSecret.
+  tokens: true
+
+# Names of secrets. Pods see changed certificates, tokens and keyrings without a restart.
 secrets:
   # Keys ca.crt, tls.crt and tls.key.
   tls: tiercel-tls
@@ -55,7 +65,7 @@ s3:
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false
-  # Key token: a read-only token of the cluster.
+  # Key token: a token of the cluster with the role metrics.
   tokenSecret: tiercel-metrics
   # At most 1m: the alerts look back two minutes.
   interval: 30s
@@ -69,7 +79,7 @@ shutdownDelaySeconds: 5
 
 clusterDomain: cluster.local
 
-# More flags of 'tiercel server', such as --log-format=json.
+# More flags of 'tiercel server', such as --log-format=json or --audit-collector=stdout.
 extraArgs: []
 # More environment variables of the nodes, such as OTEL_EXPORTER_OTLP_HEADERS from a secret.
 extraEnv: []

@@ -19,6 +19,9 @@ import (
 // NodeURI is the mark of a node's certificate, among its alternative names.
 const NodeURI = "tiercel://node"
 
+// NodeName is the same mark as a DNS name, for tools that cannot write a URI, such as Helm. No host can have this name.
+const NodeName = "node.tiercel.invalid"
+
 // Lifetimes in days. A node's is short enough that renewing it stays a habit.
 const (
 	CADays      = 10 * 365
