@@ -47,6 +47,8 @@ var allowed = map[string]string{
 	"DELETE /api/v1/storage/uploads/{id}": "waWA", "POST /api/v1/storage/uploads/{id}/complete": "waWA",
 	"POST /api/v1/storage/batch/stat": "rwaRWA", "GET /batch.proto": "rwaRWA",
 	"POST /api/v1/storage/batch": "waWA", "POST /api/v1/storage/batch/read": "rwaRWA",
+	"GET /api/v1/storage/audit": "aA", "GET /api/v1/storage/audit/rules": "aA",
+	"PUT /api/v1/storage/audit/rules": "aA", "DELETE /api/v1/storage/audit/rules": "aA",
 	"GET /api/v1/storage/cluster/placement/explain": "rwaRWA", "GET /api/v1/storage/tiers": "rwaRWA",
 	"GET /api/v1/storage/tiers/{id}/config": "rwaRWA",
 	"GET /api/v1/storage/quotas":            "rwaRWA",

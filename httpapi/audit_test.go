@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"maps"
@@ -13,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/backend"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
@@ -177,5 +180,35 @@ func TestAudit_NoTokenIsWrittenDownWhereverItWasSent(t *testing.T) {
 		require.NoError(t, err)
 		assert.NotContains(t, string(line), secret[len("tiercel_"):], name)
 		assert.Contains(t, received[0].Subject, c.want, name)
+	}
+}
+
+func TestAudit_ATenantsAdminSearchesOnlyItsTenant(t *testing.T) {
+	var searched []string
+	w := guarded(t, Config{SearchAudit: func(_ context.Context, q backend.AuditQuery) (api.AuditPage, error) {
+		searched = append(searched, q.Tenant)
+		return api.AuditPage{}, nil
+	}})
+	for _, who := range []string{"acme-admin", "all-admin"} {
+		for _, query := range []string{"", "?tenant=umbrella"} {
+			w.do("GET", storageURL+"/audit"+query, nil, "Authorization: Bearer "+who)
+		}
+	}
+	assert.Equal(t, []string{"acme", "", "umbrella"}, searched)
+}
+
+func TestAudit_RecordsIndirectReadsOfAWatchedPath(t *testing.T) {
+	records := make(chan Action, 10)
+	w := guarded(t,
+		Config{Audit: func(a Action) { records <- a }, Watched: func(tenant, path string, _ bool) model.Actions {
+			return map[string]model.Actions{"acme/a": model.ActionRead}[tenant+path]
+		}})
+	const paths = `{"paths":["/b","/a"]}`
+	for route, body := range map[string]string{"/copy": `{"from":"/a","to":"/b"}`, "/batch/read": paths,
+		"/batch/stat": paths} {
+		w.do("POST", storageURL+route, bodyOf(body), "Authorization: Bearer acme-rw", "Content-Type: application/json")
+		require.Len(t, records, 1, route)
+		a := <-records
+		assert.Equal(t, "data acme-rw read /a", strings.Join([]string{a.Kind, a.Name, a.Access, a.Subject}, " "))
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admin"
+	"tiercel/httpapi/audit"
 	"tiercel/httpapi/batch"
 	"tiercel/httpapi/credentials"
 	"tiercel/httpapi/files"
@@ -137,6 +138,10 @@ func clusterRoutes() []declaration {
 		{"GET", "/tiers", request.NeedToken, admin.ListTiers, nil},
 		{"GET", "/tiers/{id}/config", request.NeedToken, admin.ShowTier, nil},
 		{"PUT", "/tiers/{id}/config", request.NeedManage, admin.ChangeTier, json},
+		{"GET", "/audit?since&kind&tenant&principal&action&outcome&limit&cursor", request.NeedAdmin, audit.List, nil},
+		{"GET", "/audit/rules?tenant", audit.NeedRules, audit.ListRules, nil},
+		{"PUT", "/audit/rules?tenant", audit.NeedRules, audit.SetRule, json},
+		{"DELETE", "/audit/rules?tenant&prefix", audit.NeedRules, audit.RemoveRule, nil},
 		{"GET", "/license", request.NeedWatch, admin.ShowLicense, nil},
 		{"PUT", "/license", request.NeedManage, admin.InstallLicense, json},
 		{"GET", "/quotas?tenant&limit&cursor", request.NeedToken, admin.ListQuotas, nil},
@@ -207,9 +212,9 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
 	}
-	audit, _ := auditKind(d.method, pattern, d.needs)
+	kind, _ := auditKind(d.method, pattern, d.needs)
 	return &request.Route{
-		Method: d.method, Pattern: pattern, Needs: d.needs, Audit: audit, Serve: d.serve, Expect: d.expect,
+		Method: d.method, Pattern: pattern, Needs: d.needs, Audit: kind, Serve: d.serve, Expect: d.expect,
 		Metrics: s.env.Meters.Route(request.PlainPattern(pattern), d.method),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,7 @@ var (
 		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{}, api.KeyAccount{}, api.RewriteStep{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{}, api.Decision{},
 		api.Actors{}, api.Actor{}, api.NodeList{}, api.Node{}, api.Locations{}, api.Location{},
+		api.AuditPage{}, api.AuditRecord{}, api.AuditRules{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{},
 		api.PlacedVolume{},
@@ -178,6 +180,9 @@ func (c *comparison) value(where string, goType reflect.Type, s *schema) {
 	s, _ = c.resolve(s)
 	for goType.Kind() == reflect.Pointer {
 		goType = goType.Elem()
+	}
+	if goType == reflect.TypeFor[time.Time]() { // of audit records, which are also stored
+		goType = reflect.TypeFor[api.Timestamp]()
 	}
 	want := kindOf(goType)
 	if kinds, several := s.Type.([]any); s.Type != want && !(several && slices.Contains(kinds, any(want))) {

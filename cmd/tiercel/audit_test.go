@@ -49,7 +49,7 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 	dir := someLog(t, "n-1")
 	lines := strings.Split(strings.TrimSpace(c.must("audit", "--data-dir", dir)), "\n")
 	require.Len(t, lines, 5)
-	assert.Regexp(t, `^TIME +TOKEN +FROM +OUTCOME +WHAT$`, lines[0])
+	assert.Regexp(t, `^TIME +WHO +FROM +OUTCOME +WHAT$`, lines[0])
 	assert.Regexp(t, `^20\S+Z +ops +10\.0\.0\.7:4711 +done +PUT /cluster/config {"a": \[31m1}$`, lines[1])
 	assert.Regexp(t, `^20\S+Z +node +- +done +reload tokens /etc/tokens.yaml  \(revoked guest\)$`, lines[2])
 	assert.Regexp(t,
@@ -124,6 +124,15 @@ func TestAudit_JSONIsOneObjectAndSeveralNodesAreTold(t *testing.T) {
 	// The same directory, under whatever name, counts once.
 	assert.Equal(t, c.must("audit", "--data-dir", first),
 		c.must("audit", "--data-dir", first, "--data-dir", first+"/.", "--data-dir", filepath.Join(first, "audit")))
+}
+
+func TestAudit_FollowsThePagesOfTheClusterAndWarnsAboutMissingNodes(t *testing.T) {
+	c := newShell(t)
+	c.server.Say("GET /audit", said(`{"records":[],"next_cursor":"9","unreachable_nodes":["n-3"]}`),
+		said(`{"records":[{"route":"newer"},{"route":"older","tenant":"acme","principal":"ci","token":"k"}]}`))
+	o := c.run("audit")
+	assert.Regexp(t, `acme/ci\(k\) .*older\n.*newer\n$`, o.stdout)
+	assert.Contains(t, o.stderr, "no answer from n-3")
 }
 
 // Operators know what --help says and what ls shows.

@@ -10,6 +10,9 @@ const (
 	AuditRefusal = "refusal" // a request that was denied, or that failed without an effect
 )
 
+// AuditKinds lists the kinds of audit records.
+var AuditKinds = []string{AuditChange, AuditRoutine, AuditData, AuditRefusal}
+
 // AuditRecord is a line of the audit log.
 type AuditRecord struct {
 	// Sequence is the time of writing in Unix microseconds. It is unique on its node.

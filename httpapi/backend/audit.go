@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
@@ -41,7 +42,7 @@ func DataAccess(a Action, actions model.Actions, path string, allowed bool) Acti
 }
 
 // IsOperator reports whether the records and audit rules of a principal are those of the operator.
-func IsOperator(who *model.Principal) bool { return who.Granted("/")&model.ActionManage != 0 }
+func IsOperator(who *model.Principal) bool { return access.Holds(who, model.ActionManage) }
 
 // AuditQuery asks for the newest records that match a filter.
 type AuditQuery struct {

@@ -40,7 +40,11 @@ func Stat(c *request.Call) error {
 	if err := c.DecideEach(); err != nil {
 		return err
 	}
-	paths = slices.DeleteFunc(paths, func(path string) bool { return !c.May(access.Read, access.File, path) })
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		allowed := c.May(access.Read, access.File, path)
+		c.AuditAccess(access.Read.Actions, path, false, allowed)
+		return !allowed
+	})
 	var found []api.FileDetails
 	if ref, given := params["release"]; given && len(paths) > 0 {
 		found, err = statReleased(c, paths, ref)

@@ -104,7 +104,7 @@ func (c *Call) Action() *backend.Action {
 	}
 	body, named := canonicalJSON(c.auditBody)
 	a.Body = ForLog(body, MaxJSONBytes)
-	if a.Operator && a.Affected == "" && !strings.HasPrefix(a.Route, BasePath+"/cluster/") {
+	if a.Operator && (a.Affected == "" || c.AuditTenant != "") && !strings.HasPrefix(a.Route, BasePath+"/cluster/") {
 		named = cmp.Or(c.AuditTenant, named, c.Params["tenant"])
 		if model.CheckTenant(named) == nil {
 			a.Affected = named
@@ -147,6 +147,17 @@ func (c *Call) AuditAction() *backend.Action {
 		a.Remote = remote.String()
 	}
 	return a
+}
+
+// AuditAccess records a decision about a path, or about the tree that begins with it, if an audit rule covers it.
+func (c *Call) AuditAccess(actions model.Actions, path string, tree, allowed bool) {
+	cfg := &c.Env.Config
+	if cfg.Watched == nil || c.expecting && allowed { // the handler decides again
+		return
+	}
+	if cfg.Watched(c.Tenant(), path, tree)&actions != 0 {
+		cfg.Audit(backend.DataAccess(*c.AuditAction(), actions, strings.Clone(path), allowed))
+	}
 }
 
 // reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing

@@ -50,11 +50,12 @@ type Call struct {
 	body        *Body                // nil until a handler reads it
 	reserved    Share                // for bodies that another protocol buffers
 	Streaming   bool                 // a body stream will record the end of the request
+	expecting   bool                 // the request waits for 100 Continue
 	withdrawn   bool                 // only an Expect check; the handler records the request
 	longPath    bool                 // only a file that S3 has stored can have the path
 	auditBody   []byte               // the JSON body, for the audit log
 	AuditDetail string               // what the audit log cannot see in the request
-	AuditTenant string               // the affected tenant, if neither the route, the query nor the body names it
+	AuditTenant string               // the affected tenant, if the handler determines it
 	bypassed    bool                 // it asks to override a governance retention
 	cancels     []context.CancelFunc // of the contexts that end with the call
 	Failed      model.Code           // of the error that was answered
@@ -88,6 +89,7 @@ func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
 func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 	status = fasthttp.StatusInternalServerError // in case of a panic
 	c := s.begin(ctx, rt)
+	c.expecting = true
 	defer c.end()
 	err := c.check()
 	if err == nil && rt.Expect != nil {
@@ -159,7 +161,7 @@ func (c *Call) end() {
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
-	c.Params, c.AuditTenant, c.bypassed = nil, "", false
+	c.Params, c.AuditTenant, c.bypassed, c.expecting = nil, "", false, false
 	calls.Put(c)
 }
 

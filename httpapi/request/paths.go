@@ -23,6 +23,9 @@ type decisions struct {
 // handler calls it before it touches them.
 func (c *Call) Authorize(op *access.Operation, scope access.Scope, path string) error {
 	r, d, err := c.Decide(op, scope, path)
+	if err == nil {
+		c.AuditAccess(op.Actions, path, scope == access.Tree, d.Allowed)
+	}
 	switch {
 	case err != nil || d.Allowed:
 		return err

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -77,6 +78,40 @@ func (r *request) auditRequest(err error) {
 	}
 }
 
+// auditAccess records an access to an object or a listing, and to the source of a copy, if audit rules cover them.
+func (r *request) auditAccess(o *object, allowed bool) {
+	if r.Watched == nil || r.op == nil || r.op.access == preflight {
+		return
+	}
+	record := func(action model.Actions, of *object, key string) {
+		path := prefixOf(of.bucket, key)
+		if r.Watched(r.Tenant, path, of.key == "")&action == 0 {
+			return
+		}
+		a := r.auditRecord(of, nil)
+		a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, action.String(), path, "allowed"
+		if !allowed {
+			a.Outcome = string(model.CodePermissionDenied)
+		}
+		r.Audit(r.Who, a)
+	}
+	switch {
+	case o.key == "":
+		if r.method == http.MethodGet && strings.HasPrefix(r.op.action, listBucket) {
+			record(model.ActionRead, o, r.param("prefix"))
+		}
+	case reads(r.method):
+		record(model.ActionRead, o, o.key)
+	case r.op.action == deleteObject:
+		record(model.ActionDelete, o, o.key)
+	default:
+		record(model.ActionWrite, o, o.key)
+	}
+	if r.source != nil {
+		record(model.ActionRead, r.source, r.source.key)
+	}
+}
+
 // auditedFields returns the headers of a request that set a lock or open access.
 func (r *request) auditedFields() string {
 	const maxValueBytes = 256 // so that one value cannot displace the others
@@ -136,6 +171,9 @@ func (r *request) report(o *object, err error) *s3err.Error {
 		r.Log.Error("an S3 request failed", "request_id", r.front.ID(), "error", err)
 	case isDenial(e.Code) && r.Refused != nil:
 		r.Refused(r.Who, r.auditRecord(o, err))
+		if r.Who != nil { // strangers must not fill a tenant's files
+			r.auditAccess(o, false)
+		}
 	}
 	return e
 }

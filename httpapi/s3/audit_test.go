@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
 
@@ -45,4 +46,24 @@ func TestAudit_RecordsWhatHasChanged(t *testing.T) {
 		}
 		assert.Equal(t, c.want, strings.TrimSpace(got), c.line)
 	}
+}
+
+func TestAudit_EveryOperationOnAWatchedObjectIsRecorded(t *testing.T) {
+	eachOperation(t, func(s *site, op *operation) {
+		if !strings.Contains(op.route, " object") && op.access != eachKey && op.body != bodyForm {
+			return
+		}
+		s.server.Watched = func(string, string, bool) model.Actions { return model.FileActions }
+		s.isDenied(op, "admin", "", "")
+		want, got := "/pail/shut/a", ""
+		if op.access == copiesObject {
+			want += "/pail/open/a"
+		}
+		for _, a := range s.takeRecords("") {
+			if a.Kind == api.AuditData {
+				got += a.Subject
+			}
+		}
+		assert.Equal(s.t, want, got)
+	})
 }

@@ -122,6 +122,7 @@ func (r *request) deleteObjects() error {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.may(r.op.action, r.op.versionAction, o, model.RoleReadWrite); errs[i] == nil {
 			d.bypass = r.bypasses(o)
+			r.auditAccess(o, true)
 			deletes.Go(func() error {
 				gone[i], errs[i] = r.remove(d)
 				return nil

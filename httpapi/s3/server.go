@@ -66,6 +66,8 @@ type Config struct {
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
 	Audit func(who *model.Principal, a api.AuditRecord)
+	// Watched, if not nil, returns the actions that are audited on a path, or on the tree that begins with it.
+	Watched func(tenant, path string, tree bool) model.Actions
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.
@@ -102,6 +104,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 		err = r.openBody()
 	}
 	if err == nil {
+		r.auditAccess(r.object, true)
 		err = r.op.serve(r)
 		r.auditRequest(err)
 	}

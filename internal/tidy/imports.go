@@ -94,7 +94,7 @@ var layers = []layer{
 		"cluster/encoding", "cluster/access",
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
-		"cluster/release",
+		"cluster/release", "httpapi/audit",
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
 		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",

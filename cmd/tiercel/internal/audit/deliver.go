@@ -93,8 +93,8 @@ func (l *Log) noteGap(s *series) {
 	l.lostAt = time.Now()
 	l.mu.Unlock()
 	l.write(l.seriesOf(key{routine, s.owner}), api.AuditRecord{
-		At: time.Now().UTC(), Name: "node", Affected: s.owner, Route: "deliver", Subject: s.fileName(), Outcome: dropped,
-		Detail: "records may have been removed before the collector received them",
+		At: time.Now().UTC(), Name: "node", Affected: s.owner, Route: "deliver", Subject: s.fileName(),
+		Outcome: dropped, Detail: "records may have been removed before the collector received them",
 	})
 }
 
@@ -115,7 +115,7 @@ func ToWriter(w io.Writer) Collector {
 	}
 }
 
-// ToURL returns a collector that posts the lines. authFile holds the value of the Authorization header, unless it is "".
+// ToURL returns a collector that posts the lines. authFile holds the Authorization header, unless it is "".
 func ToURL(endpoint, authFile string) Collector {
 	client := &http.Client{
 		Timeout: postTimeout,

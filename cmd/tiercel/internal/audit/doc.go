@@ -2,7 +2,7 @@
 // directory. docs/operations/audit.md describes it for operators.
 //
 // The log consists of series of rotated files, one for each class of records and each owner. An owner is the operator
-// or a tenant. A record can only push out older ones of its own series.
+// or a tenant. A record can only push out older ones of the same series.
 //
 // A change is durable before it is answered. A failed write neither undoes it nor blocks later ones, because operators
 // must be able to act on a full disk. The line then goes to the node's own log, and the status warns. Refusals and data

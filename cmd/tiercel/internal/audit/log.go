@@ -48,7 +48,8 @@ type Log struct {
 func Open(dataDir, node string, log *slog.Logger) *Log {
 	l := &Log{
 		dir: filepath.Join(dataDir, dirName), node: node, log: log, unit: 1 << 20,
-		writers: make(chan struct{}, maxWriters), wake: make(chan struct{}, 1), searches: newTurns(), merges: newTurns(),
+		writers: make(chan struct{}, maxWriters), wake: make(chan struct{}, 1), searches: newTurns(),
+		merges: newTurns(),
 		series: map[key]*series{}, tenants: map[class]int{}, queues: map[key]*queue{}, problems: map[string]string{},
 	}
 	entries, _ := os.ReadDir(l.dir) // a failure shows below
@@ -122,10 +123,10 @@ func (l *Log) Write(a api.AuditRecord) {
 		a.Kind = api.AuditRefusal
 	}
 	clean(&a)
-	s := l.seriesOf(keyOf(&a))
+	s, bytes := l.seriesOf(keyOf(&a)), max(weight(&a), len(encode(&a)))
 	l.mu.Lock()
 	repeated := a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(&a)
-	tooMany := s.class == changes && !s.allowance.take(a.Principal, int64(weight(&a)), s.size.Load(), time.Now())
+	tooMany := s.class == changes && !s.allowance.take(a.Principal, int64(bytes), s.size.Load(), time.Now())
 	l.mu.Unlock()
 	if tooMany {
 		s = l.seriesOf(key{excess, s.owner})

@@ -27,7 +27,7 @@ func clean(a *api.AuditRecord) {
 	}
 	a.Subject, a.Detail = request.ForLog(a.Subject, long), request.ForLog(a.Detail, long)
 	// JSON takes six bytes for a control character.
-	a.Body = request.ForLog(strings.Map(func(r rune) rune { return max(r, ' ') }, strings.ToValidUTF8(a.Body, "?")), body)
+	a.Body = strings.Map(func(r rune) rune { return max(r, ' ') }, request.ForLog(a.Body, body))
 }
 
 // encode returns the line of a record.

@@ -118,7 +118,7 @@ func (w *allowance) take(principal string, bytes, size int64, now time.Time) boo
 	if now.Sub(w.since) >= time.Hour {
 		*w = allowance{since: now, used: map[string]int64{}}
 	}
-	if w.total >= size/32 || w.used[principal] >= size/128 {
+	if w.total+bytes > size/32 || w.used[principal] >= size/128 {
 		return false
 	}
 	w.total += bytes

@@ -61,7 +61,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 		"capacity": "1GiB", "index-cache": "1GiB", "failover": "false",
 		"disk-type":      "ssd",
 		"shutdown-delay": "1s",
-		"trace-endpoint": "http://otel:4318", "trace-sample": "1",
+		"trace-endpoint": "http://otel:4318", "trace-sample": "1", "audit-collector": "stdout",
 		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json",
 		"pprof": "127.0.0.1:6", "insecure": "true", "read-cache": "0",
 	}

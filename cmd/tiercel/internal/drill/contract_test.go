@@ -63,6 +63,10 @@ var prepare = map[string]func(*contract) []string{
 		w.must("PUT", "/files/locked/2026.log", "x")
 		return nil
 	},
+	"removeAuditRule": func(w *contract) []string {
+		w.must("PUT", "/audit/rules", `{"prefix":"/audited/","actions":["read"]}`)
+		return nil
+	},
 	"removeEncoding": func(w *contract) []string {
 		w.must("PUT", "/encoding", `{"prefix":"/datasets/","compress":true}`)
 		return nil

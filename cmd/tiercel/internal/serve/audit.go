@@ -1,17 +1,22 @@
 package serve
 
 import (
+	"context"
 	"io"
+	"slices"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/links"
 	"tiercel/messages"
 )
+
+const auditService = "audit"
 
 // openAudit opens the audit log, and starts its writer and the delivery to a URL.
 func (s *serving) openAudit() {
@@ -47,5 +52,39 @@ func (s *serving) auditS3(who *model.Principal, a httpapi.Action) {
 // auditLink records what a link that this node drives does in its own cluster.
 func (s *serving) auditLink(call *messages.LinkCall, answer *messages.LinkAnswer) {
 	by := httpapi.Action{At: time.Now().UTC(), Name: "node", Route: "link"}
-	links.Audit{By: by, Write: s.secrets.audit.Write}.Call(call, answer, nil)
+	links.Audit{By: by, Write: s.secrets.audit.Write, Watched: s.watched}.Call(call, answer, nil)
+}
+
+// watched implements backend.Watched. Until a node has read the rules, it records all access to the tenants that it
+// has watched before.
+func (s *serving) watched(tenant, path string, tree bool) model.Actions {
+	if table := s.identity.Last(); table != nil {
+		return table.Watched(tenant, path, tree)
+	}
+	if s.secrets.audit.HasData(tenant) {
+		return model.FileActions
+	}
+	return 0
+}
+
+// searchAudit implements backend.AuditSearch. Without a list of the nodes it searches this one.
+func (s *serving) searchAudit(ctx context.Context, q backend.AuditQuery) (api.AuditPage, error) {
+	listing, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	status, unlisted := s.client.Cluster(listing)
+	nodes := append([]string{string(s.data.Dir.Identity().NodeID)}, status.GetWorkerNodes()...)
+	slices.Sort(nodes)
+	call := func(ctx context.Context, node string, request []byte) ([]byte, error) {
+		return s.client.CallNode(ctx, model.NodeID(node), auditService, request)
+	}
+	page, err := s.secrets.audit.Search(ctx, q, slices.Compact(nodes), call)
+	if unlisted != nil {
+		page.Unreachable = append(page.Unreachable, "all other nodes")
+	}
+	return page, err
+}
+
+// serveAudit answers the search of another node.
+func (s *serving) serveAudit(ctx context.Context, _ model.NodeID, request []byte) ([]byte, error) {
+	return s.secrets.audit.Serve(ctx, request)
 }

@@ -74,6 +74,6 @@ func (s *serving) serveS3() error {
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s3Store{s.client, s.policies}, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-		Audit: s.auditS3,
+		Audit: s.auditS3, Watched: s.watched,
 	}))
 }

@@ -23,6 +23,7 @@ func (s *serving) openSealing() (err error) {
 		return err
 	}
 	s.sealer.Register(s.services)
+	s.services.Register(auditService, s.serveAudit)
 	s.identity.Unseal = s.sealer.Unseal
 	first := s.identity.Changed()
 	s.secrets.watches.Go(func() {

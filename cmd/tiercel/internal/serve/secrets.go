@@ -141,6 +141,7 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	}
 	cfg.Hosts = s.cfg.Hosts()
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
+	cfg.Watched, cfg.SearchAudit = s.watched, s.searchAudit
 	return cfg
 }
 

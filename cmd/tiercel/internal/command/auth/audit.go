@@ -6,13 +6,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
 	"time"
 	"unicode"
 
 	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/tokens"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
 )
 
 func auditCommand() *cli.Command {
@@ -22,47 +26,41 @@ func auditCommand() *cli.Command {
 		since  string
 		dirs   []string
 	)
-	cmd := cli.Local(&cli.Command{
+	cmd := cli.Tenant(&cli.Command{
 		Use:   "audit [--data-dir DIR…] [FILE…]",
-		Short: "Show who managed a node, and who was refused, from its audit log",
+		Short: "Show who changed what, and who was refused, from the audit logs of all nodes",
 		Long: audit.Help + `
 
-Run this on the node's machine, as the node's user. It reads the files directly, so the node
-need not run. It shows the newest lines, the newest last. To see a whole cluster, copy the
-audit directories of all nodes to one place and name each with --data-dir. The lines are
-then merged by time and show their node. A directory that is named twice counts once. To
-follow a log use tail -F on its files. Lines that cannot be read are left out and counted.`,
-		Example: `  tiercel audit --data-dir /srv/tiercel
-  tiercel audit --data-dir /srv/tiercel --since 1h --action drain
-  tiercel audit --since 2027-01-31 --outcome unauthenticated --limit 0
-  for n in node-1 node-2; do scp -rq $n:/srv/tiercel/audit ./audit-$n; done; tiercel audit --data-dir audit-node-1 --data-dir audit-node-2
+The command needs an admin, and a tenant's admin sees only that tenant. It shows the newest
+records, the newest last, and warns about nodes that do not answer. With --data-dir or FILE
+it reads files instead, so no node needs to run. Run it as the node's user then.`,
+		Example: `  tiercel audit --since 1h --kind change
+  tiercel audit --tenant acme --principal trainer --action /models/
+  tiercel audit --data-dir /srv/tiercel --since 2027-01-31 --outcome unauthenticated --limit 0
   tiercel audit --limit 0 --output json | jq -r '.lines[] | select(.status == 403) | .token'`,
 	}, func(c *cli.Call) (err error) {
-		files := c.Args
+		if filter.Kind != "" && !slices.Contains(api.AuditKinds, filter.Kind) {
+			return cli.Usagef("--kind must be one of %s", strings.Join(api.AuditKinds, ", "))
+		}
 		if limit < 0 {
 			return cli.Usagef("--limit %d must not be negative", limit)
 		}
 		if filter.Since, err = parseSince(since, time.Now()); err != nil {
 			return cli.Usagef("--since: %w", err)
 		}
-		if len(files) > 0 && !c.Changed("data-dir") {
-			dirs = nil
+		if c.Changed("tenant") { // TIERCEL_TENANT must not hide records
+			filter.Tenant = c.Options.Tenant
 		}
-		log, err := audit.OpenReader(dirs, files)
-		if err != nil {
-			return err
+		if len(dirs)+len(c.Args) > 0 {
+			return auditFiles(c, dirs, filter, limit)
 		}
-		report, err := log.Survey(filter, limit)
-		if err == nil && c.JSON {
-			err = auditJSON(c, log, filter, report)
-		} else if err == nil {
-			err = auditTable(c, log, filter, report)
-		}
-		return errors.Join(err, log.Close())
-	})
+		return auditCluster(c, filter, limit)
+	}, auditRulesCommand(), auditWatchCommand(), auditUnwatchCommand())
 	flags := cmd.Flags()
-	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
-		"`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
+	flags.StringArrayVar(&dirs, "data-dir", nil,
+		"read the `DIR` of a node, or a copy of its audit directory; more than once for several nodes")
+	flags.StringVar(&filter.Kind, "kind", "", "only records of this `KIND`: change, routine, data or refusal")
+	flags.StringVar(&filter.Principal, "principal", "", "only of the principal, credential or person with this `NAME`")
 	flags.StringVar(&since, "since", "", "only entries since `WHEN`: an age such as 1h or 7d, a time, or a day")
 	flags.StringVar(&filter.Action, "action", "",
 		"only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
@@ -87,11 +85,63 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
+// auditCluster shows the newest records of all nodes.
+func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
+	var found struct {
+		Lines       []api.AuditRecord `json:"lines"`
+		More        bool              `json:"more"`
+		Unreachable []string          `json:"unreachable_nodes,omitempty"`
+	}
+	found.Lines, found.More = []api.AuditRecord{}, true
+	for cursor, left := "", cmp.Or(int(limit), math.MaxInt); found.More && left > 0; {
+		page, err := c.Conn.Audit(c.Context(), filter, cursor, min(left, api.MaxAuditRecords))
+		if err != nil {
+			c.Note("note: 'tiercel audit --data-dir DIR' reads the log of one node without a server")
+			return err
+		}
+		found.Lines = append(found.Lines, page.Records[:min(left, len(page.Records))]...)
+		found.Unreachable = append(found.Unreachable, page.Unreachable...)
+		cursor, left = page.NextCursor, left-len(page.Records)
+		found.More = cursor != "" || left < 0
+	}
+	slices.Reverse(found.Lines)
+	slices.Sort(found.Unreachable)
+	found.Unreachable = slices.Compact(found.Unreachable)
+	err := c.Show(found, nil, func() {
+		row := auditRows(c, true)
+		for i := range found.Lines {
+			row(&found.Lines[i])
+		}
+		if found.More {
+			c.Note("note: earlier records are not shown (--limit 0 shows all)")
+		}
+	})
+	if len(found.Unreachable) > 0 {
+		fmt.Fprintln(c.Stderr, "warning: records are missing; no answer from", strings.Join(found.Unreachable, ", "))
+	}
+	return err
+}
+
+// auditFiles shows the newest records of data directories, and of the files in the arguments.
+func auditFiles(c *cli.Call, dirs []string, filter audit.Filter, limit int64) error {
+	log, err := audit.OpenReader(dirs, c.Args)
+	if err != nil {
+		return err
+	}
+	report, err := log.Survey(filter, limit)
+	if err == nil && c.JSON {
+		err = auditJSON(c, log, filter, report)
+	} else if err == nil {
+		err = auditTable(c, log, filter, report)
+	}
+	return errors.Join(err, log.Close())
+}
+
 // auditJSON streams the lines as one JSON object, without holding them in memory.
 func auditJSON(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit.Report) error {
 	out := bufio.NewWriter(c)
 	before := "{\"lines\":["
-	err := log.Show(filter, report, func(line *httpapi.Action) error {
+	err := log.Show(filter, report, func(line *api.AuditRecord) error {
 		text, err := json.Marshal(line)
 		if err != nil {
 			return err
@@ -111,22 +161,35 @@ func auditJSON(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit
 	return out.Flush()
 }
 
+// auditRows prints the head of the table, and returns the function that prints a row.
+func auditRows(out io.Writer, withNode bool) func(*api.AuditRecord) {
+	row := func(node string, cells ...any) {
+		if withNode {
+			fmt.Fprintf(out, "%-18s  ", node)
+		}
+		fmt.Fprintf(out, "%-20s  %-14s  %-21s  %-17s  %s\n", cells...)
+	}
+	row("NODE", "TIME", "WHO", "FROM", "OUTCOME", "WHAT")
+	return func(l *api.AuditRecord) {
+		who := cmp.Or(l.Principal, l.Name, "-")
+		if via := cmp.Or(l.Identity, l.Name, who); via != who {
+			who += "(" + via + ")"
+		}
+		if l.Tenant != "" {
+			who = l.Tenant + "/" + who
+		}
+		row(cmp.Or(shown(l.Node), "-"), l.At.UTC().Format(time.RFC3339), shown(who), cmp.Or(shown(l.Remote), "-"),
+			shown(l.Outcome), auditWhat(l))
+	}
+}
+
 func auditTable(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit.Report) error {
 	out := bufio.NewWriter(c)
-	row := func(node, at, token, from, outcome, what string) error {
-		if report.Nodes > 1 || log.Dirs() > 1 {
-			fmt.Fprintf(out, "%-18s  ", node) // Flush reports any error
-		}
-		_, err := fmt.Fprintf(out, "%-20s  %-14s  %-21s  %-17s  %s\n", at, token, from, outcome, what)
-		return err
-	}
-	err := row("NODE", "TIME", "TOKEN", "FROM", "OUTCOME", "WHAT")
-	if err == nil {
-		err = log.Show(filter, report, func(l *httpapi.Action) error {
-			return row(cmp.Or(l.Node, "-"), l.At.UTC().Format(time.RFC3339), cmp.Or(shown(l.Name), "-"),
-				cmp.Or(shown(l.Remote), "-"), shown(l.Outcome), auditWhat(l))
-		})
-	}
+	row := auditRows(out, report.Nodes > 1 || log.Dirs() > 1)
+	err := log.Show(filter, report, func(l *api.AuditRecord) error {
+		row(l)
+		return nil
+	})
 	if err = errors.Join(err, out.Flush()); err != nil {
 		return err
 	}
@@ -149,8 +212,11 @@ func auditTable(c *cli.Call, log *audit.Reader, filter audit.Filter, report audi
 const maxAuditWhat = 300
 
 // auditWhat describes a line's action, with its body, repeat count and detail.
-func auditWhat(l *httpapi.Action) string {
+func auditWhat(l *api.AuditRecord) string {
 	what := audit.Summary(l)
+	if l.Affected != "" && l.Affected != l.Tenant {
+		what = "[" + l.Affected + "] " + what
+	}
 	if l.Body != "" {
 		what += " " + l.Body
 	}

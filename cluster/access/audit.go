@@ -1,0 +1,66 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// auditRuleKey returns the key of a row of audit rules. The operator's row belongs to the cluster, so the tenant can
+// neither change it nor use up its room.
+func auditRuleKey(tenant string, operator bool) (owner, name string) {
+	if operator {
+		return "", "audit:" + tenant
+	}
+	return tenant, "audit"
+}
+
+// AuditRule returns the row with the operator's audit rules for a tenant, or with the tenant's own. It may be nil.
+func (t *Table) AuditRule(tenant string, operator bool) *messages.AccessRow {
+	owner, name := auditRuleKey(tenant, operator)
+	return t.Row(messages.AccessKind_ACCESS_AUDIT_RULE, owner, name)
+}
+
+// Watched returns the actions that are audited on a path, or with tree on any path that begins with it.
+func (t *Table) Watched(tenant, path string, tree bool) (actions model.Actions) {
+	if len(t.Rows(messages.AccessKind_ACCESS_AUDIT_RULE)) == 0 {
+		return 0
+	}
+	destination := model.Destination(path) // of a staged file
+	for _, operator := range [...]bool{true, false} {
+		for _, rule := range t.AuditRule(tenant, operator).GetAuditRule().GetWatched() {
+			g := model.Grant{Prefix: rule.Prefix}
+			if g.Covers(path) || g.Covers(destination) || tree && strings.HasPrefix(g.Prefix, destination) {
+				actions |= model.Actions(rule.Actions)
+			}
+		}
+	}
+	return actions
+}
+
+// SetAuditRule returns the change that sets the rule of a prefix. A rule without actions removes it.
+func (t *Table) SetAuditRule(tenant string, operator bool, rule model.Grant) (*messages.ChangeAccess, error) {
+	const op = "change an audit rule"
+	old := t.AuditRule(tenant, operator)
+	before := old.GetAuditRule().GetWatched()
+	rules := slices.DeleteFunc(GrantsOf(before), func(g model.Grant) bool { return g.Prefix == rule.Prefix })
+	switch {
+	case rule.Actions != 0 && len(rules) >= model.MaxGrants:
+		return nil, model.Errorf(model.CodeQuotaExceeded, op, "at most %d prefixes can be watched", model.MaxGrants)
+	case rule.Actions != 0:
+		rules = append(rules, rule)
+	case len(rules) == len(before):
+		return nil, model.Errorf(model.CodeNotFound, op,
+			"you have no rule for %.200q; the operator and the tenant each remove only their own rules", rule.Prefix)
+	case len(rules) == 0:
+		return &messages.ChangeAccess{Delete: []*messages.AccessRow{old}}, nil
+	}
+	row := &messages.AccessRow{
+		Id: old.GetId(), Version: old.GetVersion(),
+		Kind: &messages.AccessRow_AuditRule{AuditRule: &messages.AuditRuleRow{Watched: GrantRows(rules)}},
+	}
+	row.Tenant, row.Name = auditRuleKey(tenant, operator)
+	return &messages.ChangeAccess{Put: []*messages.AccessRow{row}}, nil
+}
