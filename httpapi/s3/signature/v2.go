@@ -43,6 +43,8 @@ func (v *Verifier) verifyQueryV2(r *Request, s *scratch, q *presigned, now time.
 		return nil, s3err.Denied("Invalid date (should be seconds since epoch): %s", q.expiresV2)
 	case until <= now.Unix():
 		return nil, errExpired.With("Expires", isoTime(time.Unix(until, 0))).With("ServerTime", isoTime(now))
+	case until > now.Add(maxLifetime+maxSkew).Unix(): // such a URL does not say when it was signed
+		return nil, s3err.Denied("Expires must be at most seven days in the future").With("ServerTime", isoTime(now))
 	}
 	return v.verifyV2(r, s, q.accessV2, q.signatureV2, q.expiresV2, now)
 }

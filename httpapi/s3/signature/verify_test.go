@@ -252,6 +252,8 @@ func TestVerify_Version2(t *testing.T) {
 		"key with slash":    {link("/b/k?", "/b/k/", 9), wrong},
 		"old header":        {header.replace("2030", "2029"), "RequestTimeTooSkewed"},
 		"expired":           {link("/b/k?", "/b/k", -1), "AccessDenied"},
+		"seven days":        {link("/b/k?", "/b/k", 7*86400), "AK"},
+		"eight days":        {link("/b/k?", "/b/k", 8*86400), "AccessDenied"},
 		"parameters":        {two, "AK"},
 		"subresource":       {two.replace("?", "?acl&"), wrong},
 		"hidden in a value": {two.replace("versionId=1&response-a=x", "response-a=x%26versionId=1"), wrong},
