@@ -25,7 +25,7 @@ var auditKinds = map[string]string{
 	"POST /releases/leases": api.AuditData, "DELETE /releases/leases": api.AuditData,
 	"POST /uploads": api.AuditData, "PUT /uploads/{id}": api.AuditData, "DELETE /uploads/{id}": api.AuditData,
 	"POST /uploads/{id}/complete": api.AuditData,
-	"POST /batch": api.AuditData, "POST /batch/stat": api.AuditData, "POST /batch/read": api.AuditData,
+	"POST /batch":                 api.AuditData, "POST /batch/stat": api.AuditData, "POST /batch/read": api.AuditData,
 	"POST /cluster/link-calls": api.AuditData, // links.Audit finds the changes in a call
 }
 

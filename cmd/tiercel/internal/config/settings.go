@@ -44,7 +44,7 @@ type Server struct {
 	Insecure     bool     // listen beyond loopback without authentication and TLS
 	AllowedHosts []string // DNS names under which a node without tokens answers; see Hosts
 	Traces       Traces
-	Audit Audit
+	Audit        Audit
 	Access
 }
 

@@ -29,8 +29,8 @@ type nodeLinks struct {
 func (s *serving) newLinks() *nodeLinks {
 	l := &nodeLinks{client: s.client, env: &linkEnv{log: s.log}}
 	l.Service = links.New(links.Config{
-Cluster: s.client, Env: l.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink,
-})
+		Cluster: s.client, Env: l.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink,
+	})
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
