@@ -45,6 +45,9 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 				durable := state.Watermark
 				if h.since >= sent {
 					durable = state.End
+					if s.corruptedOn[e.Volume] == member.Node { // its scan may have ended at the flipped byte
+						durable = uint64(h.node.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, e.Volume)))
+					}
 				}
 				if uint64(state.ID) == e.Volume && state.Damage == "" && durable < e.Offset+e.RecordBytes {
 					s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier,
