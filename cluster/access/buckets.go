@@ -45,11 +45,11 @@ func (r *Request) s3Effect(decide func(*policy.Attempt) policy.Effect) (effect p
 }
 
 // sessionAllows applies the policy of a session, which can allow only S3 requests.
-func (r *Request) sessionAllows() bool {
+func (r *Request) sessionAllows(bucket policy.Effect) bool {
 	if r.Who == nil || r.Who.SessionPolicy == "" {
 		return true
 	}
-	if r.S3 == nil {
+	if r.S3 == nil || r.S3.Purpose == ChangesPolicy {
 		return false
 	}
 	session := r.S3.Session
@@ -59,17 +59,69 @@ func (r *Request) sessionAllows() bool {
 			return false
 		}
 	}
-	effect, _ := r.s3Effect(session.Decide)
-	return effect == policy.Allow
+	// The caller wrote this policy, so its conditions must reveal nothing about an object that the caller cannot read.
+	guarded, probes := *r, false
+	if fact := r.Fact; fact != nil && bucket != policy.Allow && r.Who.Granted(r.judgedPath())&model.ActionRead == 0 {
+		guarded.Fact = func(key string) (string, bool) {
+			if key == policy.KeyVersionID || strings.HasPrefix(key, policy.KeyExistingTag) {
+				probes = true
+				return "", false
+			}
+			return fact(key)
+		}
+	}
+	effect, _ := guarded.s3Effect(session.Decide)
+	return effect == policy.Allow && !probes && r.deniedIndirectly(session) == ""
+}
+
+// deniedIndirectly returns an action that an S3 request leads to, and that a policy may deny.
+func (r *Request) deniedIndirectly(p *policy.Policy) string {
+	switch r.S3.Purpose {
+	case SetsExpiry:
+		for _, action := range Destroy.Like.Objects {
+			if p.MayDeny(r.attempt(action, r.S3.Resource+"/"), true, Destroy.Like.unknown) {
+				return action
+			}
+		}
+	case MakesPublic:
+		if p.MayDeny(r.attempt(r.S3.Action, r.S3.Resource), false, func(string) bool { return true }) {
+			return r.S3.Action
+		}
+	default:
+	}
+	return ""
+}
+
+// s3BucketEffect applies the policy of its bucket to an S3 request.
+func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
+	p, purpose, name := r.Policy, r.S3.Purpose, ""
+	if r.Who != nil {
+		name = r.Who.Name
+	}
+	switch {
+	case (purpose == ReadsPolicy || purpose == ChangesPolicy) && Holds(r.Who, model.ActionAdmin):
+		return "", ""
+	case purpose == ChangesPolicy && p.Restricts(name):
+		return policy.Deny, r.S3.Action
+	case purpose == ChangesPolicy:
+		return "", ""
+	case purpose == MakesPublic:
+		p = p.Naming(name) // a Deny for everybody also overrides the ACL
+	}
+	if action = r.deniedIndirectly(p); action != "" {
+		return policy.Deny, action
+	}
+	if r.Who == nil && r.RestrictPublic {
+		return r.s3Effect(r.Policy.DecideNamed)
+	}
+	return r.s3Effect(r.Policy.Decide)
 }
 
 // bucketEffect applies the bucket policies.
 func (r *Request) bucketEffect() (effect policy.Effect, bucket, action string) {
 	switch {
-	case r.S3 != nil && r.Policy != nil && r.Who == nil && r.RestrictPublic:
-		effect, action = r.s3Effect(r.Policy.DecideNamed)
 	case r.S3 != nil && r.Policy != nil:
-		effect, action = r.s3Effect(r.Policy.Decide)
+		effect, action = r.s3BucketEffect()
 	case r.Like != nil && len(r.Policies) > 0 && r.Scope != Somewhere && r.missing() == 0: // others learn of no policy
 		if bucket, action = r.deniedAnywhere(); action != "" {
 			effect = policy.Deny

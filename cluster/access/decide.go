@@ -42,6 +42,7 @@ type Request struct {
 	S3             *S3Request
 	Policy         *policy.Policy // of the bucket, or nil
 	RestrictPublic bool           // the policy allows nothing to unsigned requests
+	PolicyByAdmin  bool           // the policy can also take the place of the action admin
 
 	// For the other interfaces, where it can only deny.
 	Like     *Equivalent
@@ -54,7 +55,24 @@ type S3Request struct {
 	VersionAction string // if the request names a version
 	Resource      string
 	Session       *policy.Policy // Who.SessionPolicy, if the caller has parsed it already
+	Purpose       Purpose
 }
+
+// Purpose marks the S3 requests to which policies apply differently, because they could get around one.
+type Purpose uint8
+
+// The purposes.
+const (
+	Ordinary Purpose = iota
+	// ReadsPolicy cannot be denied to an admin.
+	ReadsPolicy
+	// ChangesPolicy cannot be denied to an admin, and no policy can allow it. Any Deny about the caller denies it.
+	ChangesPolicy
+	// SetsExpiry is also denied by a Deny that can apply to deleting an object of the bucket.
+	SetsExpiry
+	// MakesPublic gives the action to everybody. A Deny that binds only the caller holds whatever its conditions are.
+	MakesPublic
+)
 
 // Decision is the result of Decide. The zero value denies.
 type Decision struct {
@@ -85,11 +103,12 @@ func Decide(r *Request) Decision {
 	switch {
 	case effect == policy.Deny:
 		return Decision{Explicit: true, cause: byBucketPolicy, bucket: bucket, action: action}
-	case !r.sessionAllows():
+	case !r.sessionAllows(effect):
 		return Decision{Explicit: true, cause: bySessionPolicy}
 	case r.missing() == 0:
 		return Decision{Allowed: true}
-	case effect == policy.Allow && r.missing()&^model.FileActions == 0:
+	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
+		r.PolicyByAdmin && r.missing() == model.ActionAdmin):
 		return Decision{Allowed: true, cause: byBucketPolicy}
 	}
 	return Decision{}
@@ -114,6 +133,9 @@ func (d Decision) Reason(r *Request) string {
 		return fmt.Sprintf("%q is bound to the tenant %q", r.Who.Name, cmp.Or(r.Who.Tenant, model.DefaultTenant))
 	case d.cause == bySessionPolicy:
 		return "the policy of the session does not allow it"
+	case d.cause == byBucketPolicy && r.S3 != nil && r.S3.Purpose == ChangesPolicy:
+		return fmt.Sprintf("the policy of the bucket has a Deny for %q, who needs the action admin to change or "+
+			"remove it", r.Who.Name)
 	case d.cause == byBucketPolicy && r.S3 != nil:
 		return fmt.Sprintf("the policy of the bucket denies %s on %s", d.action, r.S3.Resource)
 	case d.cause == byBucketPolicy:

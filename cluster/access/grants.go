@@ -69,6 +69,20 @@ func Holds(who *model.Principal, actions model.Actions) bool {
 	return Decide(&Request{Who: who, Actions: actions, Path: "/"}).Allowed
 }
 
+// GrantedWithin returns the file actions that who is granted on a directory or anywhere in it. who may be nil.
+func GrantedWithin(who *model.Principal, dir string) model.Actions {
+	if who == nil {
+		return 0
+	}
+	set := who.Granted(dir)
+	for _, g := range who.Grants {
+		if strings.HasPrefix(g.Prefix, dir) {
+			set |= g.Actions
+		}
+	}
+	return set & model.FileActions
+}
+
 // Readable returns what who is granted to read among the paths that begin with prefix: directories, which end with a
 // slash, and single files. They are sorted and disjoint. It is for a prefix that is not readable as a Tree.
 func Readable(who *model.Principal, prefix string) (parts []string) {

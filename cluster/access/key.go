@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"slices"
 
 	"tiercel/cluster/model"
 )
@@ -80,3 +81,10 @@ func (k *Key) unguessable() string {
 
 // Keys lists the keys in the order in which they were given.
 func (t *Table) Keys() []Key { return append([]Key(nil), t.listed...) }
+
+// HasEntryOf reports whether a token or a key of a file belongs to a principal.
+func (t *Table) HasEntryOf(tenant, name string) bool {
+	owned := func(e Entry) bool { return e.Tenant == tenant && e.Principal().Name == name }
+	return slices.ContainsFunc(t.entries, owned) ||
+		slices.ContainsFunc(t.listed, func(k Key) bool { return owned(k.Entry) })
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/pipeline"
@@ -40,29 +41,40 @@ func (r *request) accessKey() string {
 
 // identify returns the owner of an access key. A key reaches its own tenant only. Without a key the request is about
 // the tenant that it names, or the default one.
-func (s *Server) identify(access, named string) (pipeline.Caller, error) {
-	if access == "" {
+func (s *Server) identify(key, named string) (pipeline.Caller, error) {
+	if key == "" {
 		tenant := cmp.Or(named, model.DefaultTenant)
 		if err := model.CheckTenant(tenant); err != nil {
 			return pipeline.Caller{}, err
 		}
 		return pipeline.Caller{Tenant: tenant}, nil
 	}
-	secret, who, err := s.Keys.Key(access, time.Now())
+	secret, who, err := s.Keys.Key(key, time.Now())
 	if err != nil {
-		return pipeline.Caller{}, s3err.InvalidAccessKeyID.With("AWSAccessKeyId", access)
+		return pipeline.Caller{}, keyError(key, err)
 	}
 	tenant, err := who.TenantFor("")
 	if named != "" && named != tenant {
 		return pipeline.Caller{Who: who}, s3err.Denied("the key %q belongs to another tenant", who.Name)
 	}
 	return pipeline.Caller{Who: who, Tenant: tenant, Check: func(now time.Time) error {
-		current, owner, err := s.Keys.Key(access, now)
-		if err == nil && (current != secret || owner.Role != who.Role || owner.Tenant != who.Tenant) {
-			err = model.Errorf(model.CodeUnauthenticated, "authenticate", "the key %q has been changed", who.Name)
+		current, owner, err := s.Keys.Key(key, now)
+		switch {
+		case err != nil:
+			return err
+		case current != secret:
+			return model.Errorf(model.CodeUnauthenticated, "authenticate", "the key of %q has been changed", who.Name)
 		}
-		return err
+		return access.Retains(owner, who)
 	}}, err
+}
+
+// keyError hides why a key is invalid. A node that cannot tell answers with 503, so that clients retry.
+func keyError(key string, err error) error {
+	if err != nil && model.CodeOf(err) == model.CodeUnauthenticated {
+		return s3err.InvalidAccessKeyID.With("AWSAccessKeyId", key)
+	}
+	return err
 }
 
 // authorize rejects a request that its row of the table does not allow. A caller who is denied does not learn whether
@@ -74,17 +86,7 @@ func (r *request) authorize() (err error) {
 	if _, err = r.recordOf(r.bucket); err != nil {
 		return err
 	}
-	needs := model.RoleReadWrite
-	if reads(r.method) {
-		needs = model.RoleReadOnly
-	}
-	switch {
-	case r.op.access == managesPolicy && r.isAdmin():
-	case r.op.access == eachKey && r.record != nil && r.record.policy != nil:
-	default:
-		err = r.may(r.op.action, r.op.versionAction, r.object, needs)
-	}
-	if err == nil {
+	if err = r.authorizeAction(); err == nil {
 		err = r.authorizeImplied()
 	}
 	switch owner := r.field("x-amz-expected-bucket-owner"); {
@@ -100,22 +102,85 @@ func (r *request) authorize() (err error) {
 	return nil
 }
 
+// authorizeAction checks the action of the request's operation.
+func (r *request) authorizeAction() error {
+	n := needOf(r.op.action, r.op.versionAction)
+	switch {
+	case r.bucket == "": // the handler omits the buckets in which the caller has no grant
+		n = need{action: "ListAllMyBuckets"}
+	case r.op.access == managesPolicy && !reads(r.method):
+		return r.mayChangePolicy(r.record)
+	case r.op.access == managesPolicy:
+		n.purpose = access.ReadsPolicy
+	case n.action == "PutLifecycleConfiguration":
+		n.purpose = access.SetsExpiry
+	case r.op.access == eachKey && r.mayDeleteSome():
+		return nil
+	case r.op.name == "HeadBucket" || r.op.name == "GetBucketLocation":
+		if r.grantedIn(r.bucket) != 0 {
+			n.grants = 0
+		}
+	case n.action == listBucket || n.action == listVersions || n.action == listUploads:
+		n.prefix = r.param("prefix")
+	}
+	explicit, err := r.decide(n, r.object, r.record)
+	if err == nil || explicit {
+		return err
+	}
+	return r.withoutGrant(err)
+}
+
+// withoutGrant handles a request that lacks only a grant. An ACL may allow it. Clients also probe the directories above
+// the one that they work in, and get answers as if nothing else existed there.
+func (r *request) withoutGrant(denied error) error {
+	if r.Who == nil {
+		return r.mayByACL(r.op.action)
+	}
+	switch r.op.name {
+	case "ListObjects", "ListObjectVersions", "ListMultipartUploads":
+		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.param("prefix")))
+		if len(r.visible) > 0 && cmp.Or(r.param("delimiter"), "/") == "/" {
+			return nil
+		}
+	case "HeadObject":
+		if access.GrantedWithin(r.Who, model.AsDirectory(prefixOf(r.bucket, r.key)))&model.ActionRead != 0 {
+			return s3err.NoSuchKey
+		}
+	case createBucket: // rclone sends it before an upload
+		if r.record != nil && r.grantedIn(r.bucket)&model.ActionWrite != 0 {
+			return errBucketExists.With("BucketName", r.bucket)
+		}
+	}
+	return denied
+}
+
+// grantedIn returns the actions that the caller is granted anywhere in a bucket.
+func (r *request) grantedIn(bucket string) model.Actions {
+	return access.GrantedWithin(r.Who, "/"+bucket+"/")
+}
+
+// mayDeleteSome reports whether a grant or the policy might allow a key of DeleteObjects.
+func (r *request) mayDeleteSome() bool {
+	return r.grantedIn(r.bucket)&model.ActionDelete != 0 || r.record != nil && r.record.policy != nil &&
+		(r.record.policy.Public() || r.record.policy.AllowsPrincipal(r.Who.Name))
+}
+
 // authorizeImplied checks the further actions that a request includes.
 func (r *request) authorizeImplied() (err error) {
 	switch r.op.access {
 	case writesObject, copiesObject, startsUpload:
 		if r.field(fieldTagging) != "" {
-			_, err = r.applyPolicy(putObjectTags, "", r.object)
+			err = r.require(need{action: putObjectTags}, r.object)
 		}
 		if err == nil && r.field(fieldACL) == publicRead {
-			err = r.may(putObjectACL, "", r.object, model.RoleReadWrite)
+			err = cmp.Or(r.may(putObjectACL, "", r.object), r.mayMakePublic())
 		}
 		if err == nil {
 			err = r.authorizeLock()
 		}
 	default:
 		if r.op.action == getAttributes {
-			_, err = r.applyPolicy(getObject, getVersion, r.object)
+			err = r.require(need{action: getObject, versionAction: getVersion}, r.object)
 		}
 	}
 	return err
@@ -126,7 +191,7 @@ func (r *request) authorizeSource() (err error) {
 	if r.source, err = parseSource(r.field(fieldCopySource)); err != nil {
 		return err
 	}
-	if err := r.may(getObject, getVersion, r.source, model.RoleReadOnly); err != nil {
+	if err := r.may(getObject, getVersion, r.source); err != nil {
 		return err
 	}
 	if owner := r.field("x-amz-source-expected-bucket-owner"); owner != "" && owner != r.Tenant {
@@ -139,52 +204,100 @@ func (r *request) authorizeSource() (err error) {
 	return err
 }
 
-// may rejects an action that the policy denies, or that neither the policy, the caller's role nor an ACL allows.
-func (r *request) may(action, versionAction string, o *object, needs model.Role) error {
-	switch granted, err := r.applyPolicy(action, versionAction, o); {
-	case granted || err != nil:
-		return err
-	case r.Who == nil:
-		return r.mayByACL(action)
-	case !r.Who.Role.Includes(needs):
-		return s3err.Denied("this needs the role %s; the key %q has %s", needs, r.Who.Name, r.Who.Role)
-	}
-	return nil
+// need is what a request needs on a bucket or an object.
+type need struct {
+	action, versionAction string        // as in operation
+	grants                model.Actions // 0: only a policy can reject it
+	prefix                string        // on a bucket, the grants must cover the keys that begin with it
+	purpose               access.Purpose
 }
 
-// applyPolicy rejects an action that the policy of its bucket denies, and reports whether the policy allows it.
-func (r *request) applyPolicy(action, versionAction string, o *object) (granted bool, err error) {
-	record, err := r.recordOf(o.bucket)
-	if err != nil || record == nil || record.policy == nil {
-		return false, err
+func needOf(action, versionAction string) need {
+	return need{action: action, versionAction: versionAction, grants: grantsFor(action)}
+}
+
+// may rejects an action that the caller may not take. It ignores ACLs.
+func (r *request) may(action, versionAction string, o *object) error {
+	return r.require(needOf(action, versionAction), o)
+}
+
+// mayMakePublic rejects the ACL public-read unless the caller may do all that it allows.
+func (r *request) mayMakePublic() error {
+	reading := func(action, versionAction string) error {
+		n := needOf(action, versionAction)
+		n.purpose = access.MakesPublic
+		return r.require(n, r.object)
 	}
+	if r.key == "" {
+		return cmp.Or(reading(listBucket, ""), reading(listVersions, ""))
+	}
+	return reading(getObject, getVersion)
+}
+
+// mayChangePolicy rejects replacing or removing the policy in a record. Handlers call it again with the record that
+// they replace, because the cached one may lack a new Deny.
+func (r *request) mayChangePolicy(b *record) error {
+	_, err := r.decide(need{action: r.op.action, grants: model.FileActions, purpose: access.ChangesPolicy}, r.object, b)
+	return err
+}
+
+// require is decide with the cached record of the object's bucket.
+func (r *request) require(n need, o *object) error {
+	b, err := r.recordOf(o.bucket)
+	if err == nil {
+		_, err = r.decide(n, o, b)
+	}
+	return err
+}
+
+// decide returns nil if access.Decide allows a need. b is the record of the object's bucket, or nil. An error is
+// explicit unless only a grant is missing.
+func (r *request) decide(n need, o *object, b *record) (explicit bool, err error) {
+	q := access.Request{Who: r.Who, Tenant: r.Tenant, Actions: n.grants,
+		Path: prefixOf(o.bucket, cmp.Or(o.key, n.prefix))}
+	if o.key == "" {
+		q.Scope = access.Tree
+	}
+	if b != nil {
+		q.Policy, q.RestrictPublic, q.PolicyByAdmin = b.policy, b.block.RestrictPublicBuckets, b.row.GetPolicyByAdmin()
+	}
+	if r.session == nil && r.Who != nil && r.Who.SessionPolicy != "" {
+		r.session, _ = policy.ParseSession(r.Who.SessionPolicy) // without it, Decide denies
+	}
+	var d access.Decision
+	if q.Policy == nil && r.session == nil {
+		d = access.Decide(&q)
+	} else if d, err = r.decideWithPolicies(&q, n, o); err != nil {
+		return true, err
+	}
+	switch {
+	case d.Allowed:
+		return false, nil
+	case r.Who == nil:
+		return d.Explicit, s3err.AccessDenied
+	}
+	return d.Explicit, s3err.Denied("%s", d.Reason(&q))
+}
+
+// decideWithPolicies adds to q what only policies look at, and decides it. It fails if a fact cannot be read.
+func (r *request) decideWithPolicies(q *access.Request, n need, o *object) (d access.Decision, err error) {
 	if len(o.key) > model.MaxS3KeyBytes { // bounds the cost of matching
-		return false, errKeyTooLong(o.key)
+		return d, errKeyTooLong(o.key)
 	}
-	attempt := &policy.Attempt{Principal: r.accessKey(), Action: "s3:" + action, Resource: policy.ARNPrefix + o.bucket}
-	if o.key != "" || action == deleteObject {
-		attempt.Resource += "/" + policyKey(o.bucket, o.key)
+	q.S3 = &access.S3Request{
+		Action: "s3:" + n.action, Resource: policy.ARNPrefix + o.bucket, Session: r.session, Purpose: n.purpose,
 	}
-	attempt.Fact = func(key string) (string, bool) {
+	if o.key != "" || n.action == deleteObject {
+		q.S3.Resource += "/" + policyKey(o.bucket, o.key)
+	}
+	if o.version != "" && n.versionAction != "" {
+		q.S3.VersionAction = "s3:" + n.versionAction
+	}
+	q.Fact = func(key string) (string, bool) {
 		value, found, unknown := r.fact(key, o)
 		err = cmp.Or(err, unknown)
 		return value, found
 	}
-	decide := record.policy.Decide
-	if r.Who == nil && record.block.RestrictPublicBuckets {
-		decide = record.policy.DecideNamed
-	}
-	// Every object has a version, so naming it must not get around a Deny of the plain action.
-	result := decide(attempt)
-	if o.version != "" && versionAction != "" && result != policy.Deny {
-		attempt.Action = "s3:" + versionAction
-		result = decide(attempt)
-	}
-	switch {
-	case err != nil || result != policy.Deny:
-		return err == nil && result == policy.Allow, err
-	case r.Who == nil:
-		return false, s3err.AccessDenied
-	}
-	return false, s3err.Denied("the policy of the bucket denies %s on %s", attempt.Action, attempt.Resource)
+	d = access.Decide(q)
+	return d, err
 }

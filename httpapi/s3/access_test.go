@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 )
 
@@ -64,7 +65,7 @@ func TestListUploads_ShowsAStagedUploadOnlyWithinItsArea(t *testing.T) {
 	s, area := newSite(t), model.StagingAddress("/pail/m/", 1)
 	s.want("", "writer", "POST "+area+"weights?uploads", "")
 	assert.NotContains(t, s.want("", "writer", "GET /pail?uploads", ""), "weights")
-	assert.Contains(t, s.want("", "writer", "GET /pail?uploads&prefix="+keyOf("pail", area), ""), "weights")
+	assert.Contains(t, s.want("", "writer", "GET /pail?uploads&prefix="+access.KeyOf("pail", area), ""), "weights")
 }
 
 func TestPolicy_ADenyOfEverythingLeavesAnAdminThePolicy(t *testing.T) {

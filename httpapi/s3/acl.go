@@ -94,6 +94,8 @@ func (r *request) addBucketACL(row *bucketRow) error {
 		return s3err.InvalidArgument(field, ownership, "Invalid %s header: %s", field, ownership)
 	case ownership == ownerEnforced && (public || err == error(errOtherACL)):
 		return errACLWithOwnership
+	case public && err == nil: // the directory may have files already
+		err = r.mayMakePublic()
 	}
 	row.PublicRead, row.Ownership = public, ownership
 	return err
@@ -165,6 +167,9 @@ func (r *request) getBucketACL() error {
 
 func (r *request) putBucketACL() error {
 	public, err := r.aclInRequest(r.record)
+	if public && err == nil {
+		err = r.mayMakePublic()
+	}
 	switch {
 	case err != nil:
 		return err
@@ -184,6 +189,9 @@ func (r *request) getObjectACL() error {
 
 func (r *request) putObjectACL() error {
 	public, err := r.aclInRequest(r.record)
+	if public && err == nil {
+		err = r.mayMakePublic()
+	}
 	if err != nil {
 		return err
 	}

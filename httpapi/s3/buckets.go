@@ -24,6 +24,9 @@ const (
 	maxBucketPages = 100
 )
 
+var errBucketExists = s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou",
+	"Your previous request to create the named bucket succeeded and you already own it.")
+
 type bucketEntry struct{ Name, CreationDate, BucketRegion string }
 
 func regionOf(row *bucketRow) string {
@@ -56,7 +59,7 @@ func (r *request) listBuckets() error {
 		created := time.Unix(records[name].GetCreatedUnixMs()/1000, 0).UTC()
 		entry := bucketEntry{name, timestamp(created), regionOf(records[name])}
 		if !isBucketName(name) || !strings.HasPrefix(name, prefix) || name <= after ||
-			region != "" && region != entry.BucketRegion {
+			region != "" && region != entry.BucketRegion || r.grantedIn(name) == 0 {
 			continue
 		}
 		if len(*list) == most {
@@ -139,10 +142,13 @@ func (r *request) createBucket() error {
 	if err := r.addBucketACL(row); err != nil {
 		return err
 	}
+	if row.Tags != "" || row.PublicRead || row.Ownership != "" || r.asksForLock() {
+		if err := r.require(need{action: createBucket, grants: model.ActionConfigure}, r.object); err != nil {
+			return err
+		}
+	}
 	if err = r.writeBucket(row, new(uint64)); model.CodeOf(err) == model.CodePreconditionFailed {
-		return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou",
-			"Your previous request to create the named bucket succeeded and you already own it.").
-			With("BucketName", r.bucket)
+		return errBucketExists.With("BucketName", r.bucket)
 	}
 	if err == nil {
 		err = r.lockNewBucket()
@@ -156,6 +162,13 @@ func (r *request) createBucket() error {
 
 // deleteBucket removes an empty bucket with its uploads and rules, so that a new one starts without them.
 func (r *request) deleteBucket() error {
+	b, err := r.readRecord(r.bucket)
+	if err == nil && b.policy != nil && b.policy.HasDeny() {
+		err = r.mayChangePolicy(b)
+	}
+	if err != nil {
+		return err
+	}
 	empty, err := r.isEmpty(r.bucket)
 	if err != nil {
 		return err
@@ -185,10 +198,13 @@ func (r *request) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	if err = r.writeBucket(nil, nil); isNotFound(err) {
+	switch err = r.writeBucket(nil, new(b.row.GetVersion())); {
+	case isNotFound(err):
 		return errNoBucket(r.bucket)
-	}
-	if err == nil { // last, so that a failure leaves no bucket without its encryption
+	case model.CodeOf(err) == model.CodePreconditionFailed:
+		_, err = r.readRecord(r.bucket) // it may be gone
+		return cmp.Or(err, error(model.Errorf(model.CodeConflict, "delete bucket", "it has just changed; try again")))
+	case err == nil: // last, so that a failure leaves no bucket without its encryption
 		err = r.forgetEncryption()
 	}
 	return r.noContent(err)

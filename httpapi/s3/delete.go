@@ -120,7 +120,7 @@ func (r *request) deleteObjects() error {
 	deletes.SetLimit(parallelDeletes)
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
-		if errs[i] = r.may(r.op.action, r.op.versionAction, o, model.RoleReadWrite); errs[i] == nil {
+		if errs[i] = r.may(r.op.action, r.op.versionAction, o); errs[i] == nil {
 			d.bypass = r.bypasses(o)
 			deletes.Go(func() error {
 				gone[i], errs[i] = r.remove(d)

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 )
@@ -13,9 +14,9 @@ import (
 // A key may have empty segments, which a path may not. These reserved names stand for them.
 const (
 	// directoryFile is the last segment of a key that ends with "/".
-	directoryFile = ".s3-directory"
-	// emptySegment is any other. Like the "/" after it, it sorts after the other ASCII names that begin with a dot.
-	emptySegment = ".~"
+	directoryFile = model.DirectoryMarker
+	// emptySegment is any other.
+	emptySegment = access.EmptySegment
 )
 
 var errBucketName = s3err.New(http.StatusBadRequest, "InvalidBucketName", "The specified bucket is not valid.")
@@ -66,23 +67,11 @@ func pathOf(bucket, key string) (string, error) {
 	return path, model.CheckStoredPath(path)
 }
 
-// keyOf returns the key of a file of a bucket, or the common prefix for a prefix of paths.
-func keyOf(bucket, path string) string {
-	path = path[len(bucket)+1:]
-	if dir, marked := strings.CutSuffix(path, "/"+directoryFile); marked {
-		path = dir + "/"
-	}
-	for strings.Contains(path, "/"+emptySegment+"/") {
-		path = strings.ReplaceAll(path, "/"+emptySegment+"/", "//")
-	}
-	return path[1:]
-}
-
 // policyKey returns the key or prefix that a policy sees. A staged file has the access rules of its destination.
 func policyKey(bucket, key string) string {
 	path := prefixOf(bucket, key)
 	if destination := model.Destination(path); destination != path && isBucketName(bucket) {
-		return keyOf(bucket, destination)
+		return access.KeyOf(bucket, destination)
 	}
 	return key
 }

@@ -5,10 +5,12 @@ import (
 	"encoding/base64"
 	"encoding/xml"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
@@ -93,16 +95,16 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 	if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err != nil {
 		return p, err
 	}
-	reply, err := r.entries(req)
+	reply, err := r.visibleEntries(req)
 	if err != nil {
 		return p, err
 	}
 	if p.IsTruncated = reply.Next != ""; p.IsTruncated {
-		p.next = keyOf(r.bucket, reply.Next)
+		p.next = access.KeyOf(r.bucket, reply.Next)
 	}
 	// The prefix "." also finds the paths that have emptySegment.
 	for _, file := range reply.Files {
-		key := keyOf(r.bucket, file.Path)
+		key := access.KeyOf(r.bucket, file.Path)
 		if key == p.next {
 			p.nextID = file.Row.VersionID()
 		}
@@ -111,11 +113,25 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 		}
 	}
 	for _, dir := range reply.Prefixes {
-		if common := keyOf(r.bucket, dir); strings.HasPrefix(common, p.prefix) {
+		if common := access.KeyOf(r.bucket, dir); strings.HasPrefix(common, p.prefix) {
 			p.addPrefix(common)
 		}
 	}
 	return p, nil
+}
+
+// visibleEntries is entries without what the caller may not list.
+func (r *request) visibleEntries(req *messages.List) (*messages.ListReply, error) {
+	if r.visible == nil {
+		return r.entries(req)
+	}
+	return access.ListWithin(r.entries, req, r.visible)
+}
+
+// isVisible reports whether a listing may show a path.
+func (r *request) isVisible(path string) bool {
+	return r.visible == nil ||
+		slices.ContainsFunc(r.visible, func(part string) bool { return model.Grant{Prefix: part}.Covers(path) })
 }
 
 func (r *request) entryOf(key string, file *messages.ListedFile, of messages.List_Of, withOwner bool) objectEntry {

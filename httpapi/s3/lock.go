@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
@@ -91,10 +92,10 @@ func (r *request) authorizeLock() (err error) {
 		return s3err.AccessDenied
 	}
 	if retains {
-		err = r.may(putRetention, "", r.object, model.RoleReadWrite)
+		err = r.may(putRetention, "", r.object)
 	}
 	if err == nil && holds {
-		err = r.may(putLegalHold, "", r.object, model.RoleReadWrite)
+		err = r.may(putLegalHold, "", r.object)
 	}
 	return err
 }
@@ -158,11 +159,11 @@ func deferredLock(upload *messages.FileRow) *messages.ObjectLock {
 
 // describeLock sets the headers with those parts of a version's lock that the caller may read.
 func (r *request) describeLock(row *messages.FileRow) {
-	if kept := retentionOf(row); kept.Mode != "" && r.may(getRetention, "", r.object, model.RoleReadOnly) == nil {
+	if kept := retentionOf(row); kept.Mode != "" && r.may(getRetention, "", r.object) == nil {
 		r.setHeader(fieldLockMode, kept.Mode)
 		r.setHeader(fieldLockUntil, kept.RetainUntilDate)
 	}
-	if hold := holdOf(row); hold != "" && r.may(getLegalHold, "", r.object, model.RoleReadOnly) == nil {
+	if hold := holdOf(row); hold != "" && r.may(getLegalHold, "", r.object) == nil {
 		r.setHeader(fieldLegalHold, hold)
 	}
 }
@@ -244,16 +245,13 @@ func (r *request) changeLock(change *messages.ChangeVersion) error {
 
 const bypassGovernance = "BypassGovernanceRetention"
 
-func (r *request) isAdmin() bool { return r.Who != nil && r.Who.Role == model.RoleAdmin }
+func (r *request) isAdmin() bool { return access.Holds(r.Who, model.ActionAdmin) }
 
 // bypasses reports whether the request asks to bypass the governance retention of an object, and may. Without the
 // permission the header has no effect: tools send it with every delete.
 func (r *request) bypasses(o *object) bool {
-	if r.Who == nil || !strings.EqualFold(r.field("x-amz-bypass-governance-retention"), "true") {
-		return false
-	}
-	granted, err := r.applyPolicy(bypassGovernance, "", o)
-	return err == nil && (r.isAdmin() || granted && r.record.row.GetPolicyByAdmin())
+	return r.Who != nil && strings.EqualFold(r.field("x-amz-bypass-governance-retention"), "true") &&
+		r.may(bypassGovernance, "", o) == nil
 }
 
 // changeVersion applies a change, and audits it if it bypasses governance. It is safe for concurrent use.

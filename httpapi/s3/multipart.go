@@ -355,7 +355,8 @@ func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEnt
 				u = uploadEntry{Key: l.prefix + head + l.delimiter}
 			}
 			follows := u.Key > after.Key || u.Key == after.Key && after.UploadId != "" && u.UploadId > after.UploadId
-			if wanted && follows && model.StagingOf(listed.Row.Path) == model.StagingOf(prefixOf(r.bucket, l.prefix)) {
+			if wanted && follows && r.isVisible(listed.Row.Path) &&
+				model.StagingOf(listed.Row.Path) == model.StagingOf(prefixOf(r.bucket, l.prefix)) {
 				found = append(found, u)
 			}
 		}

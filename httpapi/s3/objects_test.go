@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -154,7 +155,7 @@ func FuzzKeys(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key string) {
 		if path, err := pathOf("pail", key); err == nil && key != "" {
-			require.Equal(t, key, keyOf("pail", path), "two keys share a path")
+			require.Equal(t, key, access.KeyOf("pail", path), "two keys share a path")
 			require.True(t, strings.HasPrefix(path, prefixOf("pail", key[:len(key)/2])))
 		}
 	})

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 )
 
@@ -16,18 +18,17 @@ type operation struct {
 	// action is its name in policies, without "s3:". If the operation can name a version, versionAction is the name of
 	// that request.
 	action, versionAction string
-	access                access
+	access                accessRule
 	body                  body
 	serve                 func(*request) error
 }
 
-// access says who may call an operation, and on which resources its action is checked. Unless stated otherwise, that
-// is the bucket or object in the URL, and the bucket must exist. GET and HEAD need the role read-only and other methods
-// read-write, unless the bucket's policy allows the action. A Deny in the policy overrides the role.
-type access uint8
+// accessRule says who may call an operation, and on which resources its action is checked. Unless stated otherwise,
+// that is the bucket or object in the URL, and the bucket must exist. grantsFor has the grants that an action needs.
+type accessRule uint8
 
 const (
-	standard access = iota
+	standard accessRule = iota
 	// signed is standard, but never allowed without a key.
 	signed
 	// writesObject also checks the actions of the attributes that the request sets.
@@ -38,7 +39,7 @@ const (
 	startsUpload
 	// eachKey is signed. The handler checks the action on each key in the body.
 	eachKey
-	// managesPolicy is signed, and no policy can deny it to an admin.
+	// managesPolicy is signed. See access.ReadsPolicy and access.ChangesPolicy.
 	managesPolicy
 	// anyBucket is signed, and needs no existing bucket.
 	anyBucket
@@ -70,7 +71,7 @@ func bucketOperations() []operation {
 		{"Preflight", "OPTIONS bucket", "", "", preflight, bodyNone, r.preflight},
 		{"Preflight", "OPTIONS object", "", "", preflight, bodyNone, r.preflight},
 
-		{"CreateBucket", "PUT bucket", "CreateBucket", "", anyBucket, document, r.createBucket},
+		{"CreateBucket", "PUT bucket", createBucket, "", anyBucket, document, r.createBucket},
 		{"HeadBucket", "HEAD bucket", listBucket, "", standard, bodyNone, r.headBucket},
 		{"DeleteBucket", "DELETE bucket", "DeleteBucket", "", standard, bodyNone, r.deleteBucket},
 		{"GetBucketLocation", "GET bucket?location", "GetBucketLocation", "", standard, bodyNone, r.getLocation},
@@ -106,7 +107,7 @@ func bucketOperations() []operation {
 		{"GetBucketPolicy", "GET bucket?policy", "GetBucketPolicy", "", managesPolicy, bodyNone, r.getPolicy},
 		{"PutBucketPolicy", "PUT bucket?policy", "PutBucketPolicy", "", managesPolicy, document, r.putPolicy},
 		{"DeleteBucketPolicy", "DELETE bucket?policy", "DeleteBucketPolicy", "", managesPolicy, bodyNone,
-			removes(func(b *bucketRow) { b.Policy = "" })},
+			r.deletePolicy},
 		{"GetBucketPolicyStatus", "GET bucket?policyStatus", "GetBucketPolicyStatus", "", managesPolicy, bodyNone,
 			r.getPolicyStatus},
 		{"GetPublicAccessBlock", "GET bucket?publicAccessBlock", "GetBucketPublicAccessBlock", "", signed, bodyNone,
@@ -160,7 +161,7 @@ func objectOperations() []operation {
 		{"AbortMultipartUpload", "DELETE object?uploadId", "AbortMultipartUpload", "", standard, bodyNone,
 			r.abortUpload},
 		{"ListParts", "GET object?uploadId", "ListMultipartUploadParts", "", standard, bodyNone, r.listParts},
-		{"ListMultipartUploads", "GET bucket?uploads", "ListBucketMultipartUploads", "", standard, bodyNone,
+		{"ListMultipartUploads", "GET bucket?uploads", listUploads, "", standard, bodyNone,
 			r.listUploads},
 	}
 }
@@ -170,10 +171,31 @@ const (
 	listBucket, listVersions    = "ListBucket", "ListBucketVersions"
 	getObject, getVersion       = "GetObject", "GetObjectVersion"
 	deleteObject, deleteVersion = "DeleteObject", "DeleteObjectVersion"
+	listUploads, createBucket   = "ListBucketMultipartUploads", "CreateBucket"
 	getAttributes               = "GetObjectAttributes"
 	putObject                   = "PutObject"
 	putObjectACL, putObjectTags = "PutObjectAcl", "PutObjectTagging"
 )
+
+// grantsFor returns the grants that an action of a policy needs.
+func grantsFor(action string) model.Actions {
+	switch action {
+	case putObject, putObjectACL, putObjectTags, "DeleteObjectTagging", "AbortMultipartUpload", createBucket:
+		return model.ActionWrite
+	case deleteObject:
+		return model.ActionDelete
+	case "DeleteBucket", "PutLifecycleConfiguration":
+		return model.ActionConfigure | model.ActionDelete
+	case "PutBucketPolicy", "DeleteBucketPolicy", "PutBucketPublicAccessBlock", "PutBucketOwnershipControls":
+		return model.FileActions // each can open the bucket to others
+	case bypassGovernance:
+		return model.ActionAdmin
+	}
+	if strings.HasPrefix(action, "Get") || strings.HasPrefix(action, "List") {
+		return model.ActionRead
+	}
+	return model.ActionConfigure
+}
 
 func reads(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 

@@ -132,7 +132,7 @@ func TestEveryOperation_IsAllowedOnlyByItsOwnAction(t *testing.T) {
 		if op.versionAction != "" && op.versionAction != op.action {
 			assert.True(s.t, s.isDenied(op, key, "null", ""), "only the current version is allowed")
 		}
-		assert.False(s.t, s.isDenied(op, key, "", ""))
+		assert.Equal(s.t, op.access == managesPolicy, s.isDenied(op, key, "", ""), "no policy allows its own change")
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/form"
 	"tiercel/httpapi/s3/s3err"
@@ -48,6 +49,8 @@ type request struct {
 	pipeline.Caller                   // set by authenticate
 	record          *record           // of the bucket, or nil if there is none
 	recordKnown     bool
+	session         *policy.Policy // Who.SessionPolicy, once a decision has parsed it
+	visible         []string       // of a listing above the caller's grants, as from access.Readable; nil: everything
 
 	sse      sse.Request // set by checkFields
 	content  *content    // of a body that is streamed

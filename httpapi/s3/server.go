@@ -51,8 +51,11 @@ type Store interface {
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 }
 
-// Keys looks up the secret key and the principal of an access key. Its errors are unauthenticated.
+// Keys looks up credentials and principals.
 type Keys interface {
+	// HasPrincipal reports whether the policies of a tenant can name a principal.
+	HasPrincipal(tenant, name string) bool
+	// Key returns the secret key and the principal of an access key. Its errors are unauthenticated or unavailable.
 	Key(access string, now time.Time) (secret string, who *model.Principal, err error)
 }
 
@@ -83,9 +86,9 @@ func New(cfg Config) *Server {
 	s := &Server{Config: cfg}
 	s.addRoutes(operations())
 	s.verifier.Subresource = func(name string) bool { return s.subresources[name] }
-	s.verifier.Secret = func(access string, now time.Time) (string, bool) {
+	s.verifier.Secret = func(access string, now time.Time) (string, error) {
 		secret, _, err := cfg.Keys.Key(access, now)
-		return secret, err == nil
+		return secret, keyError(access, err)
 	}
 	return s
 }

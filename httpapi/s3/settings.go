@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/encoding"
@@ -29,36 +30,60 @@ func (r *request) getPolicy() error {
 }
 
 func errMalformedPolicy(err error) error {
-	if e, ok := errors.AsType[*model.Error](err); ok {
+	if e, ok := errors.AsType[*model.Error](err); ok && e.Code == model.CodeInvalidArgument {
 		return s3err.New(http.StatusBadRequest, "MalformedPolicy", "%s", e.Message)
 	}
 	return err
 }
 
-func (r *request) putPolicy() error {
-	p, err := policy.Parse(r.document, r.bucket)
-	if err != nil {
-		return errMalformedPolicy(err)
+// principalNamed implements policy.Resolver. All calls for one policy have the same now, so that they wait for at most
+// one refresh of the node's credentials.
+func (r *request) principalNamed(keyOrName string, now time.Time) (string, error) {
+	switch _, who, err := r.Keys.Key(keyOrName, now); {
+	case err == nil && cmp.Or(who.Tenant, model.DefaultTenant) == r.Tenant:
+		return who.Name, nil
+	case err != nil && model.CodeOf(err) != model.CodeUnauthenticated:
+		return "", err
+	case r.Keys.HasPrincipal(r.Tenant, keyOrName):
+		return keyOrName, nil
 	}
-	err = p.Check(policy.Vocabulary{
-		BucketActions: r.actions.bucket, ObjectActions: r.actions.object,
-		IsKey: func(access string) bool {
-			_, err := r.identify(access, r.Tenant)
-			return access != "" && err == nil
-		},
-	})
+	return "", nil
+}
+
+// policyInBody returns a new policy, and the text to store.
+func (r *request) policyInBody() (p *policy.Policy, text []byte, err error) {
+	if p, err = policy.Parse(r.document, r.bucket); err != nil {
+		return nil, nil, err
+	}
+	if err = p.Check(policy.Vocabulary{BucketActions: r.actions.bucket, ObjectActions: r.actions.object}); err != nil {
+		return nil, nil, err
+	}
+	now := time.Now()
+	text, err = policy.Bind(r.document, r.Tenant, func(s string) (string, error) { return r.principalNamed(s, now) })
+	if err == nil {
+		p, err = policy.Parse(text, r.bucket) // an ARN cannot hold every name
+	}
+	return p, text, err
+}
+
+func (r *request) deletePolicy() error {
+	return r.noContent(r.changeSettings(func(b *bucketRow) { b.Policy = "" }, r.mayChangePolicy))
+}
+
+func (r *request) putPolicy() error {
+	p, text, err := r.policyInBody()
 	if err != nil {
 		return errMalformedPolicy(err)
 	}
 	if !r.isAdmin() && p.AllowsByName("s3:"+bypassGovernance) {
 		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)
 	}
-	set := func(b *bucketRow) { b.Policy, b.PolicyByAdmin = string(r.document), r.isAdmin() }
+	set := func(b *bucketRow) { b.Policy, b.PolicyByAdmin = string(text), r.isAdmin() }
 	return r.noContent(r.changeSettings(set, func(b *record) error {
 		if b.block.BlockPublicPolicy && p.Public() {
 			return s3err.Denied("the public access block of this bucket has BlockPublicPolicy")
 		}
-		return nil
+		return r.mayChangePolicy(b)
 	}))
 }
 

@@ -31,16 +31,28 @@ import (
 	"tiercel/messages"
 )
 
-// namedKeys has keys whose access key is their name.
+// namedKeys has keys whose access key is the name of their principal, unless that has one.
 type namedKeys map[string]model.Principal
 
 func (k namedKeys) Key(access string, _ time.Time) (string, *model.Principal, error) {
+	if access == "unleased" {
+		return "", nil, model.Errorf(model.CodeUnavailable, "authenticate", "the lease has ended")
+	}
 	who, known := k[access]
 	if !known {
 		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate", "unknown")
 	}
-	who.Name = access
+	who.Name = cmp.Or(who.Name, access)
 	return "secret", &who, nil
+}
+
+func (k namedKeys) HasPrincipal(tenant, name string) bool {
+	for _, who := range k {
+		if who.Name == name && cmp.Or(who.Tenant, model.DefaultTenant) == tenant {
+			return true
+		}
+	}
+	return false
 }
 
 // site is the handler of one node, called without a network. The default tenant and acme each have a bucket "pail" with

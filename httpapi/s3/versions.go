@@ -157,10 +157,14 @@ func (r *request) setLockRule(lock *messages.LockRule) error {
 	})
 }
 
+func (r *request) asksForLock() bool {
+	return strings.EqualFold(r.field("x-amz-bucket-object-lock-enabled"), "true")
+}
+
 // lockNewBucket enables object lock if CreateBucket asks for it. A default retention that the directory has already
 // stays. After an error it removes the bucket's record, so that a retry does not find a bucket without object lock.
 func (r *request) lockNewBucket() error {
-	if !strings.EqualFold(r.field("x-amz-bucket-object-lock-enabled"), "true") {
+	if !r.asksForLock() {
 		return nil
 	}
 	rule, err := r.bucketRule()

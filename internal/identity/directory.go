@@ -92,6 +92,19 @@ func (d *Directory) Key(accessKey string, now time.Time) (secret string, who *mo
 	return secret, who, err
 }
 
+// HasPrincipal reports whether the token file or the last table has a principal whose requests are about a tenant
+// unless they name another.
+func (d *Directory) HasPrincipal(tenant, name string) bool {
+	if tenant == model.DefaultTenant && d.HasPrincipal("", name) {
+		return true
+	}
+	if last := d.Last(); last != nil && last.Principal(tenant, name) != nil {
+		return true
+	}
+	file := d.File()
+	return file != nil && file.HasEntryOf(tenant, name)
+}
+
 // find looks a credential up. Before it rejects one it refreshes the table, so that a new one works on all nodes.
 func (d *Directory) find(now time.Time, in func(*access.Table) (*model.Principal, error)) (*model.Principal, error) {
 	table, err := d.Table(now)

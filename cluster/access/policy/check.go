@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// Vocabulary is the actions and principals that a new policy may name.
+// Vocabulary is the actions that a new policy may name.
 type Vocabulary struct {
-	BucketActions, ObjectActions []string                    // such as "s3:GetObject"
-	IsKey                        func(accessKey string) bool // reports whether the bucket's tenant has an access key
+	BucketActions, ObjectActions []string // such as "s3:GetObject"
 }
 
 // Check returns invalid_argument if a part of a new policy would have no effect, or if its patterns cost too much.
@@ -38,12 +37,8 @@ func passesOf(patterns []pattern) (sum int) {
 }
 
 func (s *statement) check(v Vocabulary, bucket string) error {
-	if !slices.Equal(s.principals, []string{everybody}) {
-		for _, principal := range s.principals {
-			if principal == everybody || !v.IsKey(principal) {
-				return errPrincipal
-			}
-		}
+	if len(s.principals) > 1 && slices.Contains(s.principals, everybody) {
+		return errPrincipal
 	}
 	var hasBucket, hasObjects bool
 	for _, r := range s.resources {

@@ -74,8 +74,12 @@ type statementJSON struct {
 
 func (j *statementJSON) parse(bucket string) (statement, error) {
 	s := statement{
-		effect: j.Effect, principals: j.Principal.AWS, actionNames: j.Action, actions: compileActions(j.Action...),
+		effect: j.Effect, actionNames: j.Action, actions: compileActions(j.Action...),
 		resources: compileAll(j.Resource),
+	}
+	for _, text := range j.Principal.AWS {
+		_, name := parsePrincipal(text)
+		s.principals = append(s.principals, name)
 	}
 	elsewhere := func(resource string) bool {
 		name, _, _ := strings.Cut(resource, "/")
@@ -145,7 +149,7 @@ func (t *texts) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// principals are access keys, or "*" for everybody.
+// principals are names, ARNs of users, or "*" for everybody.
 type principals struct{ AWS texts }
 
 // UnmarshalJSON implements json.Unmarshaler.

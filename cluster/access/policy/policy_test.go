@@ -14,7 +14,6 @@ import (
 var vocabulary = Vocabulary{
 	BucketActions: []string{"s3:ListBucket", "s3:ListBucketMultipartUploads"},
 	ObjectActions: []string{"s3:GetObject", "s3:PutObject", "s3:ListMultipartUploadParts"},
-	IsKey:         func(key string) bool { return key == "ann" || key == "bob" },
 }
 
 // says returns a statement about the bucket pail. Its path follows the bucket's ARN.
@@ -191,6 +190,11 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 			p, err := Parse([]byte(text), "pail")
 			if err == nil {
 				err = p.Check(vocabulary)
+			}
+			if err == nil {
+				_, err = Bind([]byte(text), "acme", func(name string) (string, error) {
+					return map[string]string{"ann": "ann", "bob": "bob"}[name], nil
+				})
 			}
 			assert.Equal(t, model.CodeInvalidArgument, model.CodeOf(err), text)
 			assert.ErrorContains(t, err, message, text)

@@ -32,7 +32,7 @@ func (v *Verifier) VerifyForm(fields map[string]string, now time.Time) (*Signed,
 
 func (v *Verifier) verifyFormV2(fields map[string]string, now time.Time) (*Signed, error) {
 	access, policy, signature := fields["awsaccesskeyid"], []byte(fields["policy"]), fields["signature"]
-	secret, err := v.secret(access, now)
+	secret, err := v.Secret(access, now)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if fault != "" {
 		return nil, s3err.InvalidArgument("x-amz-credential", fields["x-amz-credential"], "%s", fault)
 	}
-	secret, err := v.secret(c.access, now)
+	secret, err := v.Secret(c.access, now)
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (v *Verifier) verifyQueryV2(r *Request, s *scratch, q *presigned, now time.
 }
 
 func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date string, now time.Time) (*Signed, error) {
-	secret, err := v.secret(access, now)
+	secret, err := v.Secret(access, now)
 	if err != nil {
 		return nil, err
 	}

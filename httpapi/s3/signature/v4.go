@@ -191,7 +191,7 @@ func checkLifetime(q *presigned, day string, now time.Time) error {
 }
 
 func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*Signed, error) {
-	secret, err := v.secret(c.access, now)
+	secret, err := v.Secret(c.access, now)
 	if err != nil {
 		return nil, err
 	}

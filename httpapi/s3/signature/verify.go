@@ -28,8 +28,8 @@ type Request struct {
 
 // Verifier verifies signatures. It is safe for concurrent use and must not be copied.
 type Verifier struct {
-	// Secret returns the secret of an access key, if the key is valid at that time.
-	Secret func(accessKey string, now time.Time) (secret string, ok bool)
+	// Secret returns the secret of an access key, or the error for the client if the key is not valid at that time.
+	Secret func(accessKey string, now time.Time) (string, error)
 	// Subresource reports whether a query parameter selects an operation. Version 2 signs these parameters.
 	Subresource func(name string) bool
 
@@ -149,14 +149,6 @@ func (p *presigned) isV4() bool {
 }
 
 func (p *presigned) isV2() bool { return p.accessV2 != "" || p.signatureV2 != "" }
-
-func (v *Verifier) secret(access string, now time.Time) (string, error) {
-	secret, ok := v.Secret(access, now)
-	if !ok {
-		return "", s3err.InvalidAccessKeyID.With("AWSAccessKeyId", access)
-	}
-	return secret, nil
-}
 
 func checkSkew(at, now time.Time) error {
 	if now.Sub(at).Abs() <= maxSkew {

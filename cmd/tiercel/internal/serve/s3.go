@@ -67,6 +67,9 @@ func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error)
 	return given, &model.Anonymous, nil
 }
 
+// HasPrincipal implements s3.Keys.
+func (openKeys) HasPrincipal(_, name string) bool { return name == model.Anonymous.Name }
+
 func (s *serving) serveS3() error {
 	keys := s3.Keys(openKeys{})
 	if s.authenticates() {

@@ -1,0 +1,126 @@
+package s3
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+)
+
+// grant gives the key "app" one grant.
+func (s *site) grant(prefix string, actions model.Actions) {
+	s.keys["app"] = model.Principal{Grants: []model.Grant{{Prefix: prefix, Actions: actions}}}
+}
+
+func TestGrants_ListingsAndProbesShowNothingElse(t *testing.T) {
+	s := newSite(t)
+	s.grant("/pail/open/", model.FileActions)
+	for _, line := range []string{
+		"PUT /shut", "PUT /pail/open", "PUT /pail/open-shut", "POST /pail/open/b?uploads", "POST /pail/shut/b?uploads",
+	} {
+		s.want("", "writer", line, "")
+	}
+	for _, listing := range []string{"list-type=2", "versions", "uploads"} {
+		for _, query := range []string{"", "&delimiter=/", "&prefix=open"} {
+			body := s.want("", "app", "GET /pail?"+listing+query, "")
+			assert.Contains(t, body, "open/")
+			assert.NotContains(t, body, "shut")
+		}
+		s.want(forbidden, "app", "GET /pail?prefix=shut/&"+listing, "")
+		s.want(forbidden, "app", "GET /pail?delimiter=-&"+listing, "")
+	}
+	assert.Contains(t, s.want("", "app", "GET /", ""), "pail")
+	assert.NotContains(t, s.want("", "app", "GET /", ""), "shut")
+	s.want("NoSuchKey", "app", "HEAD /pail/open", "")
+	s.want("BucketAlreadyOwnedByYou", "app", "PUT /pail", "")
+	s.want(forbidden, "app", "HEAD /none", "")
+	s.want(forbidden, "app", "GET /pail?acl&prefix=open/", "")
+	s.want("", "app", "PUT "+model.StagingAddress("/pail/open/", 1)+"a", "")
+	s.want(forbidden, "app", "PUT "+model.StagingAddress("/pail/", 1)+"shut/a", "")
+}
+
+func TestGrants_WriteAloneSetsNoLockAndOpensNothing(t *testing.T) {
+	s := newSite(t)
+	s.grant("/", model.ActionWrite)
+	s.want(forbidden, "app", "PUT /pail/a", "", fieldLegalHold+": ON")
+	s.want(forbidden, "app", "PUT /new", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+	s.want("", "app", "PUT /new", "")
+	s.grant("/", model.FileActions&^model.ActionRead)
+	for _, line := range []string{"PUT /pail/a", "PUT /pail/open/a?acl", "PUT /pail?acl", "PUT /other"} {
+		s.want(forbidden, "app", line, "", public)
+	}
+}
+
+func TestPolicy_NoACLOrRuleGetsAroundADeny(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(deny, "writer", listBucket, "", condition("StringLike", "prefix", "shut/*")),
+		says(deny, "writer", getObject, "/shut/*", `"Condition":{"NotIpAddress":{"aws:SourceIp":"10.0.0.0/8"}}`),
+		says(deny, "writer", deleteObject, "/shut/*"))
+	s.want(forbidden, "writer", "PUT /pail?acl", "", public)
+	s.want(forbidden, "writer", "PUT /pail/shut/a?acl", "", public)
+	s.want("", "writer", "PUT /pail/open/a?acl", "", public)
+	s.want(forbidden, "writer", putLifecycle, configOf(enabled+oneDay))
+	s.keys["job"] = model.Principal{Role: model.RoleAdmin, SessionPolicy: policyText(allowAll,
+		`{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::pail/shut/*"}`)}
+	s.want(forbidden, "job", putLifecycle, configOf(enabled+oneDay))
+	s.want(forbidden, "job", "DELETE /pail?policy", "")
+}
+
+func TestPolicy_ADenyOutlastsTheKey(t *testing.T) {
+	const arn = "arn:aws:iam::default:user/ann"
+	for named, stored := range map[string]string{"OLD": arn, arn: arn, "ann": `"ann"`} {
+		s := newSite(t)
+		s.keys["OLD"] = model.Principal{Name: "ann", Role: model.RoleReadWrite}
+		s.setPolicy(says(deny, named, getObject, "/shut/*"))
+		s.keys["NEW"] = s.keys["OLD"]
+		delete(s.keys, "OLD")
+		s.want(forbidden, "NEW", "GET /pail/shut/a", "")
+		text := s.want("", "writer", "GET /pail?policy", "")
+		assert.Contains(t, text, stored)
+		s.want("", "writer", "PUT /pail?policy", text)
+	}
+}
+
+func TestPolicy_RejectsPrincipalsThatItWouldNotMatch(t *testing.T) {
+	s := newSite(t)
+	s.keys["STAR"] = model.Principal{Name: "*"}
+	for _, name := range []string{"typo", "STAR", "arn:aws:iam::acme:user/writer", "arn:aws:iam::default:user/*"} {
+		s.want("MalformedPolicy", "writer", "PUT /pail?policy", policyText(says(allow, name, "*", "/*")))
+	}
+}
+
+func TestPolicy_ADenyFromAnotherNodeCannotBeRemoved(t *testing.T) {
+	s := newSite(t)
+	clear(s.store.rows)
+	siteOf(t, s.store).setPolicy(says(deny, "writer", getObject, "/shut/*"))
+	s.want(forbidden, "writer", "PUT /pail?policy", policyText(says(allow, "*", "*", "")))
+	s.want(forbidden, "writer", "DELETE /pail?policy", "")
+	s.want(forbidden, "writer", "DELETE /pail", "")
+	s.want("", "admin", "DELETE /pail", "")
+
+	s.want("", "writer", "PUT /pail", "")
+	s.want("", "writer", "HEAD /pail", "")
+	s.store.afterList = func() { siteOf(t, s.store).setPolicy(says(deny, "writer", getObject, "/shut/*")) }
+	_, code := s.send(s.request("writer", "DELETE /pail", ""))
+	assert.Contains(t, []string{"OperationAborted", forbidden}, code)
+}
+
+func TestANodeWithoutALeaseIsUnavailable(t *testing.T) {
+	s := newSite(t)
+	s.want("ServiceUnavailable", "unleased", "GET /pail/open/a", "")
+	s.want("ServiceUnavailable", "", s.presigned("unleased", "GET /pail/open/a"), "")
+	s.want("ServiceUnavailable", "admin", "PUT /pail?policy", policyText(says(deny, "unleased", "*", "")))
+	assert.Empty(t, s.refused)
+}
+
+func TestSessionPolicy_CannotProbeTagsOutsideOfTheGrants(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/shut/a", "", "X-Amz-Tagging: a=right")
+	probe := func(guess string) string {
+		s.keys["job"] = model.Principal{SessionPolicy: policyText(`{"Effect":"Allow","Action":"*","Resource":"*",` +
+			condition("StringEquals", "ExistingObjectTag/a", guess) + "}")}
+		return s.want(forbidden, "job", "GET /pail/shut/a", "")
+	}
+	assert.Equal(t, probe("wrong"), probe("right"))
+}
