@@ -25,19 +25,8 @@ const RoleMetrics Role = "metrics"
 // Roles lists the roles of clients. Each includes the ones before it.
 var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 
-// rank orders roles. It returns 0 for a role that is not in Roles.
-func (r Role) rank() int { return slices.Index(Roles[:], r) + 1 }
-
-// Valid reports whether r is one of Roles, or RoleLink.
-func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink || r == RoleMetrics }
-
-// Includes reports whether r has all rights of needed. An invalid role has none.
-func (r Role) Includes(needed Role) bool {
-	if needed == RoleLink {
-		return r == RoleLink || r == RoleAdmin
-	}
-	return needed.Valid() && r.rank() >= needed.rank()
-}
+// Valid reports whether r is one of Roles, RoleLink or RoleMetrics.
+func (r Role) Valid() bool { return slices.Contains(Roles[:], r) || r == RoleLink || r == RoleMetrics }
 
 // Principal is the sender of a request, and how it has authenticated. It is never modified.
 type Principal struct {

@@ -8,21 +8,6 @@ import (
 	"tiercel/cluster/model"
 )
 
-func TestRole_IncludesTheOnesBelowAndNothingElse(t *testing.T) {
-	const ro, rw, admin = model.RoleReadOnly, model.RoleReadWrite, model.RoleAdmin
-	for _, c := range []struct {
-		has, needed model.Role
-		may         bool
-	}{
-		{ro, ro, true}, {ro, rw, false}, {ro, admin, false},
-		{rw, ro, true}, {rw, rw, true}, {rw, admin, false},
-		{admin, ro, true}, {admin, rw, true}, {admin, admin, true},
-		{"", ro, false}, {"root", ro, false}, {admin, "root", false}, {"", "", false}, {admin, "", false},
-	} {
-		assert.Equal(t, c.may, c.has.Includes(c.needed), "%q for %q", c.has, c.needed)
-	}
-}
-
 func TestPrincipal_TheTokenNamesTheTenantAndTheRequestCannot(t *testing.T) {
 	for _, c := range []struct {
 		name          string
