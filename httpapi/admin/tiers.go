@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -92,7 +93,7 @@ func readTiers(c *request.Call) (tiers []api.TierInfo, err error) {
 	}
 	for _, t := range model.Tiers {
 		a := newTier(status, t)
-		if !c.Who.Cluster() {
+		if !access.Holds(c.Who, model.ActionMonitor) {
 			a.Files, a.LogicalBytes = nil, nil // sums over all tenants
 		}
 		tiers = append(tiers, a)
