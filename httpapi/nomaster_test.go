@@ -134,12 +134,13 @@ func TestWithoutMaster_NothingIsChangedOnTheGroundOfOldSettings(t *testing.T) {
 // A new GET route is covered automatically: it must fail, or mark its response.
 func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 	exempt := map[string]string{
-		"/whoami":   "it uses only the node's token file",
+		"/whoami":   "it uses only the node's token file or leased credentials",
 		"/versions": "it sets CheckedOnly", "/uploads": "it sets CheckedOnly", "/uploads/{id}": "it sets CheckedOnly",
 		"/encoding":  "the gateway sets CheckedOnly",
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly",
+		"/audit":            "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",
 	}
 	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "tiers/{id}", "tiers/1",
 		"{id}", "4", "/explain", "/explain?path=/a")

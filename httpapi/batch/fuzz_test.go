@@ -23,6 +23,7 @@ func fuzzBatch(f *testing.F, format string) {
 		in := &batchBody{body: request.NewBody(bytes.NewReader(raw), int64(len(raw)), nil, nil),
 			batch:  batchRequest{tenant: "default", prefix: "/p/", format: format},
 			memory: request.Share{Of: pool}, answer: &batchAnswer{spool: &spool{}}}
+		in.authorize = func(string) error { return nil }
 		require.NoError(t, in.open())
 		for items := 0; ; items++ {
 			require.LessOrEqual(t, items, len(raw)+1, "items out of nothing")

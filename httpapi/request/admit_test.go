@@ -17,8 +17,11 @@ func TestRevocation_IncludesALowerRoleOrAnotherTenant(t *testing.T) {
 	for secret, valid := range map[string]bool{
 		"acme-rw": true, "acme-admin": true, "acme-ro": false, "umbrella": false,
 	} {
-		assert.Equal(t, valid, tokenCheck(fixtures.Tokens, secret, fixtures.Tokens["acme-rw"])(time.Time{}) == nil,
-			secret)
+		was := *fixtures.Tokens["acme-rw"]
+		was.Name = fixtures.Tokens[secret].Name
+		assert.Equal(t, valid, tokenCheck(fixtures.Tokens, secret, &was)(time.Time{}) == nil, secret)
+		was.Name = "another principal"
+		assert.Error(t, tokenCheck(fixtures.Tokens, secret, &was)(time.Time{}), secret)
 	}
 }
 
