@@ -54,7 +54,7 @@ func openView(c *request.Call, s scope) (*view, error) {
 func openForChange(c *request.Call, s scope) (*view, error) {
 	if c.Env.Config.Tokens == nil {
 		return nil, model.Errorf(model.CodeConflict, op,
-			"this node has no authentication, so a credential would restrict nobody; start it with "+
+			"this node has no authentication, so a credential would restrict nobody; start it with --secure or "+
 				"--auth-tokens")
 	}
 	if !s.unnamed {

@@ -219,7 +219,7 @@ export function Access() {
   if (!identity.value?.authenticated) {
     return (
       <Page title="Access">
-        <Notice>This node has no authentication. Start it with --auth-tokens to use credentials.</Notice>
+        <Notice>This node has no authentication. Start it with --secure or --auth-tokens to use credentials.</Notice>
       </Page>
     );
   }

@@ -163,11 +163,11 @@ func resumeAccessCommand() *cli.Command {
 	cmd := scopedCommand(&cli.Command{
 		Use:   "resume [TYPE] [NAME]",
 		Short: "Let credentials work again after a restore or a recovery",
-		Long: `A restore or a recovery may lose revocations, so it suspends all credentials.
+		Long: `A restore or a recovery may lose revocations, so it suspends all credentials and issuers.
 First repeat the revocations and the changes of principals that were lost; 'tiercel audit'
-lists them. Then resume the rest. TYPE is token or key.
+lists them. Then resume the rest. TYPE is token, key, issuer or join-token.
 
-Authenticate with the token file, which is never suspended.`,
+Authenticate with the token file or a node's local token, which are never suspended.`,
 		Example: `  tiercel access resume token trainer
   tiercel access resume --all --tenant acme
   tiercel access resume --all`,

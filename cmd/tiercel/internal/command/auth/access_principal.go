@@ -11,8 +11,8 @@ func principalCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "principal",
 		Short: "Set, list and delete principals",
-		Long: `A principal holds the rights that its tokens and keys share. Bucket policies
-refer to it by name.`,
+		Long: `A principal holds the rights that its tokens, keys and sessions share. Bucket policies and
+issuers refer to it by name.`,
 		Example: `  tiercel access principal set trainer --tenant acme --grant read:/datasets/
   tiercel access principal list`,
 	}, setPrincipalCommand(), listPrincipalsCommand(), deletePrincipalCommand())
@@ -66,7 +66,7 @@ func deletePrincipalCommand() *cli.Command {
 	return scopedCommand(&cli.Command{
 		Use: "delete NAME", Aliases: []string{"rm"},
 		Short: "Delete a principal, and revoke its credentials",
-		Long: `Deletes a principal with its tokens and keys. Its files stay, and so do
+		Long: `Deletes a principal with its tokens and keys, and ends its sessions. Its files stay, and so do
 entries of token files. --tenant or --cluster is needed only if the name is ambiguous.`,
 		Example: "  tiercel access principal delete trainer --tenant acme",
 	}, func(c *cli.Call, s tiercel.Scope) error {

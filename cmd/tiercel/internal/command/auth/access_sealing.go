@@ -6,8 +6,8 @@ func rotateSealingCommand() *cli.Command {
 	return cli.Client(&cli.Command{
 		Use:   "rotate-sealing-key",
 		Short: "Replace the key that encrypts the cluster's secrets",
-		Long: `The sealing key encrypts S3 secret keys.
-This command creates a new one, and encrypts the stored secrets with it.
+		Long: `The sealing key encrypts S3 secret keys, STS sessions and the key of the cluster's CA.
+This command creates a new one, and encrypts the stored secrets with it. All STS sessions end.
 
 The secrets themselves do not change. If a node was compromised, replace them afterwards.`,
 		Example: `  tiercel access rotate-sealing-key`,
