@@ -91,7 +91,7 @@ ci:
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and SOAK_SEED repeats a run's random seeds.
 PARTS := sim-random lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
-	drill-upgrade kubernetes monitoring dashboard-test ml race planted
+	drill-upgrade drill-oidc kubernetes monitoring dashboard-test ml race planted
 soak:
 	@.ci/soak $(PARTS)
 
@@ -220,6 +220,16 @@ manifests:
 drill-upgrade:
 	DRILL_OLD_COMMIT=$(OLD_COMMIT) go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
+# Issuers, STS and `tiercel login` against a third-party OpenID provider.
+OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json
+.PHONY: drill-oidc
+drill-oidc:
+	@if command -v npm >/dev/null 2>&1; then \
+		$(MAKE) -s $(OIDC_PROVIDER) && go test -count=1 -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
+	else \
+		$(MISSING) "OIDC drills" "Node.js 20 and npm"; \
+	fi
+
 # The alert rules against their tests. Then all alerts and panels on a real Prometheus, while a drill hurts its cluster.
 .PHONY: monitoring
 monitoring:
@@ -256,8 +266,8 @@ dashboard-screenshot: build $(DASHBOARD)/node_modules/.package-lock.json
 bin/esbuild: .ci/esbuild/go.mod
 	go -C .ci/esbuild build -o ../../bin/esbuild github.com/evanw/esbuild/cmd/esbuild
 
-$(DASHBOARD)/node_modules/.package-lock.json: $(DASHBOARD)/package-lock.json
-	cd $(DASHBOARD) && npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
 
 # The Python client against real nodes. PYTHON names the interpreter: the first one that has numpy, fsspec and pandas.
 PYTHON_EXTRAS := -c 'import numpy, fsspec, pandas' 2>/dev/null
