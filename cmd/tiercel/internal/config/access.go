@@ -47,7 +47,7 @@ const (
 // authentication and TLS unless the operator says so. Between nodes the certificate is
 // the authentication.
 func checkExposure(s *Server) []error {
-	if s.Insecure {
+	if s.Insecure || s.Managed() {
 		return nil
 	}
 	var http, rpc []string
@@ -85,7 +85,7 @@ func (s *Server) Warnings() []string {
 		out = append(out, "other machines can reach this node unprotected, as --insecure allows: "+missing)
 	}
 	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.AuthTokens != "" &&
-		(s.TLSCA == "" || s.TLSCert == "") {
+		!s.Managed() && (s.TLSCA == "" || s.TLSCert == "") {
 		out = append(out, "tokens guard --http only: every process of this machine can speak to --rpc as if it were "+
 			"a node, without a token; "+
 			"to keep them out, add "+lacksMutual)

@@ -20,13 +20,26 @@ type Effective struct {
 // Explain lists every setting with its value and where that comes from, in the order of the flags. It returns the same
 // errors as Load.
 func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
-	if _, err := Load(flags, environ); err != nil {
+	s, err := Load(flags, environ)
+	if err != nil {
 		return nil, err
 	}
 	layers, _ := loadLayers(flags, environ) // Load has reported any problems
 	out := make([]Effective, 0, len(settings))
 	for _, set := range settings {
 		value, where := set.find(layers)
+		switch address := s.listeners()[set.name]; {
+		case address != nil && *address != "":
+			value = *address
+		case set.name == "advertise":
+			value = s.Advertise
+		case set.name == "join-token" && value != "":
+			value = "(hidden)"
+		case set.name == "secure" && !s.Secure && s.marked:
+			value, where = "true", "the data directory"
+		case set.name == "secure" && !s.Secure && s.Managed():
+			value, where = "true", "join-token"
+		}
 		out = append(out, Effective{set.name, value, where})
 	}
 	return out, nil

@@ -93,6 +93,11 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	layers, problems := loadLayers(flags, environ)
 	var s Server
 	problems = append(problems, parseAll(&s, layers)...)
+	applyManaged(&s, layers)
+	if _, where := (&setting{name: "tls-ca"}).find(layers); s.Managed() && where == EnvName("tls-ca") {
+		s.TLSCA = "" // the variable is meant for the client commands in the same shell
+	}
+	problems = append(problems, checkManaged(&s)...)
 	problems = append(problems, checkAddresses(&s)...)
 	problems = append(problems, checkAccess(&s)...)
 	problems = append(problems, rejectDiscovery(layers)...)

@@ -46,6 +46,9 @@ type Server struct {
 	Traces       Traces
 	Audit        Audit
 	Access
+
+	marked    bool // DataDir has SecureFile
+	s3Default bool // S3 is the default of a managed node
 }
 
 // Access holds the settings for authentication, TLS and encryption. An empty path means no file.
@@ -56,6 +59,11 @@ type Access struct {
 	TLSKey      string
 	TLSCA       string // authorities of the other nodes' certificates
 	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
+
+	Secure      bool // see Server.Managed
+	JoinToken   string
+	TLSNames    []string // additional names of a managed certificate
+	TLSLifetime time.Duration
 
 	Keyring        string // encryption keys
 	KeyringCommand string // instead: a shell command that prints them
@@ -105,6 +113,19 @@ var settings = []setting{
 			"a DNS name may stand for several. They are only hints after the first join. " +
 			"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
+	{name: "secure", value: "false", boolean: true,
+		usage: "use TLS and authentication, with certificates that the cluster issues and renews; the node then " +
+			"listens on all interfaces, and advertises the machine's address. The data directory stays secure",
+		parse: func(s *Server, v string) error { return parseBool(&s.Secure, v) }},
+	{name: "join-token", parse: parseJoinToken,
+		usage: "`TOKEN` with which a new node joins a secure cluster; implies --secure. It may expire afterwards"},
+	{name: "tls-names", parse: parseTLSNames,
+		usage: "`NAME,…` additional DNS names and IP addresses for the certificate of --secure, as of a load balancer"},
+	{name: "tls-lifetime", value: "2160h",
+		usage: "`DURATION` for which the certificate of --secure is valid, 10s to 8760h; it is renewed after a third",
+		parse: func(s *Server, v string) error {
+			return parseInterval(&s.TLSLifetime, v, minTLSLifetime, maxTLSLifetime)
+		}},
 	{name: "failover", value: "true", boolean: true,
 		usage: "let three or five nodes vote, so that a failed master is replaced; applies only to a new cluster",
 		parse: func(s *Server, v string) error { return parseBool(&s.Failover, v) }},

@@ -50,7 +50,7 @@ func (s *serving) httpURL(advertised string) string {
 		}
 	}
 	scheme := "http://"
-	if s.cfg.TLSCert != "" {
+	if s.cfg.TLSCert != "" || s.cfg.Managed() {
 		scheme = "https://"
 	}
 	return scheme + net.JoinHostPort(host, port)

@@ -10,7 +10,6 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/s3"
 	"tiercel/internal/edge"
@@ -26,7 +25,7 @@ func (s *serving) listenS3() (err error) {
 	switch {
 	case err == nil:
 		return nil
-	case s.cfg.S3 == config.DefaultS3 && errors.Is(err, syscall.EADDRINUSE):
+	case s.cfg.S3IsDefault() && errors.Is(err, syscall.EADDRINUSE):
 		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3",
 			"address", s.cfg.S3)
 		return nil

@@ -1,0 +1,108 @@
+package access
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Lifetimes of a join token.
+const (
+	JoinTokenLifetime    = 24 * time.Hour
+	MaxJoinTokenLifetime = 30 * 24 * time.Hour
+)
+
+const (
+	joinPrefix   = SecretPrefix + "join_"
+	rejoinPrefix = SecretPrefix + "rejoin_"
+)
+
+// JoinToken lets a node get its first certificate.
+type JoinToken struct {
+	Pin    Hash // of the public key of the cluster's authority
+	Rejoin bool
+	secret [secretBytes]byte
+}
+
+// NewJoinToken draws a token.
+func NewJoinToken(random io.Reader, pin Hash, rejoin bool) (JoinToken, error) {
+	t := JoinToken{Pin: pin, Rejoin: rejoin}
+	_, err := io.ReadFull(random, t.secret[:])
+	return t, err
+}
+
+// ParseJoinToken is the inverse of Text. Its error does not quote the text.
+func ParseJoinToken(text string) (t JoinToken, err error) {
+	body, ok := strings.CutPrefix(text, joinPrefix)
+	if !ok {
+		body, ok = strings.CutPrefix(text, rejoinPrefix)
+		t.Rejoin = ok
+	}
+	raw, err := base64.RawURLEncoding.Strict().DecodeString(body)
+	if !ok || err != nil || len(raw) != len(t.Pin)+len(t.secret) {
+		return JoinToken{}, model.Errorf(model.CodeInvalidArgument, "",
+			"this is not a complete join token; create one with 'tiercel access join-token create'")
+	}
+	copy(t.secret[:], raw[copy(t.Pin[:], raw):])
+	return t, nil
+}
+
+// Text returns the token with its secret.
+func (t JoinToken) Text() string {
+	body := base64.RawURLEncoding.EncodeToString(slices.Concat(t.Pin[:], t.secret[:]))
+	if t.Rejoin {
+		return rejoinPrefix + body
+	}
+	return joinPrefix + body
+}
+
+// Hash returns the stored form. It covers the pin and the kind, so a holder can change neither.
+func (t JoinToken) Hash() []byte {
+	sum := sha256.Sum256([]byte(t.Text()))
+	return sum[:]
+}
+
+// Row returns a new row for the token.
+func (t JoinToken) Row(name string, expires time.Time) *messages.AccessRow {
+	return &messages.AccessRow{
+		Name: name, ExpiresUnixMs: expires.UnixMilli(),
+		Kind: &messages.AccessRow_JoinToken{JoinToken: &messages.JoinTokenRow{Sha256: t.Hash(), Rejoin: t.Rejoin}},
+	}
+}
+
+// JoinToken returns the row of a token, if any, and unauthenticated unless it is usable.
+func (t *Table) JoinToken(token JoinToken, now time.Time) (*messages.AccessRow, error) {
+	hash := token.Hash()
+	for _, row := range t.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN) {
+		if bytes.Equal(row.GetJoinToken().Sha256, hash) {
+			return row, Usable(row, now)
+		}
+	}
+	return nil, unauthenticated("the join token was revoked, or has expired")
+}
+
+// Admits returns permission_denied unless the token yields the certificate of a node. worker is nil if that node has
+// never joined. running says whether it responds to the cluster.
+func (t JoinToken) Admits(node model.NodeID, worker *messages.WorkerRow, running bool) error {
+	var reason string
+	switch {
+	case worker == nil:
+		return nil
+	case worker.State == messages.WorkerState_LEFT:
+		reason = "was permanently removed from this cluster; to add it again, use an empty data directory"
+	case !t.Rejoin:
+		reason = "is a member already; it needs a token of 'tiercel access join-token create --rejoin'"
+	case running:
+		reason = "is running with a valid certificate; if this directory is a copy, use an empty one"
+	default:
+		return nil
+	}
+	return model.Errorf(model.CodePermissionDenied, "join", "the node %s %s", node, reason)
+}

@@ -1,0 +1,147 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tiercel/cluster/access"
+)
+
+// SecureFile marks the data directory of a managed node.
+const SecureFile = "SECURE"
+
+// Limits of managed certificates.
+const (
+	minTLSLifetime = 10 * time.Second
+	maxTLSLifetime = 365 * 24 * time.Hour
+	maxTLSNames    = 48
+)
+
+// Managed reports whether the cluster manages the node's certificates: because of --secure or --join-token, or because
+// the data directory was started so before.
+func (s *Server) Managed() bool { return s.Secure || s.JoinToken != "" || s.marked }
+
+// ManagedCA returns the file in which a managed node keeps the certificates of the cluster's authorities.
+func (s *Server) ManagedCA() string { return filepath.Join(s.DataDir, "tls", "ca.crt") }
+
+func parseJoinToken(s *Server, v string) (err error) {
+	if s.JoinToken = strings.TrimSpace(v); s.JoinToken != "" {
+		_, err = access.ParseJoinToken(s.JoinToken)
+	}
+	return err
+}
+
+func parseTLSNames(s *Server, v string) error {
+	s.TLSNames = strings.FieldsFunc(strings.ToLower(v), func(r rune) bool { return r == ',' || r == ' ' })
+	for _, name := range s.TLSNames {
+		if !certifiable(name) {
+			return fmt.Errorf("%q is not a DNS name, *.DOMAIN or an IP address; leave out scheme and port", name)
+		}
+	}
+	if len(s.TLSNames) > maxTLSNames {
+		return fmt.Errorf("has %d names; at most %d are allowed", len(s.TLSNames), maxTLSNames)
+	}
+	return nil
+}
+
+func certifiable(name string) bool {
+	if ip := net.ParseIP(name); ip != nil {
+		return !ip.IsUnspecified()
+	}
+	return name != "*" && len(name) <= 253 && hostPattern.MatchString(name)
+}
+
+// CertificateNames returns the names and addresses under which clients reach a managed node.
+func (s *Server) CertificateNames(hostname string) []string {
+	names := slices.Concat(s.Hosts(), s.TLSNames, []string{strings.ToLower(hostname)})
+	return slices.DeleteFunc(names, func(name string) bool { return !certifiable(name) })
+}
+
+// applyManaged finds out whether the node is managed. If so, it replaces the defaults of the addresses.
+func applyManaged(s *Server, layers []layer) {
+	_, err := os.Lstat(filepath.Join(s.DataDir, SecureFile))
+	s.marked = err == nil
+	if !s.Managed() {
+		return
+	}
+	host, rpcPort, _ := splitAddress(s.Advertise) // it may be empty
+	if host == "" && isSet(layers, "rpc") {
+		host, _, _ = splitAddress(s.RPC)
+	}
+	if !isLoopback(host) {
+		host = "0.0.0.0"
+	}
+	for name, address := range s.listeners() {
+		if _, port, _ := splitAddress(*address); !isSet(layers, name) {
+			if name == "rpc" && rpcPort != 0 {
+				port = rpcPort
+			}
+			*address = net.JoinHostPort(host, strconv.Itoa(port))
+		}
+	}
+	s.s3Default = !isSet(layers, "s3")
+	host, rpcPort, _ = splitAddress(s.RPC)
+	if s.Advertise == "" && rpcPort != 0 && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		s.Advertise = net.JoinHostPort(ownAddress(s.Join), strconv.Itoa(rpcPort))
+	}
+}
+
+func (s *Server) listeners() map[string]*string {
+	return map[string]*string{"http": &s.HTTP, "s3": &s.S3, "rpc": &s.RPC}
+}
+
+// S3IsDefault reports whether the S3 interface has its default address.
+func (s *Server) S3IsDefault() bool { return s.S3 == DefaultS3 || s.s3Default }
+
+func isSet(layers []layer, name string) bool {
+	return slices.ContainsFunc(layers, func(l layer) bool { return l.values.Exists(name) })
+}
+
+// ownAddress returns the source address of the route to a peer or of the default route, or else any address of this
+// machine. Connecting a UDP socket sends nothing.
+func ownAddress(peers []string) string {
+	for _, to := range slices.Concat(peers[:min(len(peers), 3)], []string{"192.0.2.1:9", "[2001:db8::1]:9"}) {
+		if conn, err := net.DialTimeout("udp", to, 2*time.Second); err == nil {
+			ip := conn.LocalAddr().(*net.UDPAddr).IP
+			if conn.Close() == nil && ip.IsGlobalUnicast() {
+				return ip.String()
+			}
+		}
+	}
+	all, _ := net.InterfaceAddrs() // none after an error
+	for _, address := range all {
+		if n, ok := address.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
+			return n.IP.String()
+		}
+	}
+	return "127.0.0.1"
+}
+
+// checkManaged finds the settings that contradict managed certificates.
+func checkManaged(s *Server) (problems []error) {
+	add := func(wrong bool, text string) {
+		if wrong {
+			problems = append(problems, errors.New(text))
+		}
+	}
+	if !s.Managed() {
+		add(len(s.TLSNames) > 0, "tls-names: it needs --secure or --join-token")
+		return problems
+	}
+	const why = "this node is secure (by --secure, --join-token or its data directory), "
+	add(s.TLSCert+s.TLSKey+s.TLSCA != "",
+		"tls-cert, tls-key and tls-ca: "+why+"so the cluster issues its certificate; leave them out")
+	add(s.Insecure, "insecure: "+why+"and never serves without TLS; leave it out")
+	add(!s.marked && s.JoinToken != "" && len(s.Join) == 0,
+		"join-token: it needs --join with the rpc address of a node")
+	add(!s.marked && s.JoinToken == "" && len(s.Join) > 0, "join: a secure node needs --join-token to join; "+
+		"start the first node with --secure and without --join, and it prints the command for the others")
+	return problems
+}
