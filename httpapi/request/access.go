@@ -90,6 +90,12 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 			c.recheck = tokenCheck(tokens, token, who)
 		}
 	}
+	if err == nil && who.Source == model.SourceNode {
+		if from := c.HTTP.RemoteIP(); !from.IsLoopback() && !from.Equal(c.HTTP.LocalIP()) {
+			err = model.Errorf(model.CodeUnauthenticated, op, "the local token is valid only on the node's machine; "+
+				"create a token there with 'tiercel access token create'")
+		}
+	}
 	if err != nil {
 		c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel", error="invalid_token"`)
 		return nil, err

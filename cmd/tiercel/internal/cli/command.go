@@ -31,6 +31,8 @@ type Call struct {
 
 	cmd      *Command
 	writeErr error
+
+	localSkipped error // why a node of this machine could not be used
 }
 
 // Plain completes a command that has no common flags.
@@ -75,7 +77,7 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 		}
 		defer c.Conn.Close()
 		c.resolveURLs()
-		return run(c)
+		return c.explainLocal(run(c))
 	}, subcommands...)
 }
 

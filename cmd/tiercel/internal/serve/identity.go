@@ -2,7 +2,11 @@ package serve
 
 import (
 	"context"
+	"net"
+	"slices"
 
+	"tiercel/cmd/tiercel/internal/certs"
+	"tiercel/cmd/tiercel/internal/localnode"
 	"tiercel/internal/identity"
 	"tiercel/internal/sealing"
 )
@@ -23,6 +27,7 @@ func (s *serving) openIdentity() {
 		cfg.File = s.secrets.tokens.Table
 	}
 	s.identity = identity.New(cfg)
+	s.publishLocal()
 	s.secrets.watches.Go(func() {
 		select {
 		case <-s.ready:
@@ -48,4 +53,27 @@ func (s *serving) tokenFile() uint64 {
 		return 0
 	}
 	return s.identity.File().Digest()
+}
+
+// publishLocal creates the local token of a node with authentication and mutual TLS. The node also runs without it, for
+// example on a full disk.
+func (s *serving) publishLocal() {
+	err := localnode.Remove(s.cfg.DataDir)
+	if files := certFiles(s.cfg); s.authenticates() && files.CA != "" {
+		url := s.httpURL(s.node.Address())
+		local := &localnode.Node{Server: url, Advertised: url, CA: files.CA}
+		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.
+		names, _ := certs.Names(files.Cert)
+		for _, host := range []string{"localhost", "127.0.0.1"} {
+			if slices.Contains(names, host) {
+				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
+			}
+		}
+		if err = local.Publish(s.cfg.DataDir); err == nil {
+			s.identity.AddBearer(local.Identify)
+		}
+	}
+	if err != nil {
+		s.log.Warn("cannot write the local token; commands on this machine need --token", "error", err)
+	}
 }

@@ -23,6 +23,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/cmd/tiercel/internal/localnode"
 	"tiercel/httpapi"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/connection"
@@ -305,6 +306,7 @@ func (s *serving) close() error {
 		errs = append(errs, s.node.Stop())
 	}
 	if s.data != nil {
+		_ = localnode.Remove(s.cfg.DataDir) // its token is invalid anyway
 		errs = append(errs, s.indexes.Close(), s.data.Close())
 	}
 	if s.closeTraces != nil {

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/certs"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/cmd/tiercel/internal/localnode"
+)
+
+// useLocalNode completes o from a secured node of this machine, unless the user has chosen another server.
+func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
+	server := o.Server
+	if !c.Changed("server") && server == c.Flags().Lookup("server").DefValue && c.variable("TIERCEL_SERVER") == "" {
+		server = ""
+	}
+	node, skipped := localnode.Find(c.variable(config.EnvName("data-dir")), server)
+	if node == nil {
+		c.localSkipped = skipped
+		return nil
+	}
+	o.Server = node.Server
+	// A script whose token is empty by mistake must not become an admin.
+	if o.Token == "" && !c.Changed("token") && !slices.Contains(c.Environ, "TIERCEL_TOKEN=") {
+		o.Token, o.NoSpread = node.Token, true // other nodes must not see the token
+	}
+	if o.Authorities == nil {
+		o.Authorities, err = certs.Authorities(node.CA)
+	}
+	return err
+}
+
+// explainLocal adds why the local node was not used to an error that using it might have avoided.
+func (c *Call) explainLocal(err error) error {
+	e, ok := errors.AsType[*model.Error](err)
+	if ok && c.localSkipped != nil && c.Options.Token == "" &&
+		(e.Code == model.CodeUnauthenticated || strings.Contains(e.Message, "use https://")) {
+		e.Message += "; " + c.localSkipped.Error()
+	}
+	return err
+}

@@ -1,0 +1,73 @@
+package localnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	// The data directories of 'tiercel server', tiercel.service and tiercel@.service.
+	defaultDir = "tiercel-data"
+	serviceDir = "/var/lib/tiercel"
+	diskDirs   = "/srv/tiercel/*"
+
+	maxFileBytes = 16 << 10
+)
+
+// Find returns the node in dataDir or, if that is "", the first in the usual directories. If server is not "", only a
+// node with that URL qualifies. Without a node it returns nil, and an error if it had to skip a file.
+func Find(dataDir, server string) (_ *Node, skipped error) {
+	dirs := []string{dataDir}
+	if dataDir == "" {
+		disks, _ := filepath.Glob(diskDirs) // the pattern is valid
+		dirs = append([]string{defaultDir, serviceDir}, disks...)
+	}
+	server = strings.TrimSuffix(server, "/")
+	for _, dir := range dirs {
+		// Anybody may have prepared the working directory, to send this user's files or token to another server.
+		n, err := read(dir, dataDir != "" || dir != defaultDir)
+		switch {
+		case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		case errors.Is(err, os.ErrPermission):
+			skipped = cmp.Or(skipped, fmt.Errorf("to manage the node in %s, run this command with sudo", dir))
+		case err != nil:
+			skipped = cmp.Or(skipped, fmt.Errorf("%s is ignored: %w", filepath.Join(dir, FileName), err))
+		case server == "", server == n.Server, server == n.Advertised:
+			return n, nil
+		}
+	}
+	return nil, skipped
+}
+
+// read reads the file of a directory. It must belong to this user or, with trustDir, to the owner of the directory.
+func read(dir string, trustDir bool) (*Node, error) {
+	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var file, parent syscall.Stat_t
+	if err := errors.Join(syscall.Fstat(int(f.Fd()), &file), syscall.Stat(dir, &parent)); err != nil {
+		return nil, err
+	}
+	if file.Mode&syscall.S_IFMT != syscall.S_IFREG || file.Mode&0o077 != 0 {
+		return nil, errors.New("it is not a regular file with mode 0600; restart the node")
+	}
+	if int(file.Uid) != os.Geteuid() && (!trustDir || file.Uid != parent.Uid) {
+		return nil, errors.New("it belongs to another user; run this command as that user")
+	}
+	var n Node
+	err = yaml.NewDecoder(io.LimitReader(f, maxFileBytes)).Decode(&n)
+	if err != nil || !strings.HasPrefix(n.Server, "https://") {
+		return nil, errors.New("it is damaged; restart the node") // the parser's error may quote the token
+	}
+	return &n, nil
+}

@@ -1,0 +1,63 @@
+package localnode
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/atomicfile"
+)
+
+// FileName is the name of the file in the data directory.
+const FileName = "local.yaml"
+
+// Node is the content of the file.
+type Node struct {
+	Server     string `yaml:"server"`     // the URL for this machine
+	Advertised string `yaml:"advertised"` // the URL for other machines
+	CA         string `yaml:"tls-ca"`
+	Token      string `yaml:"token"`
+}
+
+// admin has a reserved name, so no other principal can be mistaken for it.
+var admin = model.Principal{Name: "node", Role: model.RoleAdmin, Source: model.SourceNode, Credential: "local"}
+
+// Publish gives n a new token, and writes n into a data directory.
+func (n *Node) Publish(dir string) (err error) {
+	if n.Token, err = access.NewSecret(rand.Reader); err != nil {
+		return err
+	}
+	if n.CA, err = filepath.Abs(n.CA); err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(dir, FileName), func(f *os.File) error {
+		text, err := yaml.Marshal(n)
+		if err == nil {
+			_, err = f.Write(text)
+		}
+		return err
+	})
+}
+
+// Identify is the identity.Bearer of a published node. Package httpapi checks that the caller is on this machine.
+func (n *Node) Identify(secret string, _ time.Time) (who *model.Principal, _ error) {
+	if subtle.ConstantTimeCompare([]byte(secret), []byte(n.Token)) == 1 {
+		who = &admin
+	}
+	return who, nil
+}
+
+// Remove deletes the file of a data directory, if there is one.
+func Remove(dir string) error {
+	if err := os.Remove(filepath.Join(dir, FileName)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
