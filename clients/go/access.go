@@ -94,3 +94,25 @@ func (c *Client) DeletePrincipal(ctx context.Context, s Scope, name string) erro
 func (c *Client) ResumeAccess(ctx context.Context, r api.ResumeRequest) (api.Resumed, error) {
 	return doJSON[api.Resumed](ctx, c, order{op: "resume", method: http.MethodPost, path: "/access/resume", body: r})
 }
+
+// SetIssuer trusts an OpenID Connect provider, or replaces its settings and mappings.
+func (c *Client) SetIssuer(ctx context.Context, name string, r api.IssuerRequest) (api.Issuer, error) {
+	return doJSON[api.Issuer](ctx, c, order{
+		op: "set issuer " + name, method: http.MethodPut, path: below("/issuers", name), body: r, repeatable: true,
+	})
+}
+
+// Issuers returns all issuers.
+func (c *Client) Issuers(ctx context.Context) (api.IssuerList, error) {
+	return get[api.IssuerList](ctx, c, "list issuers", "/issuers", nil)
+}
+
+// DeleteIssuer deletes an issuer. Its tokens and sessions stop working.
+func (c *Client) DeleteIssuer(ctx context.Context, name string) error {
+	return c.do(ctx, order{op: "delete issuer " + name, method: http.MethodDelete, path: below("/issuers", name)})
+}
+
+// SignIn returns the issuers through which people sign in. It needs no token.
+func (c *Client) SignIn(ctx context.Context) (api.SignIn, error) {
+	return get[api.SignIn](ctx, c, "find issuers", "/sign-in", nil)
+}
