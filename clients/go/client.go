@@ -37,6 +37,8 @@ type Options struct {
 	Learn    bool   // discover the other nodes without a large transfer, too, in order to fail over to them
 	Tenant   string // empty: the server's default
 	Token    string // bearer token; empty: none
+	// TokenSource provides a token that changes over time. It is used if Token is empty.
+	TokenSource TokenSource
 	// Authorities verifies the server's certificate; nil means the system's roots.
 	Authorities *x509.CertPool
 	Certificate *tls.Certificate // of this client, for servers that ask; nil: none
@@ -80,6 +82,7 @@ type core struct {
 	learned    sync.Once
 	tenant     string
 	token      string
+	source     TokenSource
 	timeout    time.Duration
 	backOff    time.Duration
 	onRetry    func(error, time.Duration)
@@ -142,7 +145,7 @@ func New(o Options) (*Client, error) {
 	life, end := context.WithCancel(context.Background())
 	return &Client{core: &core{
 		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
-		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words,
+		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words, source: o.TokenSource,
 		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
 		http: newHTTPClient(transport), peers: newPeers(o.NoSpread, transport),
 		ahead: make(slots, maxPiecesAhead), extraParts: make(slots, maxExtraParts),
@@ -170,18 +173,6 @@ func (c *Client) Close() {
 	for _, p := range c.peers.list() {
 		p.http.CloseIdleConnections()
 	}
-}
-
-// checkToken refuses characters that cannot be sent in a header. Only the server can validate the token.
-func checkToken(token string, words *strings.Replacer) error {
-	for i := range len(token) {
-		if token[i] <= ' ' || token[i] > '~' {
-			return model.Errorf(model.CodeInvalidArgument, "read the token", words.Replace(
-				"character %d of Options.Token is not allowed in a token; give it as 'tiercel token create' printed "+
-					"it, on one line and without quotes"), i+1)
-		}
-	}
-	return nil
 }
 
 // errorf is model.Errorf with Options.Words applied.
@@ -244,10 +235,13 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 func (c *Client) sendTo(
 	ctx context.Context, k *call, server *url.URL, client *http.Client, allowStale bool,
 ) (*http.Response, error) {
+	token, err := c.bearer(ctx, k.op)
+	if err != nil {
+		return nil, err
+	}
 	k.watch.probeWith(func() bool { return isReady(ctx, client, server) })
 	var body io.Reader
 	if k.body != nil {
-		var err error
 		if body, err = k.body(); err != nil {
 			return nil, err
 		}
@@ -274,8 +268,8 @@ func (c *Client) sendTo(
 	if c.tenant != "" {
 		req.Header.Set("X-Tenant-ID", c.tenant)
 	}
-	if c.token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.token)
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	req.Header.Set("User-Agent", c.agent)
 	if k.body != nil {
@@ -305,7 +299,7 @@ func (c *Client) sendTo(
 	}
 	if resp.StatusCode > 300 || resp.StatusCode == http.StatusMultipleChoices && !k.query.Has("locate") {
 		defer resp.Body.Close()
-		return nil, c.answerError(k, resp)
+		return nil, c.retryIfReplaced(ctx, token, c.answerError(k, resp))
 	}
 	return resp, nil
 }

@@ -199,7 +199,7 @@ func rootCause(err error) error {
 }
 
 // answerError decodes the error in an answer of status 300 and above.
-func (c *Client) answerError(k *call, resp *http.Response) error {
+func (c *Client) answerError(k *call, resp *http.Response) *failure {
 	var wire api.Error
 	body, readErr := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
 	e := &model.Error{Op: k.op, RetryAfter: retryAfter(resp.Header.Get("Retry-After"))}
@@ -278,6 +278,8 @@ func (c *Client) headMessage(status int) string {
 	switch {
 	case status == http.StatusNotFound:
 		return "there is no such file"
+	case status == http.StatusUnauthorized && c.token == "" && c.source != nil:
+		return "the server does not accept the current token"
 	case status == http.StatusUnauthorized && c.token == "":
 		return c.words.Replace("a token is needed; give one in Options.Token")
 	case status == http.StatusUnauthorized:

@@ -54,8 +54,8 @@ func (a *App) Note(message string) { fmt.Fprintln(a.Stderr, "tiercel: "+strings.
 // Notef is Note with a format.
 func (a *App) Notef(format string, args ...any) { a.Note(fmt.Sprintf(format, args...)) }
 
-// variable returns the value of an environment variable, or "".
-func (a *App) variable(name string) string {
+// Variable returns the value of an environment variable, or "".
+func (a *App) Variable(name string) string {
 	for _, pair := range a.Environ {
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {
 			return value

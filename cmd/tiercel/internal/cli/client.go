@@ -75,7 +75,10 @@ func (c *Call) connect() (err error) {
 	if err := c.useLocalNode(&o); err != nil {
 		return err
 	}
-	if o.Token != "" && !c.Quiet && inClear(o.Server) {
+	if err := c.findToken(&o); err != nil {
+		return err
+	}
+	if (o.Token != "" || o.TokenSource != nil) && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +
 			" without TLS, and can be intercepted; use https:// (see 'tiercel certs --help')")
 	}

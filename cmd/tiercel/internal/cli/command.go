@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cmd/tiercel/internal/login"
 )
 
 // Command is a command or subcommand. Its usage line (Use) determines how many arguments it takes.
@@ -30,6 +31,7 @@ type Call struct {
 	Raw     json.RawMessage // a response as the server sent it; see KeepRaw
 
 	cmd      *Command
+	login    *login.Session // nil unless Conn uses a saved login
 	writeErr error
 
 	localSkipped error // why a node of this machine could not be used
@@ -75,6 +77,7 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 		if err := c.connect(); err != nil {
 			return err
 		}
+		defer c.login.Close()
 		defer c.Conn.Close()
 		c.resolveURLs()
 		return c.explainLocal(run(c))

@@ -119,5 +119,5 @@ func (a *App) wantsJSON(c *Command, args []string) bool {
 		return given == "json"
 	}
 	asksServer := c.Flags().Lookup("server") != nil
-	return asksServer && a.variable(config.EnvName("output")) == "json"
+	return asksServer && a.Variable(config.EnvName("output")) == "json"
 }

@@ -21,7 +21,8 @@ func addClientFlags(flags *pflag.FlagSet) {
 		"`URL` of a node, or a comma-separated list of nodes to fail over between; also TIERCEL_SERVER")
 	flags.String("tenant", "", "`TENANT` whose files to use (default: the server's); also TIERCEL_TENANT")
 	flags.Lookup("tenant").Hidden = true // see Tenant
-	flags.String("token", "", "bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other local users cannot see")
+	flags.String("token", "",
+		"bearer `TOKEN`, visible to other local users; prefer TIERCEL_TOKEN, TIERCEL_TOKEN_FILE or 'tiercel login'")
 	flags.String("tls-ca", "",
 		"`FILE` with the CA of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
 	flags.String("tls-cert", "",
@@ -56,7 +57,7 @@ func (c *Call) readFlags() (err error) {
 // setting returns the value of a flag, or "" if there is no such flag. In a command that calls a server, TIERCEL_<FLAG>
 // replaces the default.
 func (c *Call) setting(flag string) string {
-	f, env := c.Flags().Lookup(flag), c.variable(config.EnvName(flag))
+	f, env := c.Flags().Lookup(flag), c.Variable(config.EnvName(flag))
 	switch {
 	case f == nil:
 		return ""

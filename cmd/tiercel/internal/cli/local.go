@@ -15,10 +15,10 @@ import (
 // useLocalNode completes o from a secured node of this machine, unless the user has chosen another server.
 func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
 	server := o.Server
-	if !c.Changed("server") && server == c.Flags().Lookup("server").DefValue && c.variable("TIERCEL_SERVER") == "" {
+	if !c.Changed("server") && server == c.Flags().Lookup("server").DefValue && c.Variable("TIERCEL_SERVER") == "" {
 		server = ""
 	}
-	node, skipped := localnode.Find(c.variable(config.EnvName("data-dir")), server)
+	node, skipped := localnode.Find(c.Variable(config.EnvName("data-dir")), server)
 	if node == nil {
 		c.localSkipped = skipped
 		return nil

@@ -28,7 +28,9 @@ const configFlag = "config"
 const maxFileBytes = 1 << 20
 
 // clientVariables are the environment variables of the client commands, which may be set in the same shell.
-var clientVariables = map[string]bool{"server": true, "tenant": true, "output": true, "token": true, "no-spread": true}
+var clientVariables = map[string]bool{
+	"server": true, "tenant": true, "output": true, "token": true, "token-file": true, "no-spread": true,
+}
 
 // Problems is everything wrong with a configuration, in a stable order.
 type Problems []error
