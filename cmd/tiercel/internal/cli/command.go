@@ -30,9 +30,10 @@ type Call struct {
 	Options tiercel.Options // of Conn
 	Raw     json.RawMessage // a response as the server sent it; see KeepRaw
 
-	cmd      *Command
-	login    *login.Session // nil unless Conn uses a saved login
-	writeErr error
+	cmd        *Command
+	localToken string         // of the local node, if that is the server
+	login      *login.Session // nil unless Conn uses a saved login
+	writeErr   error
 
 	localSkipped error // why a node of this machine could not be used
 }

@@ -31,6 +31,7 @@ func completer(what offer) cobra.CompletionFunc {
 		if call.connect() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+		defer call.login.Close()
 		defer call.Conn.Close()
 		out, directive := what(ctx, call, word)
 		return out, directive | cobra.ShellCompDirectiveNoFileComp

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	tiercel "tiercel/clients/go"
@@ -24,10 +23,7 @@ func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
 		return nil
 	}
 	o.Server = node.Server
-	// A script whose token is empty by mistake must not become an admin.
-	if o.Token == "" && !c.Changed("token") && !slices.Contains(c.Environ, "TIERCEL_TOKEN=") {
-		o.Token, o.NoSpread = node.Token, true // other nodes must not see the token
-	}
+	c.localToken = node.Token
 	if o.Authorities == nil {
 		o.Authorities, err = certs.Authorities(node.CA)
 	}
@@ -37,7 +33,7 @@ func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
 // explainLocal adds why the local node was not used to an error that using it might have avoided.
 func (c *Call) explainLocal(err error) error {
 	e, ok := errors.AsType[*model.Error](err)
-	if ok && c.localSkipped != nil && c.Options.Token == "" &&
+	if ok && c.localSkipped != nil && c.Options.Token == "" && c.Options.TokenSource == nil &&
 		(e.Code == model.CodeUnauthenticated || strings.Contains(e.Message, "use https://")) {
 		e.Message += "; " + c.localSkipped.Error()
 	}
