@@ -28,7 +28,8 @@ func (f *Follower) After() uint64 { return f.after }
 func (f *Follower) Apply(page *messages.AccessPage) *Table {
 	switch below := page.Totals.GetSuspendedBelow(); {
 	case f.table == nil:
-		f.table, f.suspendedBelow = &Table{unseal: f.Unseal}, below
+		f.table = &Table{unseal: f.Unseal, tokenCache: new(callerCache), keyCache: new(callerCache)}
+		f.suspendedBelow = below
 	case f.suspendedBelow != below:
 		*f = Follower{Unseal: f.Unseal}
 		return nil
@@ -65,11 +66,15 @@ func (t *Table) clone() *Table {
 	return &Table{
 		tokens: *t.tokens.Copy(), keys: *t.keys.Copy(), rows: *t.rows.Copy(), ids: *t.ids.Copy(),
 		digest: t.digest, suspended: t.suspended, unseal: t.unseal,
+		generation: t.generation + 1, tokenCache: t.tokenCache, keyCache: t.keyCache,
 	}
 }
 
 // put adds a row, and removes those that conflict with it. If one of them still exists, a later page has it.
 func (t *Table) put(row *messages.AccessRow, digest uint64) {
+	if row.GetPrincipal() != nil {
+		row = packed(row)
+	}
 	it, key := &item{row: row, digest: digest, owner: OwnerKey(row)}, RowKey(row)
 	t.remove(t.rows.Get(key))
 	if row.Id != 0 {

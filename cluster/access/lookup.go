@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/sha256"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,9 @@ type Table struct {
 	suspended int
 	unseal    func(*messages.AccessRow) ([]byte, error)
 	lists     [messages.AccessKind_ACCESS_AUDIT_RULE + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
+
+	generation           uint64 // distinguishes the tables that share the caches
+	tokenCache, keyCache *callerCache
 }
 
 // item is a row of the cluster, or a token or key of a file.
@@ -40,12 +44,6 @@ type item struct {
 
 	caller atomic.Pointer[caller] // a cache
 	secret atomic.Pointer[string] // of a key; a cache unless it is in a file
-}
-
-// caller is the principal of a credential, as derived from one version of its owner.
-type caller struct {
-	owner *item
-	model.Principal
 }
 
 // Identify returns the principal of a secret, or unauthenticated.
@@ -75,22 +73,22 @@ func (t *Table) HasKey(access string) (found bool) {
 
 // Token returns the principal of a token, or unauthenticated if it is unknown, expired or suspended.
 func (t *Table) Token(hash Hash, now time.Time) (*model.Principal, error) {
+	if c := t.tokenCache.get(hash, t.generation, now); c != nil {
+		return &c.Principal, nil
+	}
 	it, found := t.tokens.Get(string(hash[:]))
 	if !found {
 		return nil, unauthenticated("the token is not known to this node; it was revoked, is of another cluster, " +
 			"or is missing from this node's token file")
 	}
-	return t.callerOf(it, "token", now)
+	return t.callerOf(it, "token", t.tokenCache, hash, now)
 }
 
 // Key returns the secret key and the principal of an access key. Its errors are those of Token, and unavailable if the
 // secret cannot be decrypted.
 func (t *Table) Key(access string, now time.Time) (secret string, who *model.Principal, err error) {
-	it, found := t.keys.Get(access)
-	if !found {
-		return "", nil, unauthenticated("the access key is not known to this node")
-	}
-	if who, err = t.callerOf(it, "key", now); err != nil {
+	it, who, err := t.findKey(access, now)
+	if err != nil {
 		return "", nil, err
 	}
 	if it.secret.Load() == nil {
@@ -107,7 +105,23 @@ func (t *Table) Key(access string, now time.Time) (secret string, who *model.Pri
 	return *it.secret.Load(), who, nil
 }
 
-func (t *Table) callerOf(it *item, kind string, now time.Time) (*model.Principal, error) {
+func (t *Table) findKey(access string, now time.Time) (*item, *model.Principal, error) {
+	hash := sha256.Sum256([]byte(access))
+	if c := t.keyCache.get(hash, t.generation, now); c != nil {
+		return c.credential, &c.Principal, nil
+	}
+	it, found := t.keys.Get(access)
+	if !found {
+		return nil, nil, unauthenticated("the access key is not known to this node")
+	}
+	who, err := t.callerOf(it, "key", t.keyCache, hash, now)
+	return it, who, err
+}
+
+// callerOf returns the principal of a usable credential, and caches it under hash.
+func (t *Table) callerOf(
+	it *item, kind string, cache *callerCache, hash Hash, now time.Time,
+) (*model.Principal, error) {
 	if it.row == nil {
 		if end := it.who.Expires; !end.IsZero() && !now.Before(end) {
 			return nil, expired(kind, it.who.Credential, end)
@@ -122,13 +136,14 @@ func (t *Table) callerOf(it *item, kind string, now time.Time) (*model.Principal
 	}
 	c := it.caller.Load()
 	if c == nil || c.owner != owner {
-		c = &caller{owner, *owner.who}
+		c = &caller{hash: hash, Principal: *owner.who, credential: it, owner: owner}
 		c.Credential, c.CredentialID = it.row.Name, it.row.Id
 		if end := expiryOf(it.row); !end.IsZero() && (c.Expires.IsZero() || end.Before(c.Expires)) {
 			c.Expires = end
 		}
 		it.caller.Store(c)
 	}
+	cache.put(c, t.generation)
 	return &c.Principal, nil
 }
 

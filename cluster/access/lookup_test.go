@@ -46,6 +46,18 @@ func TestTable_ACredentialHasTheCurrentRightsOfItsPrincipal(t *testing.T) {
 
 	_, err := table.Identify(secret, now.Add(time.Millisecond))
 	assert.ErrorContains(t, err, `principal "ann" has expired`)
+	_, _, err = table.Key(secret, now)
+	assert.ErrorContains(t, err, "not known", "a cached token is not a key")
+
+	revoked := f.Apply(&messages.AccessPage{Deleted: []uint64{token.Id, key.Id},
+		Totals: &messages.AccessTotals{Digest: access.RowDigest(owner("/a/b/"))}})
+	for _, in := range []*access.Table{revoked, table, revoked} { // both use the same caches
+		_, err = in.Identify(secret, now)
+		assert.Equal(t, in == revoked, err != nil)
+		_, _, err = in.Key("KEY", now)
+		assert.Equal(t, in == revoked, err != nil)
+	}
+
 	_, err = access.TableOf(owner("/"), access.Effective(token, 9)).Identify(secret, now)
 	assert.ErrorContains(t, err, "suspended")
 	_, _, err = access.TableOf(owner("/"), key).Key("KEY", now)

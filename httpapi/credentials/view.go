@@ -103,7 +103,11 @@ func (v *view) items(k Kind, name string) (found []item) {
 			found = append(found, i)
 		}
 	}
-	for _, row := range v.table.Rows(messages.AccessKind(k)) {
+	if v.allTenants || name == "" {
+		for _, row := range v.table.Rows(messages.AccessKind(k)) {
+			add(item{tenant: row.Tenant, name: row.Name, row: row})
+		}
+	} else if row := v.table.Row(messages.AccessKind(k), v.tenant, name); row != nil {
 		add(item{tenant: row.Tenant, name: row.Name, row: row})
 	}
 	for _, e := range v.entries(k) {

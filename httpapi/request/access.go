@@ -83,8 +83,10 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 	}
 	scheme, secret, _ := bytes.Cut(c.Headers.Authorization, []byte(" "))
 	var who *model.Principal
-	err := error(model.Errorf(model.CodeUnauthenticated, op, "the Authorization header must be \"Bearer <token>\""))
-	if parse.EqualFold(scheme, "bearer") {
+	var err error
+	if !parse.EqualFold(scheme, "bearer") {
+		err = model.Errorf(model.CodeUnauthenticated, op, "the Authorization header must be \"Bearer <token>\"")
+	} else {
 		token := string(parse.TrimOWS(secret))
 		if who, err = tokens.Identify(token, c.Start); err == nil {
 			c.recheck = tokenCheck(tokens, token, who)
