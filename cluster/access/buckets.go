@@ -71,7 +71,21 @@ func (r *Request) sessionAllows(bucket policy.Effect) bool {
 		}
 	}
 	effect, _ := guarded.s3Effect(session.Decide)
-	return effect == policy.Allow && !probes && r.deniedIndirectly(session) == ""
+	return effect == policy.Allow && !probes && r.deniedIndirectly(session) == "" && r.allowedIndirectly(session)
+}
+
+// allowedIndirectly reports whether the policy of a session allows all that an S3 request leads to.
+func (r *Request) allowedIndirectly(p *policy.Policy) bool {
+	switch r.S3.Purpose {
+	case SetsExpiry:
+		return !slices.ContainsFunc(Destroy.Like.Objects, func(action string) bool {
+			return !p.MustAllow(r.attempt(action, r.S3.Resource+"/"), true, Destroy.Like.unknown)
+		})
+	case MakesPublic:
+		return p.MustAllow(r.attempt(r.S3.Action, r.S3.Resource), false, func(string) bool { return true })
+	default:
+		return true
+	}
 }
 
 // deniedIndirectly returns an action that an S3 request leads to, and that a policy may deny.

@@ -19,7 +19,7 @@ func (r *request) authenticate() (err error) {
 		r.signed, err = r.verifier.Verify(&r.wire, time.Now())
 	}
 	if err == nil {
-		r.Caller, err = r.identify(r.accessKey(), r.param(paramTenant))
+		r.Caller, err = r.identify(r.signer())
 	}
 	switch {
 	case err != nil || r.signed == nil:
@@ -31,17 +31,37 @@ func (r *request) authenticate() (err error) {
 	return err
 }
 
-// accessKey returns the key that has signed the request, or "".
-func (r *request) accessKey() string {
+// signer returns the key that has signed the request and its session token. Either may be empty.
+func (r *request) signer() (key, token string) {
 	if r.signed == nil {
-		return ""
+		return "", ""
 	}
-	return r.signed.AccessKey
+	return r.signed.AccessKey, r.signed.Token
 }
 
-// identify returns the owner of an access key. A key reaches its own tenant only. Without a key the request is about
-// the tenant that it names, or the default one.
-func (s *Server) identify(key, named string) (pipeline.Caller, error) {
+// credential is a key or a session.
+type credential struct {
+	secret string
+	who    *model.Principal
+	policy *policy.Policy // of a session, or nil
+}
+
+func (s *Server) credential(key, token string, now time.Time) (c credential, err error) {
+	if token == "" {
+		c.secret, c.who, err = s.Keys.Key(key, now)
+		return c, err
+	}
+	session, who, err := s.Sessions.Resolve(key, token, now)
+	if err != nil {
+		return c, err
+	}
+	return credential{session.Secret, who, session.Parsed}, nil
+}
+
+// identify returns the owner of an access key, and sets r.session. A key reaches its own tenant only. Without a key the
+// request is about the tenant that it names, or the default one.
+func (r *request) identify(key, token string) (pipeline.Caller, error) {
+	s, named := r.Server, r.param(paramTenant) // the caller's Check outlives r
 	if key == "" {
 		tenant := cmp.Or(named, model.DefaultTenant)
 		if err := model.CheckTenant(tenant); err != nil {
@@ -49,23 +69,25 @@ func (s *Server) identify(key, named string) (pipeline.Caller, error) {
 		}
 		return pipeline.Caller{Tenant: tenant}, nil
 	}
-	secret, who, err := s.Keys.Key(key, time.Now())
+	c, err := s.credential(key, token, time.Now())
 	if err != nil {
 		return pipeline.Caller{}, keyError(key, err)
 	}
+	secret, who := c.secret, c.who
+	r.session = c.policy
 	tenant, err := who.TenantFor("")
 	if named != "" && named != tenant {
 		return pipeline.Caller{Who: who}, s3err.Denied("the key %q belongs to another tenant", who.Name)
 	}
 	return pipeline.Caller{Who: who, Tenant: tenant, Check: func(now time.Time) error {
-		current, owner, err := s.Keys.Key(key, now)
+		current, err := s.credential(key, token, now)
 		switch {
 		case err != nil:
 			return err
-		case current != secret:
+		case current.secret != secret:
 			return model.Errorf(model.CodeUnauthenticated, "authenticate", "the key of %q has been changed", who.Name)
 		}
-		return access.Retains(owner, who)
+		return access.Retains(current.who, who)
 	}}, err
 }
 
@@ -261,11 +283,8 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 	if b != nil {
 		q.Policy, q.RestrictPublic, q.PolicyByAdmin = b.policy, b.block.RestrictPublicBuckets, b.row.GetPolicyByAdmin()
 	}
-	if r.session == nil && r.Who != nil && r.Who.SessionPolicy != "" {
-		r.session, _ = policy.ParseSession(r.Who.SessionPolicy) // without it, Decide denies
-	}
 	var d access.Decision
-	if q.Policy == nil && r.session == nil {
+	if q.Policy == nil && (r.Who == nil || r.Who.SessionPolicy == "") {
 		d = access.Decide(&q)
 	} else if d, err = r.decideWithPolicies(&q, n, o); err != nil {
 		return true, err

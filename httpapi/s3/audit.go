@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/sts"
 )
 
 // auditKinds classifies the mutating operations by their action in policies. Data access is recorded where it is
@@ -157,10 +158,30 @@ func (r *request) auditRecord(o *object, err error) api.AuditRecord {
 func isDenial(code string) bool {
 	switch code {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "ExpiredToken",
-		"InvalidToken", "InvalidIdentityToken":
+		"InvalidToken", "InvalidIdentityToken", "InvalidClientTokenId", "MissingAuthenticationToken":
 		return true
 	}
 	return false
+}
+
+// reportSTS audits a new session or a denial, and logs an internal error.
+func (r *request) reportSTS(o sts.Outcome) {
+	a := r.auditRecord(r.object, nil)
+	a.Operation, a.Detail, a.Body = o.Action, o.Session, o.Policy
+	if o.Who != nil {
+		a.Affected = cmp.Or(o.Who.Tenant, model.DefaultTenant)
+	}
+	switch {
+	case o.Session != "" && r.Audit != nil:
+		a.Kind = api.AuditRoutine
+		r.Audit(o.Who, a)
+	case o.Sent == nil:
+	case o.Sent.Status == http.StatusInternalServerError && r.ctx.Err() == nil:
+		r.Log.Error("an STS request failed", "request_id", r.front.ID(), "error", o.Cause)
+	case isDenial(o.Sent.Code) && r.Refused != nil:
+		a.Outcome, a.Status = o.Sent.Code, o.Sent.Status
+		r.Refused(o.Who, a)
+	}
 }
 
 // report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.

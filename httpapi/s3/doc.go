@@ -4,7 +4,7 @@
 // Every request takes the steps in server.go: it is parsed once (request.go) and matched to a row of the table in
 // operations.go, which says how it is authorized (access.go), what body it may have (content.go) and which handler
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
-// form, policy, cors, checksum, lifecyclexml, sse, storageclass and s3err.
+// form, policy, cors, checksum, lifecyclexml, sse, storageclass, sts and s3err.
 //
 // S3's own state is stored in two places:
 //

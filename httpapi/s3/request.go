@@ -49,7 +49,7 @@ type request struct {
 	pipeline.Caller                   // set by authenticate
 	record          *record           // of the bucket, or nil if there is none
 	recordKnown     bool
-	session         *policy.Policy // Who.SessionPolicy, once a decision has parsed it
+	session         *policy.Policy // Who.SessionPolicy, parsed
 	visible         []string       // of a listing above the caller's grants, as from access.Readable; nil: everything
 
 	sse      sse.Request // set by checkFields

@@ -10,11 +10,13 @@ import (
 	"github.com/fasthttp/router"
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
+	"tiercel/httpapi/s3/sts"
 	"tiercel/messages"
 )
 
@@ -61,10 +63,11 @@ type Keys interface {
 
 // Config is what New needs.
 type Config struct {
-	Store  Store
-	Keys   Keys
-	Domain string // buckets are also its subdomains; empty: only paths name buckets
-	Log    *slog.Logger
+	Store    Store
+	Keys     Keys
+	Sessions *sts.Sessions
+	Domain   string // buckets are also its subdomains; empty: only paths name buckets
+	Log      *slog.Logger
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
@@ -80,6 +83,7 @@ type Server struct {
 	subresources map[string]bool // the query parameters that select an operation
 	verifier     signature.Verifier
 	actions      actionNames
+	sts          *sts.Handler
 	records      recordCache
 }
 
@@ -88,10 +92,13 @@ func New(cfg Config) *Server {
 	s := &Server{Config: cfg}
 	s.addRoutes(operations())
 	s.verifier.Subresource = func(name string) bool { return s.subresources[name] }
-	s.verifier.Secret = func(access string, now time.Time) (string, error) {
-		secret, _, err := cfg.Keys.Key(access, now)
-		return secret, keyError(access, err)
+	s.verifier.Secret = func(access, token string, now time.Time) (string, error) {
+		c, err := s.credential(access, token, now)
+		return c.secret, keyError(access, err)
 	}
+	s.sts = sts.NewHandler(cfg.Sessions, policy.Vocabulary{
+		BucketActions: append([]string{"s3:ListAllMyBuckets"}, s.actions.bucket...), ObjectActions: s.actions.object,
+	})
 	return s
 }
 
@@ -100,6 +107,10 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 	r := s.newRequest(ctx, front)
 	defer r.release()
 	err := r.parse()
+	if sts.Matches(&r.wire) {
+		r.reportSTS(s.sts.Serve(&r.wire, front, &ctx.Response))
+		return
+	}
 	if err == nil {
 		err = r.check()
 	}
@@ -114,11 +125,14 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 	r.finish(err)
 }
 
-// Expect implements pipeline.Protocol. A form passes, because its signature is in its body.
+// Expect implements pipeline.Protocol. Forms and STS requests pass, because their authentication needs the body.
 func (s *Server) Expect(ctx *fasthttp.RequestCtx, front pipeline.Request) bool {
 	r := s.newRequest(ctx, front)
 	defer r.release()
 	err := r.parse()
+	if sts.Matches(&r.wire) {
+		return true
+	}
 	if err == nil && r.op.body != bodyForm {
 		err = r.check()
 	}

@@ -167,7 +167,7 @@ func (r *request) putOwnership() error {
 // tenant of the key that it claims. They only choose headers of the response.
 func (r *request) corsRules() (*cors.Config, error) {
 	if r.Tenant == "" && isBucketName(r.bucket) {
-		claimed, _ := r.identify(signature.ClaimedKey(&r.wire), r.param(paramTenant)) // no tenant after an error
+		claimed, _ := r.identify(signature.ClaimedKey(&r.wire), signature.ClaimedToken(&r.wire)) // an error: no tenant
 		r.Tenant = claimed.Tenant
 	}
 	if r.Tenant == "" {

@@ -28,6 +28,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/s3/sts"
 	"tiercel/messages"
 )
 
@@ -86,7 +87,7 @@ func siteOf(t *testing.T, store *rowStore) *site {
 	}
 	s.server = New(Config{
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
-		Keys: s.keys,
+		Keys: s.keys, Sessions: &sts.Sessions{},
 		Refused: func(who *model.Principal, a api.AuditRecord) {
 			s.refused = append(s.refused, cmp.Or(who, &model.Principal{}).Name+" "+a.Subject)
 		},

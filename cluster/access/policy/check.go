@@ -40,12 +40,16 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 	if len(s.principals) > 1 && slices.Contains(s.principals, everybody) {
 		return errPrincipal
 	}
+	session := bucket == ""
+	if session && s.effect == Allow {
+		return nil // tools also allow actions of other services, and an Allow without an effect opens nothing
+	}
 	var hasBucket, hasObjects bool
 	for _, r := range s.resources {
 		if r.text != "*" && !strings.HasPrefix(r.text, ARNPrefix) {
 			return errResource
 		}
-		hasBucket = hasBucket || r.matches(ARNPrefix+bucket)
+		hasBucket = hasBucket || r.matches(ARNPrefix+bucket) || session && !strings.Contains(r.text, "/")
 		hasObjects = hasObjects || strings.ContainsAny(r.text, "/*")
 	}
 	for i, action := range s.actions {

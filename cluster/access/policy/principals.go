@@ -9,6 +9,9 @@ import (
 
 const iamPrefix, userInfix = "arn:aws:iam::", ":user/"
 
+// UserARN returns the ARN of a principal.
+func UserARN(tenant, name string) string { return iamPrefix + tenant + userInfix + name }
+
 // parsePrincipal reads "*", a name, or the ARN of a user. Only an ARN has a tenant. The name is "" if text is invalid.
 func parsePrincipal(text string) (tenant, name string) {
 	rest, isARN := strings.CutPrefix(text, iamPrefix)
@@ -80,7 +83,7 @@ func (b *binder) bind(text string) (string, error) {
 		return "", errPrincipal
 	default:
 		b.changed = true
-		return iamPrefix + b.tenant + userInfix + name, nil
+		return UserARN(b.tenant, name), nil
 	}
 }
 

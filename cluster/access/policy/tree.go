@@ -29,6 +29,18 @@ func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool
 	return false
 }
 
+// MustAllow reports whether one Allow of a session's policy covers every case of an attempt that is only partly known.
+// Its arguments are those of MayDeny.
+func (p *Policy) MustAllow(a *Attempt, tree bool, open func(key string) bool) bool {
+	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
+	covers := func(r pattern) bool { return (!tree || strings.HasSuffix(r.text, "*")) && r.matches(a.Resource) }
+	mayFail := func(c condition) bool { return open(c.key) || c.holds(&d) != yes }
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.effect == Allow && d.matchAny(s.actions, d.action) == yes &&
+			slices.ContainsFunc(s.resources, covers) && !slices.ContainsFunc(s.conditions, mayFail)
+	})
+}
+
 // canBegin reports whether the pattern matches any text that begins with prefix.
 func (p *pattern) canBegin(prefix string) bool {
 	for _, want := range p.text {

@@ -13,8 +13,6 @@ var (
 	errTwoMechanisms = s3err.New(http.StatusBadRequest, "InvalidArgument", "Only one auth mechanism allowed; only the "+
 		"X-Amz-Algorithm query parameter, Signature query string parameter or the Authorization header should be "+
 		"specified")
-	errInvalidToken = s3err.New(http.StatusBadRequest, "InvalidToken",
-		"The provided token is malformed or otherwise invalid.")
 	errNoDate    = s3err.Denied("AWS authentication requires a valid Date or x-amz-date header.")
 	errExpired   = s3err.Denied("Request has expired.")
 	errNotSigned = s3err.Denied("There were headers present in the request which were not signed")

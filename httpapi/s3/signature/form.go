@@ -32,14 +32,14 @@ func (v *Verifier) VerifyForm(fields map[string]string, now time.Time) (*Signed,
 
 func (v *Verifier) verifyFormV2(fields map[string]string, now time.Time) (*Signed, error) {
 	access, policy, signature := fields["awsaccesskeyid"], []byte(fields["policy"]), fields["signature"]
-	secret, err := v.Secret(access, now)
+	secret, err := v.Secret(access, fields[tokenHeader], now)
 	if err != nil {
 		return nil, err
 	}
 	if !signsV2(secret, policy, signature) {
 		return nil, mismatch(access, signature, policy)
 	}
-	return &Signed{AccessKey: access}, nil
+	return &Signed{AccessKey: access, Token: fields[tokenHeader]}, nil
 }
 
 func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signed, error) {
@@ -54,11 +54,11 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if now.Sub(at) > maxLifetime {
 		return nil, s3err.Denied("Invalid according to Policy: Policy expired.")
 	}
-	c, fault := parseCredential(fields["x-amz-credential"])
+	c, fault := parseCredential(fields["x-amz-credential"], "s3")
 	if fault != "" {
 		return nil, s3err.InvalidArgument("x-amz-credential", fields["x-amz-credential"], "%s", fault)
 	}
-	secret, err := v.Secret(c.access, now)
+	secret, err := v.Secret(c.access, fields[tokenHeader], now)
 	if err != nil {
 		return nil, err
 	}
@@ -66,5 +66,5 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if !v.keys.get(secret, c.scope).signs(policy, signature) {
 		return nil, mismatch(c.access, signature, policy)
 	}
-	return &Signed{AccessKey: c.access}, nil
+	return &Signed{AccessKey: c.access, Token: fields[tokenHeader]}, nil
 }

@@ -10,7 +10,10 @@ import (
 	"tiercel/httpapi/s3/s3err"
 )
 
-const amzPrefix = "x-amz-"
+const (
+	amzPrefix   = "x-amz-"
+	tokenHeader = "x-amz-security-token"
+)
 
 // scratch is the reusable memory of one verification.
 type scratch struct {
@@ -18,6 +21,7 @@ type scratch struct {
 	query        []Param
 	ends         []int
 	text, toSign []byte
+	token        string // of a session, or empty
 }
 
 type header struct {

@@ -50,7 +50,7 @@ func (v *Verifier) verifyQueryV2(r *Request, s *scratch, q *presigned, now time.
 }
 
 func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date string, now time.Time) (*Signed, error) {
-	secret, err := v.Secret(access, now)
+	secret, err := v.Secret(access, s.token, now)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date stri
 	s.text = append(s.text, r.RawPath...)
 	for _, ending := range v.endingsV2(r, subresources) {
 		if s.toSign = append(append(s.toSign[:0], s.text...), ending...); signsV2(secret, s.toSign, signature) {
-			return &Signed{AccessKey: access}, nil
+			return &Signed{AccessKey: access, Token: s.token}, nil
 		}
 	}
 	return nil, mismatch(access, signature, append(s.text, subresources...))

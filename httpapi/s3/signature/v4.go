@@ -39,11 +39,11 @@ func isDigits(text string) bool {
 	return true
 }
 
-// credential is an access key and its scope, day/region/s3/aws4_request.
+// credential is an access key and its scope, day/region/service/aws4_request.
 type credential struct{ access, scope, day string }
 
 // parseCredential returns the credential, or a description of its fault.
-func parseCredential(text string) (c credential, fault string) {
+func parseCredential(text, wantService string) (c credential, fault string) {
 	if strings.Count(text, "/") != 4 {
 		return c, `the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`
 	}
@@ -51,8 +51,8 @@ func parseCredential(text string) (c credential, fault string) {
 	day, rest, _ := strings.Cut(c.scope, "/")
 	_, rest, _ = strings.Cut(rest, "/")
 	switch service, terminal, _ := strings.Cut(rest, "/"); {
-	case service != "s3":
-		return c, fmt.Sprintf(`incorrect service %q. This endpoint belongs to "s3".`, service)
+	case service != wantService:
+		return c, fmt.Sprintf(`incorrect service %q. This endpoint belongs to %q.`, service, wantService)
 	case terminal != "aws4_request":
 		return c, fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, terminal)
 	}
@@ -72,7 +72,7 @@ type claim struct {
 }
 
 // parseAuthorization parses the components of an Authorization header.
-func parseAuthorization(components string) (c claim, err error) {
+func parseAuthorization(components, service string) (c claim, err error) {
 	if strings.Count(components, ",") != 2 {
 		return c, malformedHeader(
 			"the authorization header requires three components: Credential, SignedHeaders, and Signature.")
@@ -98,31 +98,40 @@ func parseAuthorization(components string) (c claim, err error) {
 	case c.signature == "":
 		return c, malformedHeader("missing Signature.")
 	}
-	if c.credential, fault = parseCredential(credential); fault != "" {
+	if c.credential, fault = parseCredential(credential, service); fault != "" {
 		return c, malformedHeader("%s", fault)
 	}
 	return c, nil
 }
 
-func (v *Verifier) verifyHeaderV4(r *Request, s *scratch, components string, now time.Time) (*Signed, error) {
-	c, err := parseAuthorization(components)
+// claimInHeader parses the components of an Authorization header, and checks the date of the request.
+func (s *scratch) claimInHeader(components, service string, now time.Time) (claim, error) {
+	c, err := parseAuthorization(components, service)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	c.timestamp = cmp.Or(s.header("x-amz-date"), s.header("date"))
 	at, valid := parseTimestamp(c.timestamp)
 	if !valid {
 		if at, err = mail.ParseDate(c.timestamp); err != nil {
-			return nil, errNoDate
+			return c, errNoDate
 		}
 		c.timestamp = at.UTC().Format(timestampLayout)
 	}
 	if err := checkSkew(at, now); err != nil {
-		return nil, err
+		return c, err
 	}
 	if !strings.HasPrefix(c.timestamp, c.day) {
-		return nil, malformedHeader(
+		return c, malformedHeader(
 			"The authorization header is malformed; Invalid credential date. Date is not the same as X-Amz-Date.")
+	}
+	return c, nil
+}
+
+func (v *Verifier) verifyHeaderV4(r *Request, s *scratch, components string, now time.Time) (*Signed, error) {
+	c, err := s.claimInHeader(components, "s3", now)
+	if err != nil {
+		return nil, err
 	}
 	if c.payloadHash = s.header(hashHeader); c.payloadHash == "" {
 		if size := r.Header.ContentLength(); size > 0 || size == -1 {
@@ -144,7 +153,7 @@ func (v *Verifier) verifyQueryV4(r *Request, s *scratch, q *presigned, now time.
 	case q.algorithm != algorithm:
 		return nil, malformedQuery(`X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"`)
 	}
-	credential, fault := parseCredential(q.credential)
+	credential, fault := parseCredential(q.credential, "s3")
 	if fault != "" {
 		return nil, malformedQuery("Error parsing the X-Amz-Credential parameter; %s", fault)
 	}
@@ -191,7 +200,7 @@ func checkLifetime(q *presigned, day string, now time.Time) error {
 }
 
 func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*Signed, error) {
-	secret, err := v.Secret(c.access, now)
+	secret, err := v.Secret(c.access, s.token, now)
 	if err != nil {
 		return nil, err
 	}
@@ -207,6 +216,7 @@ func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*S
 			v.keys.add(key)
 			return &Signed{
 				AccessKey: c.access, key: key, timestamp: c.timestamp, seed: c.signature, payloadHash: c.payloadHash,
+				Token: s.token,
 			}, nil
 		}
 	}

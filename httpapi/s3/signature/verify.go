@@ -26,10 +26,13 @@ type Request struct {
 	Header        *fasthttp.RequestHeader // never modified; Query is decoded from its request URI
 }
 
+// SecretLookup returns the secret of an access key, or the error for the client if the key is not valid at that time.
+// token is empty unless the key is that of a session.
+type SecretLookup func(accessKey, token string, now time.Time) (string, error)
+
 // Verifier verifies signatures. It is safe for concurrent use and must not be copied.
 type Verifier struct {
-	// Secret returns the secret of an access key, or the error for the client if the key is not valid at that time.
-	Secret func(accessKey string, now time.Time) (string, error)
+	Secret SecretLookup
 	// Subresource reports whether a query parameter selects an operation. Version 2 signs these parameters.
 	Subresource func(name string) bool
 
@@ -39,6 +42,7 @@ type Verifier struct {
 // Signed is the result of a successful verification.
 type Signed struct {
 	AccessKey string
+	Token     string // of a session, or empty
 
 	// Version 4 only.
 	key             *signingKey
@@ -60,9 +64,7 @@ func (v *Verifier) Verify(r *Request, now time.Time) (*Signed, error) {
 	if err := s.checkRepeats(); err != nil {
 		return nil, err
 	}
-	if query.token != "" || s.header("x-amz-security-token") != "" {
-		return nil, errInvalidToken // no temporary credentials are issued
-	}
+	s.token = cmp.Or(query.token, s.header(tokenHeader))
 	switch {
 	case query.isV4():
 		return v.verifyQueryV4(r, s, &query, now)
@@ -100,6 +102,11 @@ func ClaimedKey(r *Request) string {
 	return cmp.Or(access, query.accessV2)
 }
 
+// ClaimedToken is ClaimedKey for the session token.
+func ClaimedToken(r *Request) string {
+	return cmp.Or(readPresigned(r.Query).token, string(r.Header.Peek("X-Amz-Security-Token")))
+}
+
 // IsParam reports whether a query parameter belongs to the signature of a presigned URL.
 func IsParam(name string) bool { return new(presigned).field(name) != nil }
 
@@ -132,7 +139,7 @@ func (p *presigned) field(name string) *string {
 		return &p.headers
 	case signatureParam:
 		return &p.signature
-	case "X-Amz-Security-Token":
+	case "X-Amz-Security-Token", tokenHeader: // Version 2 has it in lower case
 		return &p.token
 	case "AWSAccessKeyId":
 		return &p.accessV2

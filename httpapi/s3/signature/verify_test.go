@@ -37,7 +37,7 @@ var (
 
 func newVerifier() *Verifier {
 	return &Verifier{
-		Secret: func(access string, _ time.Time) (string, error) {
+		Secret: func(access, _ string, _ time.Time) (string, error) {
 			if access != "AK" {
 				return "", s3err.InvalidAccessKeyID
 			}
@@ -223,7 +223,7 @@ func TestVerify_Version4(t *testing.T) {
 func TestVerify_ACachedKeyDoesNotOutliveItsSecret(t *testing.T) {
 	v, w := newVerifier(), sdkSigned(t, false, "auto", "/b/k", nil, http.Header{})
 	before, old := w.outcome(v, testNow), v.keys.slot("secret", testScope).Load()
-	v.Secret = func(string, time.Time) (string, error) { return "rotated", nil }
+	v.Secret = func(string, string, time.Time) (string, error) { return "rotated", nil }
 	v.keys.slot("rotated", testScope).Store(old) // a collision
 	if after := w.outcome(v, testNow); before != "AK" || after != "SignatureDoesNotMatch" {
 		t.Errorf("got %s, then %s", before, after)
@@ -320,7 +320,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add("/b?acl&x-amz-a=1&AWSAccessKeyId=AK&Expires=9999999999&Signature=x", "Host: h")
 	f.Add("/b", "Host: h\r\nAuthorization: AWS AK:x\r\nDate: "+testNow.Format(http.TimeFormat))
 	v := newVerifier()
-	v.Secret = func(string, time.Time) (string, error) { return "another", nil }
+	v.Secret = func(string, string, time.Time) (string, error) { return "another", nil }
 	f.Fuzz(func(t *testing.T, target, headers string) {
 		if r := (wire{"PUT", target, []string{headers}}).parse(); r != nil {
 			if s, err := v.Verify(r, testNow); s != nil || err != nil && s3err.From(err).Status >= 500 {

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/s3"
+	"tiercel/httpapi/s3/sts"
 	"tiercel/internal/edge"
 	"tiercel/messages"
 )
@@ -74,8 +75,9 @@ func (s *serving) serveS3() error {
 	if s.authenticates() {
 		keys = s.identity
 	}
+	sessions := &sts.Sessions{Sealer: s.sealer, Rows: s.identity, Keys: keys.Key}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s3Store{s.client, s.policies}, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-		Audit: s.auditS3, Watched: s.watched,
+		Audit: s.auditS3, Watched: s.watched, Sessions: sessions,
 	}))
 }

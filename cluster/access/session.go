@@ -1,0 +1,139 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"strings"
+	"time"
+
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/model"
+)
+
+// Limits of a session, as at AWS.
+const (
+	MinSession            = 15 * time.Minute
+	DefaultSession        = time.Hour
+	MaxSession            = 12 * time.Hour
+	MaxSessionPolicyBytes = 2048
+)
+
+// Session is the content of a session token. It holds no rights, only the origin from which they are looked up.
+type Session struct {
+	Access  string `json:"a"`
+	Secret  string `json:"s"`
+	Expires int64  `json:"e"` // Unix seconds
+	Subject string `json:"u,omitempty"`
+	Policy  string `json:"-"`
+
+	PrincipalID  uint64 `json:"p,omitempty"`
+	CredentialID uint64 `json:"c,omitempty"` // of the key or the issuer
+	ParentKey    string `json:"k,omitempty"` // empty for an issuer
+	ParentDigest []byte `json:"d,omitempty"` // identifies a key of the token file, which has no id
+}
+
+// KeyLookup returns the secret key and the principal of an access key.
+type KeyLookup = func(access string, now time.Time) (secret string, who *model.Principal, err error)
+
+// SessionOfKey returns the longest session that a key can start.
+func SessionOfKey(access, secret string, who *model.Principal, now time.Time) Session {
+	return Session{
+		PrincipalID: who.ID, CredentialID: who.CredentialID, ParentKey: access, ParentDigest: parentDigest(secret, who),
+		Expires: now.Add(MaxSession).Unix(),
+	}
+}
+
+// SessionOfIssuer returns the longest session that a web identity can start. It may outlast a short identity token,
+// because SDKs refresh a session at each request during its last 15 minutes.
+func SessionOfIssuer(who *model.Principal, now time.Time) Session {
+	return Session{
+		PrincipalID: who.ID, CredentialID: who.CredentialID, Subject: who.Subject,
+		Expires: max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
+	}
+}
+
+func parentDigest(secret string, who *model.Principal) []byte {
+	sum := sha256.Sum256([]byte(who.Tenant + "\x00" + who.Name + "\x00" + secret))
+	return sum[:16]
+}
+
+// Narrow returns a session without keys that has the origin and subject of s, and ends no later. name and policy may be
+// empty. It returns permission_denied if s has a policy.
+func (s Session) Narrow(name, policy string, until time.Time) (Session, error) {
+	if s.Policy != "" {
+		return Session{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
+			"a session with a policy cannot start another one; use the credentials that started it")
+	}
+	if s.Subject == "" && name != "" {
+		s.Subject = "session:" + name // the caller chose it, so it must not pass for a verified identity
+	}
+	s.Access, s.Secret, s.Policy, s.Expires = "", "", policy, min(s.Expires, until.Unix())
+	return s, nil
+}
+
+// Principal returns the sender of the session's requests, with its current rights. It returns unauthenticated once the
+// key, the issuer or the principal is unusable. The caller checks s.Expires.
+func (s Session) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
+	who, err := s.origin(t, keys, now)
+	if err != nil {
+		return nil, err
+	}
+	who.Source, who.Subject, who.SessionPolicy = model.SourceSession, s.Subject, s.Policy
+	who.Expires = earlierExpiry(who.Expires, time.Unix(s.Expires, 0))
+	return who, nil
+}
+
+// origin returns a copy of the principal of the key or the issuer.
+func (s Session) origin(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
+	if s.ParentKey != "" {
+		secret, who, err := keys(s.ParentKey, now)
+		if err != nil {
+			return nil, err
+		}
+		if who.ID != s.PrincipalID || who.CredentialID != s.CredentialID ||
+			!bytes.Equal(parentDigest(secret, who), s.ParentDigest) {
+			return nil, unauthenticated("the key of the session was replaced")
+		}
+		return new(*who), nil
+	}
+	issuer, owner := t.ByID(s.CredentialID), t.ByID(s.PrincipalID)
+	if issuer.GetIssuer() == nil || owner.GetPrincipal() == nil {
+		return nil, unauthenticated("the issuer or the principal of the session was deleted or replaced")
+	}
+	if err := cmp.Or(Usable(issuer, now), Usable(owner, now)); err != nil {
+		return nil, err
+	}
+	who := *t.Principal(owner.Tenant, owner.Name)
+	who.Credential, who.CredentialID, who.Expires = issuer.Name, issuer.Id, earlierExpiry(who.Expires, expiryOf(issuer))
+	return &who, nil
+}
+
+// earlierExpiry treats the zero time as never.
+func earlierExpiry(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// ARN returns the name of a principal in bucket policies and in RoleArn.
+func ARN(who *model.Principal) string {
+	return policy.UserARN(cmp.Or(who.Tenant, model.DefaultTenant), who.Name)
+}
+
+// ChooseRole returns the principal that a RoleArn names, or permission_denied. An empty one names the first. An ARN
+// outside of AWS's partitions is a placeholder, as clients of MinIO send it, and is accepted if there is no choice.
+func ChooseRole(arn string, among []model.Principal) (*model.Principal, error) {
+	placeholder := strings.HasPrefix(arn, "arn:") && !strings.HasPrefix(arn, "arn:aws") && len(among) == 1
+	var valid []string
+	for i := range among {
+		own := ARN(&among[i])
+		if arn == "" || placeholder || arn == own || arn == strings.Replace(own, ":user/", ":role/", 1) {
+			return &among[i], nil
+		}
+		valid = append(valid, own)
+	}
+	return nil, model.Errorf(model.CodePermissionDenied, opAuthorize,
+		"these credentials cannot assume that role; set RoleArn to %s", strings.Join(valid, " or "))
+}
