@@ -101,6 +101,7 @@ func (m *Member) enter(ctx *runtime.Context) {
 		if now.Sub(m.began) >= greetAgain {
 			m.began = now
 			m.greetAll(ctx)
+			m.greetClusterNodes(ctx)
 		}
 		m.warnWaiting(ctx, now)
 		return
@@ -154,7 +155,7 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 		m.first = ctx.Now()
 	}
 	m.answered[r.Address] = true
-	m.admission.clusterSeen = m.admission.clusterSeen || r.ClusterId != ""
+	m.recordClusterNodes(r)
 	if m.phase != serving && m.cfg.Identity().ClusterID == "" && r.Accepted && r.ClusterId != "" {
 		m.saveCluster(ctx, r)
 		return

@@ -97,6 +97,7 @@ type peer struct {
 	raftID      uint64
 	lastSeen    time.Time // when it answered last
 	latency     time.Duration
+	inCluster   bool // it is in admission.clusterNodes
 }
 
 func (p *peer) claim() health.Claim {

@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // admission is how long this node has waited to be admitted to a cluster, and when it logs the next warning about that.
@@ -14,6 +15,43 @@ type admission struct {
 	since, warnAt time.Time
 	clusterSeen   bool      // a node that belongs to a cluster has answered
 	denied        time.Time // when the cluster's licence first refused this node
+	// clusterNodes are the peers known from the cluster's replies. Other peers have only greeted this node, and may
+	// belong to another cluster.
+	clusterNodes []string
+	nextNode     int // index of the node that greetClusterNodes greets next
+}
+
+// recordClusterNodes records the sender of a reply and the peers in it, if the sender belongs to a cluster.
+func (m *Member) recordClusterNodes(r *messages.GreetReply) {
+	if m.phase == serving || r.ClusterId == "" {
+		return
+	}
+	m.admission.clusterSeen = true
+	record := func(node string) {
+		if p := m.peers[node]; p != nil && !p.inCluster {
+			p.inCluster = true
+			m.admission.clusterNodes = append(m.admission.clusterNodes, node)
+		}
+	}
+	record(r.Node)
+	for _, p := range r.Peers {
+		record(p.Node)
+	}
+}
+
+// greetClusterNodes asks a few nodes, in turn, for the current master if admission is overdue. The nodes of --join and
+// the master that they reported may be lost.
+func (m *Member) greetClusterNodes(ctx *runtime.Context) {
+	a := &m.admission
+	if a.since.IsZero() || ctx.Now().Sub(a.since) < greetTimeout {
+		return
+	}
+	for range min(greetsPerTick, len(a.clusterNodes)) {
+		node := a.clusterNodes[a.nextNode%len(a.clusterNodes)]
+		a.nextNode++
+		// Address it by id: a node of another cluster may have its address now, and this node must not join that one.
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), m.greet(ctx))
+	}
 }
 
 // warnAfter is the time before the first warning. The time doubles with each one.

@@ -3,6 +3,7 @@ package simtest
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,4 +71,41 @@ func TestStory_AStrangerBehindAJoinNameDoesNoHarm(t *testing.T) {
 	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
 	assert.Equal(t, "value", p.value("/models/a"))
 	assert.Len(t, p.workers(), 4)
+}
+
+// The only node in --join answers once, and is lost with the master before the new node is admitted. The new node must
+// find the next master through the nodes in that answer. Repair seed 674041901.
+func TestStory_ANodeJoinsAfterItsOnlyContactAndTheMasterAreLost(t *testing.T) {
+	for _, role := range []string{"master", "follower"} {
+		t.Run("the contact is a "+role, func(t *testing.T) {
+			s := newClusterProbe(t, 902, 5).story
+			s.world.Run(5 * time.Second)
+			master := s.master()
+			contact := master
+			if role == "follower" {
+				contact = s.hosts[master.number%len(s.hosts)]
+			}
+			answered := false
+			s.world.Tap(func(_, to model.NodeID, message string, _ int) {
+				answered = answered || to == "newcomer" && strings.HasSuffix(message, "GreetReply")
+			})
+			lone(s, "newcomer", contact.node.Address())
+			require.True(t, s.world.RunUntil(func() bool { return answered }, time.Second))
+			s.world.Cut("newcomer", master.name)
+			s.world.Run(100 * time.Millisecond)
+			joined := func() bool {
+				c := s.masterCatalog()
+				if c == nil {
+					return false
+				}
+				nodes, _ := c.Workers()
+				return slices.Contains(nodes, "newcomer")
+			}
+			require.False(t, joined())
+			master.turnOff(true)
+			contact.turnOff(true)
+			require.True(t, s.world.RunUntil(joined, 10*time.Second), "it is not admitted: %s", s.state())
+			assert.Empty(t, s.bad)
+		})
+	}
 }
