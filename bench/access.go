@@ -19,15 +19,15 @@ func accessCommand(w io.Writer, arguments []string) error {
 	flags := r.flags("access")
 	old := flags.String("old", "", "the `program` with one token; default: --binary")
 	principals := flags.Uint64("principals", 10_000, "in the log")
+	files := flags.Uint64("files", 2000, "on each server")
 	rounds := flags.Int("rounds", 31, "turns of each server")
 	duration := flags.Duration("duration", time.Second, "of one turn")
-	restart := flags.Bool("restart", false, "restart both servers first, which flushes the index's write buffers")
-	if err := parse(flags, arguments, "principals", "rounds", "duration"); err != nil {
+	if err := parse(flags, arguments, "principals", "files", "rounds", "duration"); err != nil {
 		return err
 	}
 	base := rig{cmp.Or(*old, r.binary), r.dataDir}
-	return base.withReaders(0, *restart, func(one loop) error {
-		return r.withReaders(*principals, *restart, func(many loop) error {
+	return base.withReaders(0, *files, func(one loop) error {
+		return r.withReaders(*principals, *files, func(many loop) error {
 			var cpu [2][]float64
 			var ratios []float64
 			for round := range max(*rounds, minRounds) {
@@ -50,7 +50,7 @@ func accessCommand(w io.Writer, arguments []string) error {
 }
 
 // withReaders runs fn with a loop that reads from a new server. Without principals it uses a token of the file.
-func (r *rig) withReaders(principals uint64, restart bool, fn func(loop) error) error {
+func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 	return inDirectory(r.dataDir, func(dir string) error {
 		tokens := filepath.Join(dir, "tokens.yaml")
 		admin, err := r.fileToken(tokens, "admin", "--tenant=acme")
@@ -59,20 +59,17 @@ func (r *rig) withReaders(principals uint64, restart bool, fn func(loop) error) 
 		}
 		return r.withServerIn(dir, func(s *server) error {
 			set, readers := newFileSet("/bench/small/", 4<<10, 0, 64), []string{admin}
-			l := loop{addr: s.http, connections: 64, server: &s.process, count: 2000, op: sentBy(put(set), admin)}
+			l := loop{addr: s.http, connections: 64, server: &s.process, count: files, op: sentBy(put(set), admin)}
 			m, err := l.runWithoutFailures()
 			if err == nil && principals > 0 {
 				readers = make([]string, principals)
 				l.count, l.op = principals, sentBy(createTokens(readers), admin)
 				_, err = l.runWithoutFailures()
 			}
-			if err == nil && restart {
-				err = cmp.Or(s.stop(), s.start())
-			}
 			if err != nil {
 				return err
 			}
-			l.addr, l.count, l.op = s.http, 0, sentBy(get(set, m.stored, 16), readers...)
+			l.count, l.op = 0, sentBy(get(set, m.stored, 16), readers...)
 			return fn(l)
 		}, "--auth-tokens", tokens, "--s3", "off")
 	})
