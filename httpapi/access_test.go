@@ -95,6 +95,8 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/tokens": "aA", "POST /api/v1/storage/tokens": "aA",
 	"DELETE /api/v1/storage/tokens/{name}": "aA", "GET /api/v1/storage/keys": "aA",
 	"POST /api/v1/storage/keys": "aA", "DELETE /api/v1/storage/keys/{name}": "aA",
+	"GET /api/v1/storage/issuers": "A", "PUT /api/v1/storage/issuers/{name}": "A",
+	"DELETE /api/v1/storage/issuers/{name}": "A", "GET /api/v1/storage/sign-in": "-rwaRWA",
 	"GET /api/v1/storage/principals": "aA", "PUT /api/v1/storage/principals/{name}": "aA",
 	"DELETE /api/v1/storage/principals/{name}": "aA", "POST /api/v1/storage/access/resume": "aA",
 

@@ -169,6 +169,10 @@ func credentialRoutes() []declaration {
 		{"GET", "/principals" + page, list, credentials.ListPrincipals, nil},
 		{"PUT", "/principals/{name}", change, credentials.SetPrincipal, json},
 		{"DELETE", "/principals" + one, change, credentials.Principals.Delete, nil},
+		{"GET", "/issuers", request.NeedManage, credentials.ListIssuers, nil},
+		{"PUT", "/issuers/{name}", request.NeedManage, credentials.SetIssuer, json},
+		{"DELETE", "/issuers/{name}", request.NeedManage, credentials.DeleteIssuer, nil},
+		{"GET", "/sign-in", request.NeedNothing, credentials.SignIn, nil},
 		{"POST", "/access/resume", change, credentials.Resume, json},
 	}
 }

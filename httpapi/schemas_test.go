@@ -40,6 +40,7 @@ var (
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.Grant{},
 		api.Credential{}, api.TokenList{}, api.S3KeyList{}, api.Principal{}, api.PrincipalList{}, api.Resumed{},
+		api.ClaimMapping{}, api.IssuerRequest{}, api.Issuer{}, api.IssuerList{}, api.SignInIssuer{}, api.SignIn{},
 		api.VersionListing{}, api.VersioningRules{}, api.InitResult{},
 		api.LifecycleRule{}, api.LifecycleRules{}, api.LifecycleEffect{}, api.FileCount{}, api.BackupList{},
 		api.EncodingRule{}, api.EncodingRules{}, api.EncodingEstimate{}, api.FileEncoding{}, api.StatusEncoding{},

@@ -725,6 +725,7 @@ type ClaimMapping struct {
 	Claims        []*ClaimMatch          `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Principal     string                 `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
+	PrincipalId   uint64                 `protobuf:"fixed64,4,opt,name=principal_id,json=principalId,proto3" json:"principal_id,omitempty"` // a later principal of the same name is not mapped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -778,6 +779,13 @@ func (x *ClaimMapping) GetPrincipal() string {
 		return x.Principal
 	}
 	return ""
+}
+
+func (x *ClaimMapping) GetPrincipalId() uint64 {
+	if x != nil {
+		return x.PrincipalId
+	}
+	return 0
 }
 
 type ClaimMatch struct {
@@ -1512,11 +1520,12 @@ const file_messages_access_proto_rawDesc = "" +
 	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x15\n" +
 	"\x06ca_pem\x18\x05 \x01(\tR\x05caPem\x12\x12\n" +
 	"\x04jwks\x18\x06 \x01(\tR\x04jwks\x124\n" +
-	"\bmappings\x18\a \x03(\v2\x18.tiercel.v1.ClaimMappingR\bmappings\"t\n" +
+	"\bmappings\x18\a \x03(\v2\x18.tiercel.v1.ClaimMappingR\bmappings\"\x97\x01\n" +
 	"\fClaimMapping\x12.\n" +
 	"\x06claims\x18\x01 \x03(\v2\x16.tiercel.v1.ClaimMatchR\x06claims\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tprincipal\x18\x03 \x01(\tR\tprincipal\"<\n" +
+	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12!\n" +
+	"\fprincipal_id\x18\x04 \x01(\x06R\vprincipalId\"<\n" +
 	"\n" +
 	"ClaimMatch\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x18\n" +

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "18 b330d54e6fb1418a"
+const recordedSchema = "19 3009f87a2f4203b5"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

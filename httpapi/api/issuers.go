@@ -44,7 +44,6 @@ type SignInIssuer struct {
 	CAPEM                       string   `json:"ca_pem"`
 	AuthorizationEndpoint       string   `json:"authorization_endpoint"`
 	TokenEndpoint               string   `json:"token_endpoint"`
-	DeviceAuthorizationEndpoint string   `json:"device_authorization_endpoint"`
 }
 
 // SignIn has the active issuers with a client id.

@@ -37,6 +37,8 @@ type Config struct {
 	TokensReady func() error
 	// Access has the principals and credentials of the cluster.
 	Access Access
+	// Issuers describes the trusted OpenID Connect providers. It is nil without authentication.
+	Issuers Issuers
 	// Policies has the bucket policies, which can also deny requests of this interface. nil: there are none.
 	Policies Policies
 	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.

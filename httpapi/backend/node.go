@@ -24,6 +24,13 @@ type Access interface {
 	Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error)
 }
 
+// Issuers is what httpapi needs for OpenID Connect. Package internal/issuers describes the methods.
+type Issuers interface {
+	Check(issuer *messages.IssuerRow) error
+	Problem(row *messages.AccessRow, now time.Time) string
+	SignIn() api.SignIn
+}
+
 // Links is what httpapi needs for links between clusters. Package internal/links describes the methods.
 type Links interface {
 	Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error)

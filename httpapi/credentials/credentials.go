@@ -133,18 +133,22 @@ func (v *view) showCredential(i item) api.Credential {
 
 func showRow(row *messages.AccessRow, holder *model.Principal) api.Credential {
 	p := showPrincipal(holder)
-	shown := api.Credential{
+	return api.Credential{
 		Name: row.Name, Tenant: p.Tenant, Principal: p.Name, Role: p.Role, Grants: p.Grants,
-		Source: string(model.SourceCluster), State: "active", AccessKey: row.GetKey().GetAccessKey(),
+		Source: string(model.SourceCluster), State: stateOf(row), AccessKey: row.GetKey().GetAccessKey(),
 		ExpiresAt: render.OptionalTimestamp(row.ExpiresUnixMs),
 		CreatedAt: render.OptionalTimestamp(row.CreatedUnixMs), CreatedBy: row.CreatedBy,
 	}
-	if row.ExpiresUnixMs != 0 && row.ExpiresUnixMs <= time.Now().UnixMilli() {
-		shown.State = "expired"
-	} else if row.Suspended {
-		shown.State = "suspended"
+}
+
+func stateOf(row *messages.AccessRow) string {
+	switch {
+	case row.ExpiresUnixMs != 0 && row.ExpiresUnixMs <= time.Now().UnixMilli():
+		return "expired"
+	case row.Suspended:
+		return "suspended"
 	}
-	return shown
+	return "active"
 }
 
 // Delete answers DELETE of a token, a key or a principal.

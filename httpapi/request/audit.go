@@ -113,6 +113,9 @@ func (c *Call) Action() *backend.Action {
 	return a
 }
 
+// OmitAuditBody keeps the JSON body that was read out of the audit log.
+func (c *Call) OmitAuditBody() { c.auditBody = nil }
+
 // canonicalJSON returns a body without white space and needless escapes, and its field "tenant".
 func canonicalJSON(body []byte) (text, tenant string) {
 	var fields map[string]any

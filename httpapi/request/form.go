@@ -7,7 +7,7 @@ import (
 
 // MaxFormBytes bounds the form of a download. The server has read that much of any body before a handler runs, so a
 // caller without a token causes no more work here than elsewhere.
-const MaxFormBytes = 4096
+const MaxFormBytes = 8 << 10
 
 // readForm takes the fields "token" and "tenant" of an HTML form in place of Authorization and X-Tenant-ID.
 func (c *Call) readForm() error {

@@ -107,7 +107,7 @@ var layers = []layer{
 		dir: "cmd", may: []string{
 			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
 			"internal/metrics", "internal/traces", "internal/edge", "internal/links", "internal/recovery", "cmd",
-			"internal/keyring", "internal/identity", "internal/sealing", "internal/services",
+			"internal/keyring", "internal/identity", "internal/issuers", "internal/sealing", "internal/services",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
@@ -121,6 +121,7 @@ var layers = []layer{
 	{dir: "internal/services", may: []string{"cluster/model", "messages"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "internal/sealing", may: []string{"cluster", "messages", "internal/services"}, outside: protoOnly},
+	{dir: "internal/issuers", may: []string{"cluster", "messages", "httpapi/api"}},
 	{dir: "internal/identity", may: []string{"cluster", "messages"}, tests: []string{"store/kv"}},
 	{dir: "internal/version"},
 	{dir: "internal/keyring", may: []string{"cluster", "messages"}, outside: anyModule},

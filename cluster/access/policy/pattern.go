@@ -39,6 +39,9 @@ func compile(text string) pattern {
 	return p
 }
 
+// Matcher returns a function that reports whether a whole text matches a pattern with * and ?.
+func Matcher(text string) func(string) bool { return new(compile(text)).matches }
+
 func compileAll(texts []string) []pattern {
 	patterns := make([]pattern, len(texts))
 	for i, text := range texts {

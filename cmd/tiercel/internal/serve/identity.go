@@ -8,6 +8,7 @@ import (
 	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/localnode"
 	"tiercel/internal/identity"
+	"tiercel/internal/issuers"
 	"tiercel/internal/sealing"
 )
 
@@ -27,6 +28,11 @@ func (s *serving) openIdentity() {
 		cfg.File = s.secrets.tokens.Table
 	}
 	s.identity = identity.New(cfg)
+	s.issuers = issuers.New(s.secrets.base, s.identity)
+	s.identity.AddBearer(s.issuers.Identify)
+	if s.authenticates() {
+		s.secrets.watches.Go(s.issuers.Run)
+	}
 	s.publishLocal()
 	s.secrets.watches.Go(func() {
 		select {

@@ -143,6 +143,7 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	cfg.Access = clusterAccess{Directory: s.identity, Sealer: s.sealer}
 	if s.authenticates() {
 		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
+		cfg.Issuers = s.issuers
 	}
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()

@@ -29,6 +29,7 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/internal/edge"
 	"tiercel/internal/identity"
+	"tiercel/internal/issuers"
 	"tiercel/internal/sealing"
 	"tiercel/internal/services"
 	"tiercel/internal/version"
@@ -126,6 +127,7 @@ type serving struct {
 	node     *live.Node
 	client   *edge.Client
 	identity *identity.Directory
+	issuers *issuers.Verifier
 	services *services.Registry
 	sealer   *sealing.Sealer
 	licence  licence

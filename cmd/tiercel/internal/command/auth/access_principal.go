@@ -11,8 +11,8 @@ func principalCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "principal",
 		Short: "Set, list and delete principals",
-		Long: `A principal holds the rights that its tokens, keys and sessions share. Bucket policies and
-issuers refer to it by name.`,
+		Long: `A principal holds the rights that its tokens, keys and sessions share. Bucket policies
+refer to it by name.`,
 		Example: `  tiercel access principal set trainer --tenant acme --grant read:/datasets/
   tiercel access principal list`,
 	}, setPrincipalCommand(), listPrincipalsCommand(), deletePrincipalCommand())

@@ -1,0 +1,137 @@
+package access
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const (
+	maxIssuers       = 32
+	maxMappings      = 200 // their principals fit into one change
+	maxMappingClaims = 8
+	maxIssuerTexts   = 16 // audiences, and scopes
+	maxIssuerText    = 512
+)
+
+// checkIssuer returns invalid_argument unless the audiences, scopes and mappings are valid.
+func checkIssuer(issuer *messages.IssuerRow) error {
+	invalid := func(format string, args ...any) error {
+		return model.Errorf(model.CodeInvalidArgument, "check issuer", format, args...)
+	}
+	texts := slices.Concat([]string{issuer.Url}, issuer.Audiences, issuer.Scopes)
+	for _, m := range issuer.Mappings {
+		if len(m.Claims) == 0 || len(m.Claims) > maxMappingClaims {
+			return invalid("a mapping needs 1 to %d claims", maxMappingClaims)
+		}
+		for _, c := range m.Claims {
+			texts = append(texts, c.Claim, c.Pattern)
+		}
+	}
+	switch {
+	case len(issuer.Audiences) == 0:
+		return invalid("give an audience; without one, tokens for any other service would work here")
+	case len(issuer.Audiences) > maxIssuerTexts || len(issuer.Scopes) > maxIssuerTexts:
+		return invalid("an issuer has at most %d audiences, and as many scopes", maxIssuerTexts)
+	case issuer.ClientId != "" && !slices.Contains(issuer.Audiences, issuer.ClientId):
+		return invalid("add the client id to the audiences, because it is the audience of the client's ID tokens")
+	case len(issuer.Mappings) == 0 || len(issuer.Mappings) > maxMappings:
+		return invalid("an issuer needs 1 to %d mappings", maxMappings)
+	case slices.ContainsFunc(texts, func(text string) bool { return text == "" || len(text) > maxIssuerText }):
+		return invalid("the URL, and each audience, scope, claim and pattern must have 1 to %d bytes", maxIssuerText)
+	}
+	return nil
+}
+
+// SetIssuer plans to create or replace an issuer, which is the last row that the change puts. The caller needs all
+// rights in the cluster, so no mapping gives more than they have. A change that withdraws any trust gives the row a new
+// id, which ends the sessions of the old one.
+func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*messages.ChangeAccess, error) {
+	change, issuer := d.Change(), proto.CloneOf(issuer)
+	row := &messages.AccessRow{Name: name, CreatedBy: d.who.Name, Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
+	if err := d.control(change, row); err != nil {
+		return nil, err
+	}
+	if err := checkIssuer(issuer); err != nil {
+		return nil, err
+	}
+	if err := d.bindMappings(change, issuer.Mappings); err != nil {
+		return nil, err
+	}
+	change.Put = append(change.Put, row)
+	if d.outlivedBy(0) {
+		row.ExpiresUnixMs = d.who.Expires.UnixMilli()
+	}
+	old := d.table.Row(messages.AccessKind_ACCESS_ISSUER, "", name)
+	if old == nil {
+		if len(d.table.Rows(messages.AccessKind_ACCESS_ISSUER)) >= maxIssuers {
+			return nil, model.Errorf(model.CodeConflict, opDelegate,
+				"a cluster has at most %d issuers; delete one first", maxIssuers)
+		}
+		return change, nil
+	}
+	if d.outlivedBy(old.ExpiresUnixMs) {
+		if !d.trustsAllOf(old.GetIssuer(), issuer) {
+			return nil, model.Errorf(model.CodePermissionDenied, opDelegate,
+				"the issuer %q outlives your credential, so you can only remove mappings, audiences and keys", name)
+		}
+		row.ExpiresUnixMs = old.ExpiresUnixMs
+	}
+	if !old.Suspended && d.trustsAllOf(issuer, old.GetIssuer()) {
+		row.Id, row.Version = old.Id, old.Version
+	} else {
+		change.Require, change.Delete = append(change.Require, old), append(change.Delete, old)
+	}
+	return change, nil
+}
+
+// bindMappings sets the ids of the principals. Implicit ones become explicit, so that they outlive their last token.
+// The change need not require the others: a mapping to a deleted id matches nothing.
+func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*messages.ClaimMapping) error {
+	bound := map[uint64]bool{}
+	for _, m := range mappings {
+		row := d.table.Row(messages.AccessKind_ACCESS_PRINCIPAL, m.Tenant, m.Principal)
+		if row == nil {
+			return model.Errorf(model.CodeNotFound, opDelegate,
+				"%s has no principal %q; create it with 'tiercel access principal set'", Binding(m.Tenant), m.Principal)
+		}
+		if row.GetPrincipal().Implicit && !bound[row.Id] {
+			row = proto.CloneOf(row)
+			row.GetPrincipal().Implicit = false
+			change.Put = append(change.Put, row)
+		}
+		m.PrincipalId, bound[row.Id] = row.Id, true
+	}
+	return nil
+}
+
+// trustsAllOf reports whether a certainly gives each token all principals that b gives it.
+func (d *Delegator) trustsAllOf(a, b *messages.IssuerRow) bool {
+	sameMapping := func(ofA, ofB *messages.ClaimMapping) bool {
+		return d.table.ByID(ofB.PrincipalId) == nil || proto.Equal(ofA, ofB)
+	}
+	return a.Url == b.Url && a.CaPem == b.CaPem && hasAllKeys(a.Jwks, b.Jwks) &&
+		containsAll(a.Audiences, b.Audiences, func(x, y string) bool { return x == y }) &&
+		containsAll(a.Mappings, b.Mappings, sameMapping)
+}
+
+// hasAllKeys reports whether the JWKS a has each key of b, in the same spelling.
+func hasAllKeys(a, b string) bool {
+	var ofA, ofB struct{ Keys []json.RawMessage }
+	return a == b || json.Unmarshal([]byte(a), &ofA) == nil && json.Unmarshal([]byte(b), &ofB) == nil &&
+		containsAll(ofA.Keys, ofB.Keys, func(x, y json.RawMessage) bool { return bytes.Equal(x, y) })
+}
+
+func containsAll[T any](a, b []T, equal func(ofA, ofB T) bool) bool {
+	for _, wanted := range b {
+		if !slices.ContainsFunc(a, func(element T) bool { return equal(element, wanted) }) {
+			return false
+		}
+	}
+	return true
+}

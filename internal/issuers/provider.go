@@ -1,0 +1,239 @@
+package issuers
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
+
+	"tiercel/messages"
+)
+
+const (
+	refreshInterval = time.Minute
+	retryInterval   = 10 * time.Second
+	// minInterval is the pause after each fetch. It limits the rate of the fetches that forged tokens cause.
+	minInterval = 2 * time.Second
+	// keyLifetime is how long fetched keys work while the issuer is unreachable.
+	keyLifetime  = 12 * time.Hour
+	fetchTimeout = 10 * time.Second
+	// waitTimeout and maxWaiters limit the requests that wait for a fetch.
+	waitTimeout = 4 * time.Second
+	maxWaiters  = 256
+
+	maxDocumentBytes = 1 << 20
+	maxHeaderBytes   = 64 << 10
+	maxRedirects     = 3
+)
+
+// origin has the settings of an issuer on which its keys and endpoints depend.
+type origin struct {
+	url, caPEM, jwks string
+	discovers        bool
+}
+
+func originOf(issuer *messages.IssuerRow) origin {
+	return origin{issuer.Url, issuer.CaPem, issuer.Jwks, issuer.Jwks == "" || issuer.ClientId != ""}
+}
+
+// provider keeps the keys and endpoints of one origin current.
+type provider struct {
+	origin
+	client  *http.Client
+	stop    context.CancelFunc
+	wanted  chan struct{} // requests an early fetch
+	waiters atomic.Int32
+	state   atomic.Pointer[fetched]
+}
+
+// fetched is the state of a provider after a fetch. It never changes.
+type fetched struct {
+	endpoints   oidc.ProviderConfig
+	endpointsAt time.Time
+	keys        []jose.JSONWebKey
+	keysAt      time.Time // zero for a static JWKS
+
+	began    time.Time // zero before the first fetch
+	err      error
+	failures int           // consecutive
+	replaced chan struct{} // closed after the next fetch
+}
+
+// usableKeys returns nil once the keys are too old.
+func (f *fetched) usableKeys(now time.Time) []jose.JSONWebKey {
+	if !f.keysAt.IsZero() && now.Sub(f.keysAt) >= keyLifetime {
+		return nil
+	}
+	return f.keys
+}
+
+func newTransport(caPEM string) http.RoundTripper {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if caPEM != "" {
+		config.RootCAs = x509.NewCertPool()
+		config.RootCAs.AppendCertsFromPEM([]byte(caPEM))
+	}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: fetchTimeout,
+		MaxResponseHeaderBytes: maxHeaderBytes, DisableKeepAlives: true,
+	}
+}
+
+// startProvider returns a provider that fetches until ctx ends or it is stopped.
+func startProvider(ctx context.Context, o origin, transport http.RoundTripper) *provider {
+	p := &provider{origin: o, wanted: make(chan struct{}, 1)}
+	p.client = &http.Client{Transport: transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+		if len(via) > maxRedirects || !secureURL(r.URL.String(), o.url) {
+			return errors.New("too many redirects, or one without https")
+		}
+		return nil
+	}}
+	static, _, _ := parseKeys([]byte(o.jwks)) // empty, or accepted by Check
+	p.state.Store(&fetched{keys: static, replaced: make(chan struct{})})
+	ctx, p.stop = context.WithCancel(ctx)
+	if o.discovers {
+		go p.run(ctx)
+	}
+	return p
+}
+
+func (p *provider) run(ctx context.Context) {
+	wait := func(d time.Duration, wake <-chan struct{}) {
+		select {
+		case <-time.After(d):
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+	for ctx.Err() == nil {
+		last := p.state.Load()
+		next, interval := *last, refreshInterval
+		next.began, next.failures, next.replaced = time.Now(), 0, make(chan struct{})
+		if next.err = p.fetch(ctx, &next); next.err != nil {
+			next.failures, interval = last.failures+1, retryInterval
+		}
+		p.state.Store(&next)
+		close(last.replaced)
+		wait(minInterval, nil)
+		wait(interval-minInterval, p.wanted)
+	}
+}
+
+// next waits for the state after last. It returns nil if too many wait, or after a timeout. That counts from a moment,
+// so that any number of calls for one moment take no longer than one.
+func (p *provider) next(last *fetched, moment time.Time) *fetched {
+	defer p.waiters.Add(-1)
+	if p.waiters.Add(1) > maxWaiters {
+		return nil
+	}
+	select {
+	case <-last.replaced:
+		return p.state.Load()
+	case <-time.After(time.Until(moment.Add(waitTimeout))):
+		return nil
+	}
+}
+
+// awaitKey fetches the keys unless they have the key of a token that was presented at now. It returns errUnknownKey if
+// a later fetch lacks it too, and errUnreachable if that fetch fails.
+func (p *provider) awaitKey(token *token, now time.Time) error {
+	for state := p.state.Load(); state != nil; state = p.next(state, now) {
+		if _, err := verifySignature(token.signed, state.usableKeys(now)); !errors.Is(err, errUnknownKey) {
+			return nil
+		}
+		if p.jwks != "" || state.keysAt.After(now) {
+			return errUnknownKey
+		}
+		if state.began.After(now) {
+			break
+		}
+		select {
+		case p.wanted <- struct{}{}:
+		default:
+		}
+	}
+	return errUnreachable
+}
+
+var errUnreachable = errors.New("this node cannot fetch the keys of the token's issuer")
+
+// fetch updates f. If only the discovery fails, it still reads the keys from their last known URL.
+func (p *provider) fetch(ctx context.Context, f *fetched) (discoveryErr error) {
+	if f.began.Sub(f.endpointsAt) >= refreshInterval {
+		discoveryErr = p.discover(ctx, f)
+	}
+	if p.jwks != "" || f.endpoints.JWKSURL == "" {
+		return discoveryErr
+	}
+	body, err := p.get(ctx, f.endpoints.JWKSURL)
+	if err != nil {
+		return err
+	}
+	keys, _, err := parseKeys(body)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.endpoints.JWKSURL, err)
+	}
+	f.keys, f.keysAt = keys, f.began // an empty set withdraws all keys
+	if len(keys) == 0 {
+		return errNoKeys
+	}
+	return discoveryErr
+}
+
+func (p *provider) discover(ctx context.Context, f *fetched) error {
+	body, err := p.get(ctx, strings.TrimSuffix(p.url, "/")+"/.well-known/openid-configuration")
+	if err != nil {
+		return err
+	}
+	var found oidc.ProviderConfig
+	if json.Unmarshal(body, &found) != nil || !secureURL(found.JWKSURL, p.url) {
+		return errors.New("its discovery document is not valid, or has no jwks_uri with https")
+	}
+	if found.IssuerURL != p.url {
+		return fmt.Errorf("its discovery document has the issuer %.200q; the URL must be equal to it", found.IssuerURL)
+	}
+	for _, endpoint := range []*string{&found.AuthURL, &found.TokenURL} {
+		if !secureURL(*endpoint, p.url) { // not an error: EKS has a URN here
+			*endpoint = ""
+		}
+	}
+	f.endpoints, f.endpointsAt = found, f.began
+	return nil
+}
+
+func (p *provider) get(ctx context.Context, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Cache-Control", "no-cache")
+	response, err := p.client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return nil, fmt.Errorf("%s requires authentication; give the keys with --jwks", url)
+	default:
+		return nil, fmt.Errorf("%s responds with status %d", url, response.StatusCode)
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxDocumentBytes+1))
+	if len(body) > maxDocumentBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes", url, maxDocumentBytes)
+	}
+	return body, err
+}

@@ -1,0 +1,66 @@
+package issuers
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
+
+	"tiercel/cluster/access"
+	"tiercel/messages"
+)
+
+// token is a JWT that has not been verified.
+type token struct {
+	text      string
+	hash      access.Hash
+	signed    *jose.JSONWebSignature
+	issuerURL string
+}
+
+func parseToken(text string, hash access.Hash) (*token, error) {
+	var claims struct{ Iss string }
+	signed, err := jose.ParseSignedCompact(text, algorithms)
+	if err != nil || json.Unmarshal(signed.UnsafePayloadWithoutVerification(), &claims) != nil {
+		return nil, rejected("the token is not a JWT that is signed with RSA, ECDSA or Ed25519")
+	}
+	return &token{text, hash, signed, claims.Iss}, nil
+}
+
+// verify checks the signature and the standard claims, and finds the matching mappings.
+func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time.Time) (*access.VerifiedJWT, error) {
+	payload, err := verifySignature(t.signed, keys)
+	if err != nil {
+		return nil, rejected("%w", err)
+	}
+	issuer := row.GetIssuer()
+	id, err := oidc.NewVerifier(issuer.Url, payload, &oidc.Config{
+		SupportedSigningAlgs: []string{t.signed.Signatures[0].Header.Algorithm}, // checked by parseToken
+		SkipClientIDCheck:    true,                                              // it supports only one audience
+		Now:                  func() time.Time { return now },
+	}).Verify(context.Background(), t.text)
+	switch expired, isExpired := errors.AsType[*oidc.TokenExpiredError](err); {
+	case isExpired && expired.Expiry.IsZero():
+		return nil, rejected("the token has no claim exp; use one that expires")
+	case isExpired:
+		return nil, access.JWTExpired(expired.Expiry)
+	case err != nil:
+		return nil, rejected("the token is not valid: %.200s", err)
+	case !slices.ContainsFunc(id.Audience, func(a string) bool { return slices.Contains(issuer.Audiences, a) }):
+		return nil, rejected("the token is for another service; get one with the audience %q", issuer.Audiences[0])
+	}
+	var claims access.Claims
+	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder.UseNumber()
+	if decoder.Decode(&claims) != nil || claims.Subject() == "" {
+		return nil, rejected("the token's claim sub is missing or too long")
+	}
+	return &access.VerifiedJWT{
+		Issuer: row, Subject: claims.Subject(), Expires: id.Expiry.UTC(), Mappings: claims.Matching(issuer.Mappings),
+	}, nil
+}
