@@ -90,6 +90,13 @@ var allowed = map[string]string{
 
 	"POST /api/v1/storage/cluster/sealing-key": "A",
 
+	"POST /api/v1/storage/cluster/join-tokens":          "A",
+	"GET /api/v1/storage/cluster/join-tokens":           "A",
+	"DELETE /api/v1/storage/cluster/join-tokens/{name}": "A",
+	"GET /api/v1/storage/cluster/authorities":           "A",
+	"POST /api/v1/storage/cluster/authorities":          "A",
+	"DELETE /api/v1/storage/cluster/authorities":        "A",
+
 	"POST /api/v1/storage/quotas": "A", "POST /api/v1/storage/quotas/verify": "A",
 
 	"GET /api/v1/storage/tokens": "aA", "POST /api/v1/storage/tokens": "aA",

@@ -31,6 +31,8 @@ var (
 		api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{}, api.KeyAccount{}, api.RewriteStep{},
 		api.SealingRotation{},
+		api.JoinTokenRequest{}, api.JoinToken{}, api.JoinTokenList{}, api.Authorities{}, api.Authority{},
+		api.NodeCertificate{}, api.AuthorityChange{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{}, api.Decision{},
 		api.Actors{}, api.Actor{}, api.NodeList{}, api.Node{}, api.Locations{}, api.Location{},
 		api.AuditPage{}, api.AuditRecord{}, api.AuditRules{},

@@ -223,3 +223,44 @@ func worthWaiting(err error) bool {
 	var f *failure
 	return errors.As(err, &f) && (f.again || f.elsewhere)
 }
+
+// CreateJoinToken creates a token with which nodes join a secure cluster. Its secret cannot be read again.
+func (c *Client) CreateJoinToken(ctx context.Context, r api.JoinTokenRequest) (api.JoinToken, error) {
+	return doJSON[api.JoinToken](ctx, c, order{
+		op: "create join token", method: http.MethodPost, path: "/cluster/join-tokens", body: r,
+	})
+}
+
+// JoinTokens returns all join tokens.
+func (c *Client) JoinTokens(ctx context.Context) (api.JoinTokenList, error) {
+	return get[api.JoinTokenList](ctx, c, "list join tokens", "/cluster/join-tokens", nil)
+}
+
+// RevokeJoinToken revokes a join token. Nodes that have used it stay.
+func (c *Client) RevokeJoinToken(ctx context.Context, name string) error {
+	return c.do(ctx,
+		order{op: "revoke join token", method: http.MethodDelete, path: below("/cluster/join-tokens", name)})
+}
+
+// Authorities returns the certificate authorities of a secure cluster, and the certificates of its nodes.
+func (c *Client) Authorities(ctx context.Context) (api.Authorities, error) {
+	return get[api.Authorities](ctx, c, "show authorities", "/cluster/authorities", nil)
+}
+
+// RotateAuthority creates an authority, which signs from now on. With force it does not need the old key.
+func (c *Client) RotateAuthority(ctx context.Context, force bool) (api.AuthorityChange, error) {
+	return c.changeAuthorities(ctx, order{op: "rotate the CA", method: http.MethodPost}, force)
+}
+
+// WithdrawAuthorities deletes all authorities but the signer. Without force it returns conflict if a node needs one.
+func (c *Client) WithdrawAuthorities(ctx context.Context, force bool) (api.AuthorityChange, error) {
+	return c.changeAuthorities(ctx, order{op: "withdraw CAs", method: http.MethodDelete, repeatable: true}, force)
+}
+
+func (c *Client) changeAuthorities(ctx context.Context, o order, force bool) (api.AuthorityChange, error) {
+	o.path, o.longer = "/cluster/authorities", time.Minute
+	if force {
+		o.query = url.Values{"force": {"true"}}
+	}
+	return doJSON[api.AuthorityChange](ctx, c, o)
+}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"io"
@@ -20,8 +21,9 @@ const (
 )
 
 const (
-	joinPrefix   = SecretPrefix + "join_"
-	rejoinPrefix = SecretPrefix + "rejoin_"
+	maxJoinTokens = 1000
+	joinPrefix    = SecretPrefix + "join_"
+	rejoinPrefix  = SecretPrefix + "rejoin_"
 )
 
 // JoinToken lets a node get its first certificate.
@@ -104,5 +106,25 @@ func (t JoinToken) Admits(node model.NodeID, worker *messages.WorkerRow, running
 	default:
 		return nil
 	}
-	return model.Errorf(model.CodePermissionDenied, "join", "the node %s %s", node, reason)
+	return model.Errorf(model.CodePermissionDenied, "", "the node %s %s", node, reason)
+}
+
+// CreateJoinToken plans a new join token. A lifetime of 0 means JoinTokenLifetime, or that of the caller's credential
+// if it ends earlier.
+func (d *Delegator) CreateJoinToken(
+	t JoinToken, name string, now time.Time, lifetime time.Duration,
+) (*messages.ChangeAccess, error) {
+	expires, err := d.Expiry(now.Add(cmp.Or(lifetime, JoinTokenLifetime)))
+	if err != nil && lifetime == 0 {
+		expires, err = d.Expiry(time.Time{})
+	}
+	row, change := t.Row(name, expires), d.Change()
+	if err := cmp.Or(d.Covers(&model.Principal{Name: name, Role: model.RoleAdmin}), err); err != nil {
+		return nil, err
+	}
+	if len(d.table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN)) >= maxJoinTokens {
+		return nil, model.Errorf(model.CodeConflict, opDelegate, "there are %d join tokens; revoke some", maxJoinTokens)
+	}
+	row.CreatedBy, change.Put = d.who.Name, append(change.Put, row)
+	return change, nil
 }

@@ -41,3 +41,55 @@ type InitResult struct {
 	// NotJoined has the addresses of the nodes that had not joined the cluster when the answer was due.
 	NotJoined []string `json:"not_joined,omitempty"`
 }
+
+// JoinTokenRequest asks for a join token.
+type JoinTokenRequest struct {
+	Name             string `json:"name,omitempty"`               // empty: a random one
+	ExpiresInSeconds int64  `json:"expires_in_seconds,omitempty"` // 0: a day
+	Rejoin           bool   `json:"rejoin,omitempty"`             // also for members that are not running
+}
+
+// JoinToken lets nodes join a secure cluster. Only the response to its creation has Token and Command.
+type JoinToken struct {
+	Name      string     `json:"name"`
+	Rejoin    bool       `json:"rejoin"`
+	State     string     `json:"state"` // active, expired or suspended
+	ExpiresAt *Timestamp `json:"expires_at"`
+	CreatedBy string     `json:"created_by"`
+	Token     string     `json:"token,omitempty"`
+	Command   string     `json:"command,omitempty"`
+}
+
+// JoinTokenList has all join tokens.
+type JoinTokenList struct {
+	JoinTokens []JoinToken `json:"join_tokens"`
+}
+
+// Authorities has the managed certificate authorities, newest first, and the certificates of the nodes.
+type Authorities struct {
+	Authorities []Authority       `json:"authorities"`
+	Nodes       []NodeCertificate `json:"nodes"`
+}
+
+// Authority is a certificate authority that the nodes trust.
+type Authority struct {
+	Name      string     `json:"name"`
+	Signs     bool       `json:"signs"`
+	SHA256    string     `json:"sha256"` // of its public key
+	ExpiresAt *Timestamp `json:"expires_at"`
+	PEM       string     `json:"pem"`
+}
+
+// NodeCertificate describes the certificate of a node.
+type NodeCertificate struct {
+	Node      string     `json:"node"`
+	Address   string     `json:"address"`
+	Authority string     `json:"authority,omitempty"` // empty if the node has not responded
+	ExpiresAt *Timestamp `json:"expires_at"`
+}
+
+// AuthorityChange is the result of a rotation or a withdrawal.
+type AuthorityChange struct {
+	Signer    string `json:"signer"`
+	Withdrawn int    `json:"withdrawn"`
+}

@@ -39,6 +39,8 @@ type Config struct {
 	Access Access
 	// Issuers describes the trusted OpenID Connect providers. It is nil without authentication.
 	Issuers Issuers
+	// Authority is nil unless the cluster manages its certificates.
+	Authority Authority
 	// Policies has the bucket policies, which can also deny requests of this interface. nil: there are none.
 	Policies Policies
 	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.

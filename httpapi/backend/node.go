@@ -62,3 +62,18 @@ type Node interface {
 	// RotateSealingKey replaces the sealing key, and reseals the secrets of all rows.
 	RotateSealingKey(ctx context.Context) (api.SealingRotation, error)
 }
+
+// Authority is the certificate authority that a secure cluster manages.
+type Authority interface {
+	// Pin returns the hash of the key that signs.
+	Pin(table *access.Table) (access.Hash, error)
+	// Command returns the command line that joins with a token.
+	Command(token string) string
+	// Describe asks all nodes for their certificates.
+	Describe(ctx context.Context, table *access.Table) (api.Authorities, error)
+	// PlanRotation adds a new signer to change. With force it does not need the old key.
+	PlanRotation(ctx context.Context, table *access.Table, change *messages.ChangeAccess, force bool) error
+	// PlanWithdrawal adds the deletion of all other authorities to change, once no node needs them. With force, a
+	// majority of the voters is enough.
+	PlanWithdrawal(ctx context.Context, table *access.Table, change *messages.ChangeAccess, force bool) error
+}

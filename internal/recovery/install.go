@@ -92,6 +92,11 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	if err != nil {
 		return err
 	}
+	if b.cat.HasAuthority() {
+		if err := dir.MarkSecure(); err != nil {
+			return err
+		}
+	}
 	index, term := b.cat.Applied(), b.term+1
 	if err := writeSnapshot(dir.FS, b, raftID, term); err != nil {
 		return err

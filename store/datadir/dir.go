@@ -22,6 +22,14 @@ const (
 	dirLostFound = "lost+found"
 )
 
+// SecureFile marks the directory of a node whose certificates the cluster manages. Such a node starts only with TLS.
+const SecureFile = "SECURE"
+
+// MarkSecure creates SecureFile.
+func (d *Dir) MarkSecure() error {
+	return files.Unavailable(files.Replace(d.FS, SecureFile, nil), "secure data directory", "SECURE cannot be written")
+}
+
 // Dir is an opened data directory. It is locked, has a known version and its layout, and this start is counted in
 // node.yaml.
 type Dir struct {

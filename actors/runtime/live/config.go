@@ -66,6 +66,8 @@ type Config struct {
 	TLS func() *tls.Config
 	// NodeOf returns the only node that may use a certificate, or "" for any. It may be nil.
 	NodeOf func(*x509.Certificate) model.NodeID
+	// Joins serves the nodes that have no certificate yet. It may be nil.
+	Joins Joins
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
 	Insecure bool
@@ -82,6 +84,14 @@ type Config struct {
 	// OnHalt is called once with the reason of a Halt, and should end the process. If nil, the process exits with
 	// status 1.
 	OnHalt func(reason error)
+}
+
+// Joins is the only service of the RPC port that needs no client certificate.
+type Joins interface {
+	// JoinTLS returns the configuration for a client that asks to join, and nil for all others.
+	JoinTLS(*tls.ClientHelloInfo) *tls.Config
+	// ServeJoin serves such a client within the limits of a handshake. The connection is closed afterwards.
+	ServeJoin(net.Conn)
 }
 
 // check validates the config and fills in defaults.

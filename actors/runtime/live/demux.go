@@ -33,13 +33,16 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	if s.node.config.WrapAccepted != nil {
 		conn = s.node.config.WrapAccepted(raw)
 	}
-	peeked := peek(conn)
+	limited := s.node.unverified.add(conn)
+	peeked := peek(limited)
 	// A node always sends at least four bytes first, with or without TLS.
 	if begin, err := peeked.r.Peek(4); err == nil && strayMethods[string(begin)] {
 		s.answer(raw)
+		s.node.unverified.release(limited)
 		return nil, nil, errStray
 	}
 	secured, info, err := s.TransportCredentials.ServerHandshake(peeked)
+	s.node.unverified.release(limited)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -27,7 +27,12 @@ func (n *Node) tlsMismatch(address string, cause error) error {
 	case !secure && has("error reading server preface") && has("EOF", "connection reset by peer"):
 		return model.Errorf(model.CodeUnauthenticated, op,
 			"%s closed the connection immediately. If its cluster uses TLS, this node must, too: "+
-				"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca", address)
+				"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca, or a "+
+				"--join-token if the cluster runs with --secure", address)
+	case n.config.Joins != nil && has("tls: ", "x509: "):
+		return model.Errorf(model.CodeUnauthenticated, op,
+			"%s and this node do not trust each other: %s. Check their clocks. A member without a certificate of a "+
+				"current CA needs 'tiercel access join-token create --rejoin'", address, lastOf(text))
 	case secure && has("first record does not look like a TLS handshake"):
 		return model.Errorf(model.CodeUnauthenticated, op,
 			"%s speaks without TLS, and this node only with it. Start that one with --tls-cert, "+

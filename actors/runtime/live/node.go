@@ -45,6 +45,7 @@ type Node struct {
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 	watches    watches
 	bulks      bulks
+	unverified unverified
 	excluded   sync.Map    // its keys are the model.NodeID of removed nodes
 	excludes   atomic.Bool // excluded is not empty
 	silent     atomic.Bool // nothing is sent any more

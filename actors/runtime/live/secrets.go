@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -22,7 +23,8 @@ var _ credentials.TransportCredentials = currentTLS{}
 func (c currentTLS) ClientHandshake(
 	ctx context.Context, authority string, raw net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := credentials.NewTLS(c.now().Clone()).ClientHandshake(ctx, authority, raw)
+	config := c.now().Clone()
+	conn, info, err := credentials.NewTLS(config).ClientHandshake(ctx, cmp.Or(config.ServerName, authority), raw)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,14 +35,25 @@ func (c currentTLS) ClientHandshake(
 	return c.node.rechecked(raw, conn, info), info, nil
 }
 
-// ServerHandshake implements credentials.TransportCredentials. It always requires a verified client certificate,
+// ServerHandshake implements credentials.TransportCredentials. It returns only peers with a verified certificate,
 // whatever the config says. A removed node passes, so that its stream can tell it why it is rejected.
 func (c currentTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	config := c.now().Clone()
 	config.ClientAuth = tls.RequireAndVerifyClientCert
+	var joining *tls.Config
+	if joins := c.node.config.Joins; joins != nil {
+		config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			joining = joins.JoinTLS(hello)
+			return joining, nil
+		}
+	}
 	conn, info, err := credentials.NewTLS(config).ServerHandshake(raw)
 	if err != nil {
 		return nil, nil, err
+	}
+	if joining != nil {
+		c.node.config.Joins.ServeJoin(conn)
+		return nil, nil, errStray
 	}
 	return c.node.rechecked(raw, conn, info), info, nil
 }

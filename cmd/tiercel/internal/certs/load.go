@@ -47,6 +47,7 @@ type loaded struct {
 // Live holds the last valid certificates. It is safe for concurrent use.
 type Live struct {
 	files   Files
+	managed bool // see NewManaged
 	now     func() time.Time
 	current atomic.Pointer[loaded]
 	problem atomic.Pointer[string]
@@ -146,11 +147,7 @@ func readAuthorities(path string) (*x509.CertPool, []*x509.Certificate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	pool := x509.NewCertPool()
-	for _, c := range all {
-		pool.AddCert(c)
-	}
-	return pool, all, nil
+	return Pool(all...), all, nil
 }
 
 // check verifies the certificate as other nodes would.
@@ -288,14 +285,19 @@ func (l *Live) HTTP() *tls.Config {
 // Nodes returns a function that gives the current TLS configuration for both ends of a connection between nodes. It
 // returns nil if l is nil or has no CA. All peers are Tiercel nodes, so it requires TLS 1.3.
 func (l *Live) Nodes() func() *tls.Config {
-	if l == nil || l.files.CA == "" {
+	if l == nil || l.files.CA == "" && !l.managed {
 		return nil
+	}
+	serverName := ""
+	if l.managed { // any member can sign any name, so a host name would prove nothing
+		serverName = NodeName
 	}
 	return func() *tls.Config {
 		now := l.current.Load()
 		return &tls.Config{
 			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{now.cert}, RootCAs: now.roots,
 			ClientCAs: now.roots, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: l.verifyNode,
+			ServerName: serverName,
 		}
 	}
 }

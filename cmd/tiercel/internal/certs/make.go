@@ -49,7 +49,7 @@ func PairOf(dir, name string) Pair {
 
 // InitCA makes an authority in dir; conflict when there is one.
 func InitCA(dir string, now time.Time) (Pair, error) {
-	key, err := newKey()
+	key, err := NewKey()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -94,7 +94,7 @@ func Issue(r Request, now time.Time) (Pair, error) {
 	if template.NotAfter.After(ca.NotAfter) {
 		template.NotAfter = ca.NotAfter // it cannot outlive its authority
 	}
-	key, err := newKey()
+	key, err := NewKey()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -153,7 +153,8 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 var hostName = regexp.MustCompile(
 	`^(\*\.)?([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.)*[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
 
-func newKey() (*ecdsa.PrivateKey, error) {
+// NewKey draws the key of a certificate.
+func NewKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, model.Errorf(model.CodeInternal, "make a certificate", "no key can be made: %w", err)

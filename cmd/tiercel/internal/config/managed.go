@@ -12,10 +12,8 @@ import (
 	"time"
 
 	"tiercel/cluster/access"
+	"tiercel/store/datadir"
 )
-
-// SecureFile marks the data directory of a managed node.
-const SecureFile = "SECURE"
 
 // Limits of managed certificates.
 const (
@@ -66,7 +64,7 @@ func (s *Server) CertificateNames(hostname string) []string {
 
 // applyManaged finds out whether the node is managed. If so, it replaces the defaults of the addresses.
 func applyManaged(s *Server, layers []layer) {
-	_, err := os.Lstat(filepath.Join(s.DataDir, SecureFile))
+	_, err := os.Lstat(filepath.Join(s.DataDir, datadir.SecureFile))
 	s.marked = err == nil
 	if !s.Managed() {
 		return

@@ -47,7 +47,7 @@ type Server struct {
 	Audit        Audit
 	Access
 
-	marked    bool // DataDir has SecureFile
+	marked    bool // DataDir has datadir.SecureFile
 	s3Default bool // S3 is the default of a managed node
 }
 

@@ -32,6 +32,7 @@ type contract struct {
 	via       http.RoundTripper
 	token     func(*operation) string // of who sends an operation's example; nil: of who prepares it
 	open      bool                    // the cluster has no authentication
+	managed   bool                    // it runs with --secure
 	leaving   string                  // the worker that is removed in the end
 	peer      string                  // URL of the cluster at the other end of the link
 }
@@ -120,6 +121,11 @@ var needAuthentication = []string{
 	"createToken", "revokeToken", "createKey", "revokeKey", "setPrincipal", "deletePrincipal", "resumeAccess",
 }
 
+// needManaged are the operations that a node without --secure rejects with 409.
+var needManaged = []string{
+	"createJoinToken", "listJoinTokens", "revokeJoinToken", "showAuthorities", "rotateAuthority", "withdrawAuthorities",
+}
+
 // again lists the transient error statuses of each operation, other than 503 and 429.
 var again = map[string]int{
 	"promote":      http.StatusConflict, // a follower is a few entries behind now and then
@@ -187,6 +193,9 @@ func (w *contract) try(o *operation, everything bool) {
 	want, isRefused := refused[o.OperationID]
 	if w.open && slices.Contains(needAuthentication, o.OperationID) {
 		want, isRefused = http.StatusConflict, true
+	}
+	if slices.Contains(needManaged, o.OperationID) {
+		want, isRefused = http.StatusConflict, !w.managed
 	}
 	if isRefused {
 		assert.Equal(w.t, want, resp.StatusCode, "%s", body)

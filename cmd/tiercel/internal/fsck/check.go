@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/authority"
 	"tiercel/internal/sealing"
 	"tiercel/messages"
 	"tiercel/store/datadir"
@@ -63,6 +64,9 @@ func Check(ctx context.Context, dir string, o Options) (*Report, error) {
 	report, err := checkFS(ctx, below, o)
 	if damage := sealing.CheckFile(dir); damage != nil && err == nil {
 		report.add(Problem{Kind: KindKey, Message: sealing.FileName + ": " + damage.Error()})
+	}
+	if damage := authority.CheckFile(dir); damage != nil && err == nil {
+		report.add(Problem{Kind: KindKey, Message: damage.Error()})
 	}
 	return report, err
 }

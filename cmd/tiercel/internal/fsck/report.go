@@ -23,7 +23,7 @@ const (
 	KindRecord   Kind = "record"   // damage in a volume outside of any file
 	KindFile     Kind = "file"     // a file's content cannot be read with the right checksum
 	KindLost     Kind = "lost"     // a file's content is known to be gone
-	KindKey      Kind = "key"      // the file of the sealing keys is damaged or unprotected
+	KindKey      Kind = "key"      // a file with sealing keys or TLS keys is damaged or unprotected
 )
 
 var kinds = [...]Kind{KindSnapshot, KindLog, KindCatalog, KindVolume, KindRecord, KindFile, KindLost, KindKey}

@@ -19,7 +19,7 @@ type clusterAccess struct {
 }
 
 // authenticates reports whether clients need credentials.
-func (s *serving) authenticates() bool { return s.secrets.tokens != nil }
+func (s *serving) authenticates() bool { return s.secrets.tokens != nil || s.cfg.Managed() }
 
 // openIdentity starts to follow the cluster's access table.
 func (s *serving) openIdentity() {
@@ -65,13 +65,17 @@ func (s *serving) tokenFile() uint64 {
 // example on a full disk.
 func (s *serving) publishLocal() {
 	err := localnode.Remove(s.cfg.DataDir)
-	if files := certFiles(s.cfg); s.authenticates() && files.CA != "" {
+	files := certFiles(s.cfg)
+	if s.cfg.Managed() {
+		files.CA = s.cfg.ManagedCA()
+	}
+	if s.authenticates() && files.CA != "" {
 		url := s.httpURL(s.node.Address())
 		local := &localnode.Node{Server: url, Advertised: url, CA: files.CA}
 		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.
 		names, _ := certs.Names(files.Cert)
 		for _, host := range []string{"localhost", "127.0.0.1"} {
-			if slices.Contains(names, host) {
+			if s.cfg.Managed() || slices.Contains(names, host) {
 				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/audit"
+	"tiercel/cmd/tiercel/internal/authority"
 	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/cmd/tiercel/internal/peer"
@@ -26,11 +27,12 @@ const reloadInterval = 2 * time.Second
 
 // secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
 type secrets struct {
-	tokens *tokens.Live // nil: anybody may do anything
-	certs  *certs.Live  // nil: plain TCP
-	audit  *audit.Log
-	peers  *peer.Dialer
-	keys   *keyring.Live
+	tokens  *tokens.Live    // nil: anybody may do anything
+	certs   *certs.Live     // nil: plain TCP
+	managed *authority.Node // nil: certs come from files
+	audit   *audit.Log
+	peers   *peer.Dialer
+	keys    *keyring.Live
 
 	base    context.Context // of the watches; ended by stop
 	stop    context.CancelFunc
@@ -147,6 +149,10 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	}
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
+	}
+	if s.secrets.managed != nil {
+		cfg.Authority = s.secrets.managed
+		cfg.TokensReady = func() error { return errors.Join(s.secrets.managed.Ready(), s.identity.Ready()) }
 	}
 	cfg.Hosts = s.cfg.Hosts()
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings

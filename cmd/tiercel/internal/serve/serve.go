@@ -65,21 +65,23 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 			err = errors.Join(err, s.close())
 		}
 	}()
+	defer s.notifySystemd(ctx)() // a node may wait in open for its first certificate
 	if err := s.open(ctx); err != nil {
 		return err
 	}
 	failed := make(chan error, 1)
+	ready := s.runManaged(failed)
 	go func() { failed <- s.http.Serve(s.listener) }()
 	if s.s3 != nil {
 		go func() { failed <- s.serveS3() }()
 	}
 	s.secrets.watches.Go(s.excludeRemoved)
-	defer s.notifySystemd(ctx)()
 	select {
-	case <-s.ready:
+	case <-ready:
 		s.awaitIdentity(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
+		s.printJoinCommand(stdout)
 		s.printAudit(stdout)
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
@@ -187,16 +189,25 @@ func (s *serving) open(ctx context.Context) error {
 		s.log.Warn("access control of this node", "reason", w.Text)
 	}
 	close(s.secretsRead)
-	id := s.data.Dir.Identity()
-	if err := s.openTraces(id.NodeID); err != nil {
+	if err := s.openTraces(s.data.Dir.Identity().NodeID); err != nil {
 		return err
 	}
+	return s.startNode(ctx)
+}
+
+// startNode starts the network, the actors and what depends on them.
+func (s *serving) startNode(ctx context.Context) error {
+	joins, err := s.openManaged(ctx)
+	if err != nil {
+		return err
+	}
+	id := s.data.Dir.Identity()
 	s.registry = prometheus.NewRegistry()
 	s.node, err = live.New(live.Config{
 		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC,
 		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) { s.halted <- reason },
-		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf,
+		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf, Joins: joins,
 	})
 	if err != nil {
 		return err

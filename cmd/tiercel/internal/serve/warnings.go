@@ -26,7 +26,9 @@ func (s *serving) fileWarnings() []*messages.Warning {
 	if t := s.secrets.tokens; t != nil {
 		out = append(out, warning.ReloadFailed.Each(t.Warnings()...)...)
 	}
-	if c := s.secrets.certs; c != nil {
+	if m := s.secrets.managed; m != nil {
+		out = append(out, m.Warnings()...)
+	} else if c := s.secrets.certs; c != nil {
 		out = append(out, c.Warnings()...)
 	}
 	if s.indexes.DiskFull() {

@@ -16,6 +16,6 @@ and 'tiercel key' edit a node's token file instead.`,
 	})
 	cmd.AddCommand(clusterTokens.command(), clusterKeys.command(), principalCommand(), resumeAccessCommand())
 	cmd.AddCommand(issuerCommand())
-	cmd.AddCommand(rotateSealingCommand())
+	cmd.AddCommand(joinTokenCommand(), authorityCommand(), rotateSealingCommand())
 	return cmd
 }

@@ -1,0 +1,128 @@
+package authority
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"regexp"
+	"slices"
+	"time"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+const (
+	// joinLifetime is that of a first certificate. A node replaces it as soon as it is a member.
+	joinLifetime = 24 * time.Hour
+	admitTimeout = 8 * time.Second
+)
+
+var nodeID = regexp.MustCompile(`^n-[0-9a-f]{16}$`)
+
+// JoinTLS implements live.Joins. The chain includes the roots, among which the client finds the pinned one.
+func (n *Node) JoinTLS(hello *tls.ClientHelloInfo) *tls.Config {
+	if !slices.Contains(hello.SupportedProtos, protocol) {
+		return nil
+	}
+	cert := n.Certs.Nodes()().Certificates[0]
+	cert.Certificate = slices.Concat(cert.Certificate, n.state.Load().Roots)
+	if !n.serving.Load() {
+		return &tls.Config{MinVersion: tls.VersionTLS13} // the handshake fails, and the client tries again
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, NextProtos: []string{protocol},
+		SessionTicketsDisabled: true,
+	}
+}
+
+// ServeJoin implements live.Joins.
+func (n *Node) ServeJoin(conn net.Conn) {
+	var r request
+	if json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&r) != nil || !nodeID.MatchString(string(r.Node)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
+	defer cancel()
+	record := api.AuditRecord{At: time.Now().UTC(), Route: "join", Subject: string(r.Node), Outcome: "done"}
+	record.Remote, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
+	answer, err := n.admit(ctx, r, &record)
+	switch code := model.CodeOf(err); {
+	case err == nil:
+		n.cfg.Records.Write(record)
+	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInvalidArgument:
+		record.Outcome, record.Detail = string(code), err.Error()
+		n.cfg.Records.Refuse(record)
+		answer = response{Error: err.Error(), Final: true}
+	default:
+		answer = response{Error: err.Error()}
+	}
+	_ = json.NewEncoder(conn).Encode(answer) // the client tries again
+}
+
+// admit signs a first certificate. The client chooses no name in it.
+func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (none response, err error) {
+	token, err := access.ParseJoinToken(r.Token)
+	if err != nil {
+		return none, err
+	}
+	table, err := n.cluster.Rows.TableSince(time.Now())
+	if err != nil {
+		return none, err
+	}
+	row, err := checkToken(table, token)
+	if err != nil {
+		return none, fmt.Errorf("%w. 'tiercel access join-token create' prints a new join command", err)
+	}
+	record.Name, record.Source, record.Operator = row.Name, "join_token", true
+	if err := n.checkNode(ctx, token, r); err != nil {
+		return none, err
+	}
+	key, err := x509.ParsePKIXPublicKey(r.PublicKey)
+	if err != nil {
+		return none, model.Errorf(model.CodeInvalidArgument, "", "the public key is malformed")
+	}
+	rows := authoritiesOf(table)
+	a, err := openAuthority(signerOf(rows), n.cluster.Sealer.Unseal)
+	if err != nil {
+		return none, err
+	}
+	leaf, err := a.SignNode(r.Node, key, nil, time.Now(), joinLifetime)
+	return response{Chain: append([][]byte{leaf}, crossSigned(rows)...), Roots: rootsOf(rows)}, err
+}
+
+// checkToken returns the row of a usable token whose authority is not withdrawn.
+func checkToken(table *access.Table, token access.JoinToken) (*messages.AccessRow, error) {
+	row, err := table.JoinToken(token, time.Now())
+	pinned := func(a *messages.AccessRow) bool { return pinOf(certificateOf(a)) == token.Pin }
+	if err == nil && !slices.ContainsFunc(authoritiesOf(table), pinned) {
+		err = model.Errorf(model.CodeUnauthenticated, "", "the authority of the join token was withdrawn")
+	}
+	return row, err
+}
+
+func (n *Node) checkNode(ctx context.Context, token access.JoinToken, r request) error {
+	status, err := n.status(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Cluster != "" && string(r.Cluster) != status.Cluster.GetClusterId() {
+		return model.Errorf(model.CodePermissionDenied, "",
+			"its data directory belongs to another cluster; use an empty one")
+	}
+	var worker *messages.WorkerRow
+	if i := slices.Index(status.WorkerNodes, string(r.Node)); i >= 0 {
+		worker = status.Workers[i]
+	}
+	running := worker != nil && token.Rejoin && n.certificateAt(ctx, string(r.Node)) != nil
+	if err := ctx.Err(); err != nil {
+		return err // the node had no time to respond
+	}
+	return token.Admits(r.Node, worker, running)
+}
