@@ -3,9 +3,11 @@ package issuers
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -24,6 +26,13 @@ type token struct {
 }
 
 func parseToken(text string, hash access.Hash) (*token, error) {
+	// go-jose would validate a private key in the header, at a cost that the sender chooses.
+	var header struct{ JWK json.RawMessage }
+	encoded, _, _ := strings.Cut(text, ".")
+	plain, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil || json.Unmarshal(plain, &header) != nil || header.JWK != nil {
+		return nil, rejected("the token is not a JWT, or has an embedded key")
+	}
 	var claims struct{ Iss string }
 	signed, err := jose.ParseSignedCompact(text, algorithms)
 	if err != nil || json.Unmarshal(signed.UnsafePayloadWithoutVerification(), &claims) != nil {

@@ -42,6 +42,7 @@ LONGEST_PAUSE = 5.0
 HASTY_RESENDS = 2  # how often a call sends a large body again without a pause
 # Errors that may be those of one peer. Each node has its own token file and certificate.
 REFUSALS = frozenset({"unauthenticated", "permission_denied", "internal"})
+MAX_TOKEN_BYTES = 32 << 10  # more than a server accepts
 MAX_ERROR_BYTES = 16 << 20  # a batch that ended early lists its items before the error
 
 _log = logging.getLogger("tiercel")
@@ -61,6 +62,7 @@ class Settings:
     key: Optional[str]
     allow_stale: bool = False
     spread: bool = True
+    token_file: str = ""
 
 
 class Backoff:
@@ -94,6 +96,7 @@ class Calls:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
+        self._last_token = settings.token
         context = None
         if settings.ca or settings.certificate:
             context = ssl.create_default_context(cafile=settings.ca)
@@ -166,7 +169,6 @@ class Calls:
         """
         query = {name: value for name, value in (query or {}).items() if value is not None}
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
-        all_headers = self._headers(headers or {})
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
         stale: Optional[StaleRead] = None
         timeout = timeout or self.settings.timeout
@@ -178,6 +180,7 @@ class Calls:
             while True:
                 servers = self._servers()
                 index = self._now % len(servers)
+                all_headers = self._headers(headers or {})
                 result = self._routed(route, servers[index], method, target, all_headers, body, timeout, whole)
                 if not isinstance(result, _Failed):
                     return result
@@ -189,7 +192,8 @@ class Calls:
                 if route and not busy and (result.again or error.code in REFUSALS) and self.peers.avoid(route):
                     continue  # the route limits how often
                 body_left = not isinstance(body, Body) or body.repeatable or not body.begun
-                if not result.again or not body_left or result.ambiguous and not repeatable:
+                renewed = error.code == "unauthenticated" and self._headers(headers or {}) != all_headers
+                if not (result.again or renewed and repeatable) or not body_left or result.ambiguous and not repeatable:
                     raise error from result.cause
                 result = None  # its cause holds what the attempt has received
                 if error.status or isinstance(error, StaleRead):
@@ -217,11 +221,26 @@ class Calls:
             return None
         return StaleRead(f"{problem}; use another node, or accept stale data with allow_stale=True")
 
+    def _read_token(self) -> str:
+        """Returns the token in the file, or the previous one while the file is being replaced."""
+        problem = "it must contain one token"
+        try:
+            with open(self.settings.token_file, "rb", buffering=0) as file:
+                words = file.read(MAX_TOKEN_BYTES).split()
+            if len(words) == 1 and words[0].isascii():
+                self._last_token = words[0].decode()
+        except OSError as error:
+            problem = str(error.strerror)
+        if not self._last_token:
+            raise Unauthenticated(f"cannot use TIERCEL_TOKEN_FILE {self.settings.token_file}: {problem}")
+        return self._last_token
+
     def _headers(self, headers: Mapping[str, str]) -> Dict[str, str]:
         s = self.settings
         found = {"User-Agent": "tiercel-python"}
-        if s.token:
-            found["Authorization"] = "Bearer " + s.token
+        token = self._read_token() if s.token_file else s.token
+        if token:
+            found["Authorization"] = "Bearer " + token
         if s.tenant:
             found["X-Tenant-ID"] = s.tenant
         found.update(headers)

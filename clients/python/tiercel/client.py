@@ -43,7 +43,7 @@ class Client(Releases):
 
     servers   addresses such as "http://127.0.0.1:8880"; several nodes of one cluster as a list or with commas.
               Without it, TIERCEL_SERVER is used
-    token     bearer token; without it, TIERCEL_TOKEN
+    token     bearer token; without it, TIERCEL_TOKEN, or else the file TIERCEL_TOKEN_FILE, read for each request
     tenant    whose files these are; without it, TIERCEL_TENANT
     timeout   seconds that a server may take without sending or receiving a byte
     patience  seconds for which failed requests are repeated, for example while a new master is elected
@@ -72,10 +72,12 @@ class Client(Releases):
         key: Optional[str] = None,
     ) -> None:
         env = os.environ.get
+        token_file = env("TIERCEL_TOKEN_FILE", "") if token is None and not env("TIERCEL_TOKEN") else ""
         self._calls = Calls(
             Settings(
                 servers=parse_servers(servers or env("TIERCEL_SERVER") or "http://127.0.0.1:8880"),
                 token=(token if token is not None else env("TIERCEL_TOKEN", "")).strip(),
+                token_file=token_file and os.path.abspath(token_file),
                 tenant=tenant if tenant is not None else env("TIERCEL_TENANT", ""),
                 timeout=timeout,
                 patience=patience,

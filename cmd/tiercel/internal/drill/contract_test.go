@@ -102,6 +102,8 @@ var prepare = map[string]func(*contract) []string{
 	"createToken": loader(""), "createKey": loader(""), "revokeToken": loader("/tokens"), "revokeKey": loader("/keys"),
 	"deletePrincipal": loader("/tokens"),
 	"showJob":         (*contract).job, "pauseJob": (*contract).job, "cancelJob": (*contract).job,
+	"setIssuer": (*contract).issuer, "listIssuers": (*contract).issuer, "deleteIssuer": (*contract).issuer,
+	"signIn": (*contract).issuer,
 	"resumeJob": func(w *contract) []string {
 		pair := w.job()
 		w.must("POST", "/cluster/jobs/"+pair[1]+"/pause", "")
@@ -118,6 +120,7 @@ var refused = map[string]int{}
 
 // needAuthentication are the operations that a node without authentication rejects with 409.
 var needAuthentication = []string{
+	"setIssuer", "deleteIssuer",
 	"createToken", "revokeToken", "createKey", "revokeKey", "setPrincipal", "deletePrincipal", "resumeAccess",
 }
 

@@ -156,3 +156,11 @@ func loader(path string) func(*contract) []string {
 		return nil
 	}
 }
+
+// issuer prepares the examples about issuers.
+func (w *contract) issuer() []string {
+	w.do("PUT", "/principals/jobs", `{"tenant":"acme","role":"read-only"}`)
+	w.do("PUT", "/issuers/loader", `{"url":"https://127.0.0.1:1","audiences":["a"],"client_id":"a",
+		"mappings":[{"claims":{"sub":"a"},"tenant":"acme","principal":"jobs"}]}`)
+	return nil
+}

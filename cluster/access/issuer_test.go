@@ -1,0 +1,110 @@
+package access
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// mappingOf maps to the party with the id 20.
+func mappingOf(conditions string) *messages.ClaimMapping {
+	m := &messages.ClaimMapping{Tenant: "acme", Principal: "p20", PrincipalId: 20}
+	for condition := range strings.FieldsSeq(conditions) {
+		claim, pattern, _ := strings.Cut(condition, "=")
+		m.Claims = append(m.Claims, &messages.ClaimMatch{Claim: claim, Pattern: pattern})
+	}
+	return m
+}
+
+func TestClaims_MatchAMappingIfAllItsPatternsDo(t *testing.T) {
+	for _, c := range []struct {
+		claims, conditions string
+		want               bool
+	}{
+		{`{"sub":"a"}`, "", false},
+		{`{"sub":"ab"}`, "sub=a", false},
+		{`{"sub":"A"}`, "sub=a", false},
+		{`{"sub":"*"}`, "sub=a", false},
+		{`{"sub":"repo:a/b:main"}`, "sub=repo:?/*", true},
+		{`{"sub":"a"}`, "sub=a team=*", false},
+		{`{"team":""}`, "team=*", false},
+		{`{"team":{"a":"b"}}`, "team=*", false},
+		{`{"groups":["a","ml"]}`, "groups=ml", true},
+		{`{"groups":["a","ml"]}`, "groups=a*ml", false},
+		{`{"id":9007199254740993,"ok":true}`, "id=9007199254740993 ok=true", true},
+		{`{"kubernetes.io":{"pod":{"name":"a"}}}`, "kubernetes.io/pod/name=a", true},
+		{`{"https://a.example/b":{"c":["d"]}}`, "https://a.example/b/c=d", true},
+		{`{"email":"a@b"}`, "email=*@b", false},
+		{`{"email":"a@b","email_verified":"false"}`, "email=*@b", false},
+		{`{"email":"a@b","email_verified":[]}`, "email=*@b", false},
+		{`{"email":"a@b","email_verified":true}`, "email=*@b", true},
+	} {
+		var claims Claims
+		decoder := json.NewDecoder(strings.NewReader(c.claims))
+		decoder.UseNumber()
+		require.NoError(t, decoder.Decode(&claims))
+		assert.Equal(t, c.want, claims.Matching([]*messages.ClaimMapping{mappingOf(c.conditions)}) != nil, "%v", c)
+	}
+	assert.Equal(t, "s", Claims{"sub": "s", "email": "a@b"}.Subject())
+}
+
+func TestSetIssuer_WithdrawingChangesTheIDAndWideningNeedsALastingAdmin(t *testing.T) {
+	type row = messages.IssuerRow
+	old := &row{Url: "https://a", Audiences: []string{"a", "b"}, Jwks: `{"keys":[1,2]}`,
+		Mappings: []*messages.ClaimMapping{mappingOf("sub=a"), mappingOf("sub=b")}}
+	table := TableOf(newParty(20, &model.Principal{Tenant: "acme"}).row,
+		&messages.AccessRow{Name: "idp", Id: 5, Version: 1, Kind: &messages.AccessRow_Issuer{Issuer: old}})
+	set := func(who model.Principal, edit func(*row)) (*messages.ChangeAccess, error) {
+		issuer := proto.CloneOf(old)
+		edit(issuer)
+		return (&Delegator{table: table, who: &who}).SetIssuer("idp", issuer)
+	}
+	admin := model.Principal{Role: model.RoleAdmin}
+	for i, c := range []struct {
+		withdraws, widens bool
+		edit              func(*row)
+	}{
+		{false, false, func(r *row) { r.ClientId = "a" }},
+		{false, true, func(r *row) { r.Mappings = append(r.Mappings, mappingOf("sub=c")) }},
+		{false, true, func(r *row) { r.Jwks = `{"keys":[3,2,1]}` }},
+		{true, false, func(r *row) { r.Jwks = `{"keys":[2]}` }},
+		{true, false, func(r *row) { r.Mappings = r.Mappings[1:] }},
+		{true, false, func(r *row) { r.Audiences = r.Audiences[1:] }},
+		{true, true, func(r *row) { r.Jwks = "" }},
+		{true, true, func(r *row) { r.Url = "https://b" }},
+		{true, true, func(r *row) { r.CaPem = "other" }},
+	} {
+		change, err := set(admin, c.edit)
+		require.NoError(t, err)
+		require.Len(t, change.Put, 2)
+		assert.False(t, change.Put[0].GetPrincipal().Implicit)
+		assert.Equal(t, c.withdraws, change.Put[1].Id != 5, "case %d", i)
+		_, err = set(model.Principal{Role: model.RoleAdmin, Expires: time.Unix(100, 0)}, c.edit)
+		assert.Equal(t, c.widens, err != nil, "case %d", i)
+	}
+	for _, who := range []model.Principal{
+		{Role: model.RoleAdmin, Tenant: "acme"},
+		{Grants: []model.Grant{{Prefix: "/", Actions: model.ActionAdmin | model.ActionManage}}},
+	} {
+		_, err := set(who, func(*row) {})
+		assert.Equal(t, model.CodePermissionDenied, model.CodeOf(err))
+	}
+	for want, edit := range map[string]func(*row){
+		"give an audience": func(r *row) { r.Audiences = nil },
+		"1 to 512 bytes":   func(r *row) { r.Audiences[0] = "" },
+		"1 to 8 claims":    func(r *row) { r.Mappings[1].Claims = nil },
+		"the client id":    func(r *row) { r.ClientId = "c" },
+		"has no principal": func(r *row) { r.Mappings[1].Tenant = "other" },
+	} {
+		_, err := set(admin, edit)
+		assert.ErrorContains(t, err, want)
+	}
+}
