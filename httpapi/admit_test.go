@@ -98,6 +98,9 @@ func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
 		require.NoError(t, new(admission.Session).Admit(w.server.env.Gate, admission.Claim{Owner: owner}, nil))
 	}
 	assert.Equal(t, 200, w.raw(withToken("GET", request.BasePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
+	for _, admin := range []string{"all-admin", "acme-admin"} { // 404: the handler runs, and finds no access table
+		assert.Equal(t, 404, w.raw(withToken("DELETE", request.BasePath+"/tokens/leaked", admin)+"\r\n").status, admin)
+	}
 	assert.Equal(t, 200, w.raw(probe).status)
 	assert.Equal(t, int64(6), w.server.env.InFlight.Load(), "no upload was evicted")
 }

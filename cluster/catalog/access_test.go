@@ -113,18 +113,20 @@ func TestChangeAccess_IsAtomicAndRejectsConflicts(t *testing.T) {
 	assert.Nil(t, r.accessRow(ann), "an implicit principal goes with its last credential")
 }
 
-func TestChangeAccess_ATenantAtItsLimitTakesNoRoomFromOthers(t *testing.T) {
+func TestChangeAccess_TenantsAtTheirLimitsLeaveRoomForOthers(t *testing.T) {
 	r := newRig(t)
 	issuer := func(tenant string) *messages.AccessRow {
 		return &messages.AccessRow{Tenant: tenant, Name: fmt.Sprint(r.index), Id: r.index,
 			Kind: &messages.AccessRow_Issuer{Issuer: &messages.IssuerRow{CaPem: string(make([]byte, 60<<10))}}}
 	}
-	for i, fit := range []int{272, 272, 272, 272, 3} {
-		for range fit {
-			require.Empty(t, r.applyAccess(putAccess(issuer(fmt.Sprint("t", i)))))
+	var fits [12]int
+	for i := range fits {
+		for r.applyAccess(putAccess(issuer(fmt.Sprint("t", i)))) == "" {
+			fits[i]++
 		}
 		require.Equal(t, model.CodeQuotaExceeded, r.applyAccess(putAccess(issuer(fmt.Sprint("t", i)))))
 	}
+	assert.Equal(t, []int{272, 153, 101, 73, 55, 43, 35, 29, 25, 21, 18, 16}, fits[:])
 	assert.Empty(t, r.applyAccess(putAccess(issuer(""))))
 	assert.Less(t, proto.Size(r.accessPage(&access.Follower{})), 512<<10)
 }

@@ -185,20 +185,27 @@ func TestKeepReleases_SparesTheNewestTheCurrentAndTheMarked(t *testing.T) {
 	assert.Equal(t, []string{"new", "a"}, r.releaseNames())
 }
 
-func TestResolve_TakesTheDeepestDirectory(t *testing.T) {
+func TestResolve_NoReleaseShadowsAnotherOfItsName(t *testing.T) {
 	r := newRig(t)
 	r.published("a", 1)
 	r.published("b", 1)
 	r.mustDo(publishFrom("", "/m/", "a"))
 	r.mustDo(publishFrom("", "/m/", "c"))
+	path := llm + "w"
 	resolve := func(ref string) string {
-		page := r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE, Prefix: llm + "w", Release: ref})
+		page := r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE, Prefix: path, Release: ref})
 		if page.Error != nil {
 			return page.Error.Details["reason"]
 		}
 		return page.Releases[0].Directory + page.Releases[0].Name
 	}
-	assert.Equal(t, []string{llm + "a", "/m/c", llm + "b"}, []string{resolve("a"), resolve("c"), resolve("latest")})
+	r.refusesFor("name_taken_above", publishFrom("", llm, "c"))
+	assert.Equal(t, "/m/c", resolve("c"))
+	assert.Equal(t, "ambiguous_release", resolve("a"), "the inner directory had the name first")
+	assert.Equal(t, "/m/a", resolve(r.releaseFiles("/m/", "a").Releases[0].Id))
+	assert.Equal(t, llm+"b", resolve("latest"))
+	path = llm
+	assert.Equal(t, llm+"a", resolve("a"), "the exact directory")
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "b"))
 	assert.Equal(t, model.ReasonNoRelease, resolve("latest"))
 }

@@ -124,3 +124,21 @@ func TestSessionPolicy_CannotProbeTagsOutsideOfTheGrants(t *testing.T) {
 	}
 	assert.Equal(t, probe("wrong"), probe("right"))
 }
+
+func TestPolicy_AConditionalAllowMakesNothingPublic(t *testing.T) {
+	const inOffice = `"Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/8"}}`
+	s := newSite(t)
+	s.grant("/", model.FileActions&^model.ActionRead)
+	for _, principal := range []string{"app", "*"} {
+		s.setPolicy(says(allow, principal, getObject, "/shut/*", inOffice), says(allow, principal, "*", "", inOffice),
+			says(allow, principal, getObject, "/open/*"))
+		s.want("", "app", "GET /pail/shut/a", "")
+		s.want(forbidden, "app", "PUT /pail/shut/a?acl", "", public)
+		s.want(forbidden, "app", "PUT /pail?acl", "", public)
+		s.want("", "app", "PUT /pail/open/a?acl", "", public)
+	}
+	s.keys["job"] = model.Principal{Role: model.RoleReadWrite, SessionPolicy: policyText(
+		`{"Effect":"Allow","Action":"*","Resource":"*",` + inOffice + "}")}
+	s.want("", "job", "GET /pail/shut/a", "")
+	s.want(forbidden, "job", "PUT /pail/shut/a?acl", "", public)
+}

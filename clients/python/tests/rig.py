@@ -28,7 +28,8 @@ def free_port() -> int:
 class Node:
     """A node with addresses that stay the same when it is started again."""
 
-    def __init__(self) -> None:
+    def __init__(self, *flags: str) -> None:
+        self.flags = flags
         self.dir = tempfile.mkdtemp(prefix="tiercel-python-")
         self.http = self.rpc = "127.0.0.1:0"  # the first start chooses the ports
         self.start()
@@ -47,6 +48,7 @@ class Node:
                     self.rpc,
                     "--s3",
                     "off",
+                    *self.flags,
                 ],
                 stdout=subprocess.PIPE,
                 stderr=log,

@@ -1,0 +1,121 @@
+"""The client, the file system and the command line, each with only the grants that an operation needs."""
+
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+import uuid
+from pathlib import Path
+
+import rig
+import tiercel
+
+FILES = ["a", "b", "sub/c"]
+
+
+class MinimalGrants(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        local = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(local.cleanup)
+        cls.local = Path(local.name)
+        (cls.local / "tree/sub").mkdir(parents=True)
+        for name in FILES:
+            (cls.local / "tree" / name).write_text(name)
+        (cls.local / "large").write_bytes(os.urandom(1 << 20) * 33)  # it is sent in parts
+        create = "token create --file tokens.yaml --name ops --role admin --cluster".split()
+        cls.binary = os.path.abspath(rig.BINARY)
+        cls.admin = subprocess.run(
+            [cls.binary, *create], cwd=cls.local, capture_output=True, text=True, check=True
+        ).stdout.strip()
+        cls.node = rig.Node("--auth-tokens", str(cls.local / "tokens.yaml"))
+        cls.addClassCleanup(cls.node.close)
+
+    def setUp(self):
+        self.dir = f"/teams/{uuid.uuid4().hex}/llm"
+
+    def cli(self, token, line):
+        command = [self.binary, *line.split(), "--server", f"http://{self.node.http}", "--token", token]
+        done = subprocess.run(command, cwd=self.local, input="piped", capture_output=True, text=True)
+        with self.subTest(line):
+            self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def token(self, actions):
+        line = f"access token create t{uuid.uuid4().hex} --grant {actions}:{self.dir}/ -o json"
+        return json.loads(self.cli(self.admin, line))["token"]
+
+    def client(self, actions):
+        client = self.node.client(token=self.token(actions))
+        self.addCleanup(client.close)
+        return client
+
+    def filesystem(self, actions, **options):
+        try:
+            from tiercel.fs import TiercelFileSystem
+        except ImportError:
+            self.skipTest("needs fsspec")
+        return TiercelFileSystem(self.node.http, token=self.token(actions), **options)
+
+    def stored(self):
+        return [f.path[len(self.dir) + 1 :] for f in self.client("read").list(self.dir + "/")]
+
+    def test_the_command_line(self):
+        d, writer, reader = self.dir, self.token("write"), self.token("read")
+        for line in (f"tree/a {d}/one", f"tree/a {d}/", f"tree/ {d}", f"large {d}/large", f"- {d}/piped"):
+            self.cli(writer, "put " + line)
+        self.assertEqual(self.stored(), ["a", "b", "large", "one", "piped", "sub/c"])
+        for line in (f"get {d}/one one", f"get {d} copy", f"ls {d}", f"ls {d}/one", "ls /teams", "ls -r /"):
+            self.cli(reader, line)
+        self.cli(self.token("delete"), f"rm {d}/one")
+        self.cli(self.token("read,delete"), f"rm -r {d}")
+        self.assertEqual(self.stored(), [])
+
+    def test_releases_from_the_command_line(self):
+        publisher = self.token("write,publish")
+        for name in ("v1", "v1", "v2"):
+            self.cli(publisher, f"put tree/ {self.dir} --release {name}")
+        self.cli(self.token("read"), f"get {self.dir} v1 --release v1")
+        self.assertEqual(self.stored(), FILES)
+
+    def test_the_client(self):
+        d, writer, reader = self.dir, self.client("write"), self.client("read")
+        writer.put(d + "/one", b"1")
+        writer.upload_file(d + "/large", self.local / "large")
+        writer.upload(d + "/resumed", "key").append(b"first ")
+        resumed = writer.upload(d + "/resumed", "key")
+        resumed.append(b"second")
+        resumed.complete()
+        self.assertEqual(reader.get(d + "/resumed"), b"first second")
+        self.assertRaises(tiercel.PermissionDenied, writer.get, d + "/one")
+        self.client("delete").delete(d + "/one")
+        self.assertEqual(self.stored(), ["large", "resumed"])
+        with self.client("write,publish").release(d, "v1") as staging:
+            writer.put(staging.path + "weights", b"w")
+        self.assertEqual(reader.download_release(d, self.local / "release").files, 1)
+
+    def test_the_file_system(self):
+        d, writer, reader = self.dir, self.filesystem("write"), self.filesystem("read")
+        writer.put(f"{self.local}/tree/", d, recursive=True)
+        writer.put(f"{self.local}/large", d + "/large")
+        self.filesystem("delete").rm(d + "/b")
+        self.assertEqual(reader.ls(d, detail=False), [d + "/a", d + "/large", d + "/sub"])
+        reader.get(d, f"{self.local}/fs", recursive=True)
+        self.assertEqual((self.local / "fs/sub/c").read_text(), "sub/c")
+        self.assertRaises(tiercel.PermissionDenied, self.filesystem("delete").rm, d + "/sub", recursive=True)
+        self.filesystem("read,delete").rm(d, recursive=True)
+        self.assertEqual(self.stored(), [])
+
+    def test_an_inner_release_is_never_mixed_into_an_outer_one(self):
+        d, client = self.dir, self.client("read,write,publish")
+        for directory in (d + "/sub", d):
+            client.put(d + "/sub/c", directory.encode())
+            client.publish(directory, "v1")
+        self.assertRaises(tiercel.Conflict, client.get, d + "/sub/c", release="v1")
+        outer, inner = (self.filesystem("read", release="v1") for _ in range(2))
+        self.assertRaises(tiercel.Conflict, outer.cat_file, d + "/sub/c")
+        for fs, directory in ((outer, d), (inner, d + "/sub")):
+            fs.ls(directory)
+            self.assertEqual(fs.cat_file(d + "/sub/c"), directory.encode())
+        self.assertRaises(tiercel.Conflict, inner.ls, d)

@@ -1,0 +1,87 @@
+package identity
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// emptyCluster has no rows, and answers a read after a millisecond.
+type emptyCluster struct {
+	Cluster
+	reads atomic.Int64
+}
+
+func (c *emptyCluster) ReadAccess(context.Context, uint64) (*messages.AccessPage, error) {
+	c.reads.Add(1)
+	<-time.After(time.Millisecond)
+	return &messages.AccessPage{}, nil
+}
+
+func withDirectory(t *testing.T, test func(*testing.T, *Directory, *emptyCluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &emptyCluster{}
+		d := New(Config{Cluster: c})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { d.Run(ctx) })
+		defer running.Wait()
+		defer stop()
+		<-time.After(time.Second / 2)
+		test(t, d, c)
+	})
+}
+
+func tryUnknownKey(d *Directory) (model.Code, time.Duration) {
+	began := time.Now()
+	_, _, err := d.Key("unknown", began)
+	return model.CodeOf(err), time.Since(began)
+}
+
+func TestUnknownCredentials_CauseFewReadsButEachGetsANewOne(t *testing.T) {
+	withDirectory(t, func(t *testing.T, d *Directory, c *emptyCluster) {
+		_, waited := tryUnknownKey(d)
+		assert.Equal(t, time.Millisecond, waited, "the first is not delayed")
+		for began := time.Now(); time.Since(began) < 10*time.Second; {
+			before := c.reads.Load()
+			code, waited := tryUnknownKey(d)
+			assert.Equal(t, model.CodeUnauthenticated, code)
+			assert.Greater(t, c.reads.Load(), before)
+			assert.Less(t, waited, 110*time.Millisecond)
+		}
+		assert.Less(t, c.reads.Load(), int64(130))
+
+		began := time.Now()
+		_, err := d.Refresh(t.Context())
+		assert.NoError(t, err)
+		assert.LessOrEqual(t, time.Since(began), minInterval, "an admin is not delayed")
+	})
+}
+
+func TestUnknownCredentials_OnlySomeWaitAndTheOthersAreToldToRetry(t *testing.T) {
+	withDirectory(t, func(t *testing.T, d *Directory, _ *emptyCluster) {
+		for range 2 {
+			var all sync.WaitGroup
+			var waiters atomic.Int64
+			for range 1000 {
+				all.Go(func() {
+					if code, waited := tryUnknownKey(d); waited > 0 {
+						waiters.Add(1)
+					} else {
+						assert.Equal(t, model.CodeUnavailable, code)
+					}
+				})
+			}
+			all.Wait()
+			assert.EqualValues(t, 256, waiters.Load())
+		}
+	})
+}
