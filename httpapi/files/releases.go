@@ -248,8 +248,10 @@ func Lease(c *request.Call) error {
 	ctx, service := c.Context(), Releases(c)
 	lease, err := service.Lease(ctx, dir, ref, renew, seconds)
 	if model.ReasonOf(err) == model.ReasonNoRelease { // dir may be a path in the release
-		if r, missing := service.Resolve(ctx, dir, ref); missing == nil {
+		if r, unresolved := service.Resolve(ctx, dir, ref); unresolved == nil {
 			lease, err = service.Lease(ctx, r.Directory, ref, renew, seconds)
+		} else if model.CodeOf(unresolved) == model.CodeConflict {
+			err = unresolved
 		}
 	}
 	if err != nil {

@@ -66,8 +66,8 @@ func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages
 // Publish creates a release, makes the directory equal to it, makes it current, and removes the staged files. A repeat
 // returns the existing release, and does not change which one is current.
 //
-// Errors: conflict (release_exists, staged_tier, releases_full, file_unreadable, directory_changed), overloaded
-// (directory_busy), precondition_failed (expect_files, if_current),
+// Errors: conflict (release_exists, name_taken_above, staged_tier, releases_full, file_unreadable, directory_changed),
+// overloaded (directory_busy), precondition_failed (expect_files, if_current),
 // not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded.
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{

@@ -49,7 +49,8 @@ func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, e
 }
 
 // Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
-// "/models/llm/" includes that directory, and "/models/llm" does not.
+// "/models/llm/" includes that directory, and "/models/llm" does not. It returns conflict if two of them have a release
+// of this name, unless path is the inner one.
 func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
 	return s.find(ctx, &messages.List{Prefix: path, Release: ref})
 }

@@ -46,6 +46,10 @@ class Pins:
             return self.ids[max(pinned, key=len)]
         lease = contextlib.ExitStack()
         release = lease.enter_context(self._client.lease(path, name))  # of the deepest directory that has it
+        inner = [directory for directory in self.ids if directory.startswith(release.directory)]
+        if inner and name != "latest":
+            lease.close()
+            raise Conflict(f"both {release.directory} and {inner[0]} have a release {name}; open it by its id")
         weakref.finalize(self, _end, lease, os.getpid())
         self.ids[release.directory] = release.id
         return release.id

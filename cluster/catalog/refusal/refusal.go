@@ -129,6 +129,10 @@ var refusals = map[Reason]refusal{
 	model.ReasonNoRelease: {model.CodeNotFound,
 		"there is no release {release} for {path}; 'tiercel release ls DIR' lists the releases, 'tiercel release " +
 			"publish' makes one, and 'tiercel release activate' makes one the latest"},
+	"name_taken_above": {model.CodeConflict,
+		"{outer} has a release {release}, which includes this directory; choose another name"},
+	"ambiguous_release": {model.CodeConflict,
+		"both {outer} and {inner} have a release {release}; read it by its id, or delete one of them"},
 	model.ReasonStagingEnded: {model.CodeConflict,
 		"the staging area {directory} was published or discarded, or has expired; it accepts no changes"},
 	model.ReasonStagingSealed: {model.CodeConflict,

@@ -140,6 +140,9 @@ func (c *State) begin(e core.Entry, a *activation) *messages.CommandResult {
 		}
 		return nil
 	}
+	if outer := c.releaseAbove(m.Tenant, m.Directory, m.Name); outer != nil {
+		return refusal.New("name_taken_above", "release", m.Name, "outer", outer.Directory)
+	}
 	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
 		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases))
 	}

@@ -48,22 +48,42 @@ func (c *State) FindRelease(tenant, dir, ref string) *messages.Release {
 	return r
 }
 
-// resolveRelease returns the release of the deepest directory of a path that has it. A directory that has releases but
-// no current one ends the search for the latest.
+// resolveRelease returns the release that ref means for a path. Nested directories can have different publishers, so it
+// rejects a name that two of them have, unless the path is exactly the inner directory.
 func (c *State) resolveRelease(tenant, path, ref string) (*messages.Release, *messages.CommandResult) {
+	r := c.deepestRelease(tenant, path, ref)
+	if r == nil {
+		return nil, noRelease(path, ref)
+	}
+	if ref == r.Name && path != r.Directory {
+		if outer := c.releaseAbove(tenant, r.Directory, ref); outer != nil {
+			return nil, refusal.New("ambiguous_release", "release", ref, "inner", r.Directory, "outer", outer.Directory)
+		}
+	}
+	return r, nil
+}
+
+// releaseAbove returns a release with this name of a directory that contains dir, or nil.
+func (c *State) releaseAbove(tenant, dir, name string) *messages.Release {
+	return c.deepestRelease(tenant, strings.TrimSuffix(dir, "/"), name)
+}
+
+// deepestRelease returns the release of the deepest directory of a path that has it, or nil. A directory that has
+// releases but no current one ends the search for the latest.
+func (c *State) deepestRelease(tenant, path, ref string) *messages.Release {
 	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
 		dir := path[:end+1]
 		if model.CheckReleaseDirectory(dir) != nil {
 			continue
 		}
 		if r := c.FindRelease(tenant, dir, ref); r != nil {
-			return r, nil
+			return r
 		}
 		if ref == model.LatestRelease && c.Exists(DirKey(tenant, dir)) {
 			break
 		}
 	}
-	return nil, noRelease(path, ref)
+	return nil
 }
 
 func noRelease(path, ref string) *messages.CommandResult {
