@@ -38,6 +38,8 @@ type Directory struct {
 	bearers []Bearer
 	current atomic.Pointer[leased]
 	next    atomic.Pointer[round]
+	unknown atomic.Int64 // callers that wait in TableSince
+	pacer   pacer
 }
 
 // New returns a directory, which knows only the token file until Run has read the cluster's table.

@@ -11,8 +11,13 @@ import (
 )
 
 const (
-	// minInterval limits the rate of the reads that unknown credentials cause.
+	// minInterval limits the rate of all reads.
 	minInterval = 5 * time.Millisecond
+	// Unknown credentials cause one read in each unknownInterval, after a burst of unknownBurst.
+	unknownInterval = 100 * time.Millisecond
+	unknownBurst    = 20
+	// maxUnknown limits the requests with unknown credentials that wait for a read. They hold no request slot.
+	maxUnknown = 256
 	// retryInterval is the time from the start of a failed read to the next one.
 	retryInterval = 250 * time.Millisecond
 	// unknownTimeout limits the wait of a request with an unknown credential, and refreshTimeout that of Refresh.
@@ -55,12 +60,31 @@ type round struct {
 	want         func() // closes wanted
 	wanted, done chan struct{}
 	err          error
+	due          time.Time // from when unknown credentials may ask for it; guarded by pacer.mu
 }
 
 func newRound() *round {
 	r := &round{wanted: make(chan struct{}), done: make(chan struct{})}
 	r.want = sync.OnceFunc(func() { close(r.wanted) })
 	return r
+}
+
+// pacer is a token bucket for the reads that unknown credentials cause.
+type pacer struct {
+	mu   sync.Mutex
+	last time.Time // when the newest round was due
+}
+
+// delay returns the time until r is due, at most unknownInterval.
+func (p *pacer) delay(r *round, now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r.due.IsZero() {
+		saved := min(max(now.Sub(p.last), 0), unknownBurst*unknownInterval)
+		r.due = now.Add(unknownInterval - saved)
+		p.last = r.due
+	}
+	return r.due.Sub(now)
 }
 
 // Run refreshes the table until ctx ends.
@@ -135,22 +159,34 @@ func unconfirmed(cause error) error {
 			"quorum; try again, or ask another node"}
 }
 
-// Refresh returns the table of a read that began after the call, or unavailable.
+// Refresh returns the table of a read that began after the call, or unavailable. It is for authenticated callers.
 func (d *Directory) Refresh(ctx context.Context) (*access.Table, error) {
-	return d.await(ctx, refreshTimeout)
+	return d.await(ctx, d.next.Load(), refreshTimeout)
 }
 
 // TableSince returns the table of a read that began after a moment, or unavailable. Its timeout counts from that
-// moment, so that any number of calls for one moment take no longer than one.
+// moment, so that any number of calls for one moment take no longer than one. It is for callers that are not
+// authenticated yet, and limits their number and the rate of their reads.
 func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 	if d.current.Load().began.After(moment) {
 		return d.valid()
 	}
-	return d.await(context.Background(), unknownTimeout-max(0, d.cfg.Clock.Now().Sub(moment)))
+	defer d.unknown.Add(-1)
+	if d.unknown.Add(1) > maxUnknown {
+		return nil, model.Errorf(model.CodeUnavailable, "authenticate",
+			"this node does not know the credential, and is checking too many other unknown ones; try again")
+	}
+	ctx, clock, r := context.Background(), d.cfg.Clock, d.next.Load()
+	left := func() time.Duration { return unknownTimeout - max(0, clock.Now().Sub(moment)) }
+	if delay := d.pacer.delay(r, clock.Now()); delay > left() {
+		return nil, unconfirmed(nil)
+	} else if delay > 0 {
+		clock.Wait(ctx, r.done, delay)
+	}
+	return d.await(ctx, r, left())
 }
 
-func (d *Directory) await(ctx context.Context, timeout time.Duration) (*access.Table, error) {
-	r := d.next.Load()
+func (d *Directory) await(ctx context.Context, r *round, timeout time.Duration) (*access.Table, error) {
 	r.want()
 	if !d.cfg.Clock.Wait(ctx, r.done, timeout) {
 		return nil, unconfirmed(ctx.Err())
