@@ -26,7 +26,9 @@ func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 	if change := m.GetAccess(); change != nil {
 		cmd.Kind = &messages.Command_ChangeAccess{ChangeAccess: change}
 	}
-	g.admitChecked(ctx, m.Header, mutation(cmd, ""), checkFits("key", cmd))
+	o := mutation(cmd, "")
+	o.access = m.GetAccess() != nil
+	g.admitChecked(ctx, m.Header, o, checkFits("key", cmd))
 }
 
 // onRewriteRecord appends the new form of a record, and points the references to the old one at it. It changes no

@@ -30,6 +30,7 @@ type op struct {
 	since    time.Time // when it entered the state
 	lanes    []string  // the paths (and upload) within which it is ordered
 	bulkLane string    // of a bulk command; joinBulkLane adds it to the lanes
+	access   bool      // it changes the access table
 
 	file     *messages.FileAttributes
 	body     []byte
@@ -96,7 +97,7 @@ func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 // enqueue is admit without the first step of the write.
 func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool {
 	o.from, o.request = ctx.Sender(), h.GetRequest()
-	if len(g.ops) >= maxOps || g.held+int64(len(o.body)) > g.cfg.QueueBytes {
+	if !g.hasRoom(o) {
 		code, why := model.CodeOverloaded, "too many writes are in flight"
 		if !g.serving() {
 			code, why = model.CodeNoMaster, "there is no master and the queue for writes is full"
@@ -120,6 +121,16 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 		g.lanes[lane] = append(g.lanes[lane], o)
 	}
 	return true
+}
+
+// accessOps is the room beyond maxOps for changes of access, so that a flood of writes cannot prevent a revocation.
+const accessOps = 1 << 12
+
+func (g *Gateway) hasRoom(o *op) bool {
+	if o.access {
+		return len(g.ops) < maxOps+accessOps
+	}
+	return len(g.ops) < maxOps && g.held+int64(len(o.body)) <= g.cfg.QueueBytes
 }
 
 func (g *Gateway) budget(h *messages.Header) time.Duration {

@@ -16,11 +16,12 @@ const (
 	Tenant    Class = iota // requests about files, by tenant
 	Operator               // requests about the cluster, by token
 	Anonymous              // requests without verified credentials, by address
+	Admin                  // requests of a tenant about its credentials or its audit log, by tenant
 	classes
 )
 
 // String returns the name of the class in metrics.
-func (c Class) String() string { return [classes]string{"tenant", "operator", "anonymous"}[c] }
+func (c Class) String() string { return [classes]string{"tenant", "operator", "anonymous", "admin"}[c] }
 
 // Claim says whose share a request counts against. Each field divides the share of the one before it.
 type Claim struct {
@@ -35,7 +36,7 @@ func (c Claim) shares() [3]Claim {
 	return [3]Claim{{Class: c.Class, Owner: c.Owner}, {Class: c.Class, Owner: c.Owner, Credential: c.Credential}, c}
 }
 
-// Operators and anonymous callers each get an eighth as many slots as the tenants, and at least leastSlots.
+// The other classes each get an eighth as many slots as the tenants, and at least leastSlots.
 const (
 	smallShare = 8
 	leastSlots = 8
@@ -56,7 +57,7 @@ type Gate struct {
 func NewGate(tenantSlots int, preempted func()) *Gate {
 	small := max(tenantSlots/smallShare, leastSlots)
 	g := &Gate{
-		limits:    [classes]int{Tenant: tenantSlots, Operator: small, Anonymous: small},
+		limits:    [classes]int{Tenant: tenantSlots, Operator: small, Anonymous: small, Admin: small},
 		preempted: preempted, held: make(map[Claim]int),
 	}
 	for class := range classes {
@@ -81,7 +82,7 @@ func (g *Gate) enter(s *Session, c Claim) error {
 	if !credit.Allows(int64(g.held[c.shares()[0]]), 1, int64(free)) {
 		if victim = g.victimFor(c); victim == nil {
 			g.mu.Unlock()
-			whose := [classes]string{"of this tenant", "with this token", "without credentials"}[c.Class]
+			whose := [classes]string{"of this tenant", "with this token", "without credentials", "of admins"}[c.Class]
 			return model.Errorf(model.CodeOverloaded, "admit request",
 				"too many requests %s are in flight on this node; try again", whose)
 		}

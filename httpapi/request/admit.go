@@ -31,9 +31,12 @@ func (c *Call) admitREST() error {
 		return nil
 	}
 	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant, Credential: c.Who.Name}
+	administers := needs.Actions == model.ActionAdmin // a revocation must not wait for the requests that it ends
 	switch {
+	case !c.Who.Cluster() && administers:
+		claim.Class = admission.Admin
 	case !c.Who.Cluster():
-	case needs.Tenant:
+	case needs.Tenant && !administers:
 		claim.Owner = c.Tenant()
 	case needs == NeedLink:
 		claim.Owner = "link " + c.Who.Name // its tenant is in the body; no tenant has such a name

@@ -295,6 +295,12 @@ func (c *Cluster) Do(n *Node, method, path string, header http.Header, body stri
 	return err
 }
 
+// StatusFor sends one GET with a token, and returns the status of the response.
+func (c *Cluster) StatusFor(n *Node, token, path string) (int, error) {
+	status, _, err := n.exchange(c.client, http.MethodGet, path, http.Header{"Authorization": {"Bearer " + token}}, nil)
+	return status, err
+}
+
 // Master polls the nodes until one names a running master, and returns that master.
 func (c *Cluster) Master(ctx context.Context) (*Node, error) {
 	for {

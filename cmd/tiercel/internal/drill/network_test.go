@@ -4,20 +4,24 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/internal/loadgen"
 	"tiercel/internal/procs"
 )
 
 // The writes need more than ten seconds on these links, so most content waits longer than any timeout of a peer.
-func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
+func TestNetwork_FullLinksCostNoCopyNoElectionAndNoLease(t *testing.T) {
 	if os.Geteuid() != 0 { // a user namespace grants the right to create networks
 		out, err := exec.Command("unshare", "-r", os.Args[0], "-test.run=^"+t.Name()+"$").CombinedOutput()
 		require.NoError(t, err, "the drill needs Linux, and root or user namespaces\n%s", out)
@@ -27,9 +31,7 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 	network, err := procs.NewNetwork(nodes, procs.Path{})
 	require.NoError(t, err)
 	t.Cleanup(network.Close)
-	c, err := procs.Start(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: nodes, Network: network})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
+	c := startWithShortLease(t, procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: nodes, Network: network})
 	ctx, cancel := context.WithTimeout(t.Context(), procs.Timeout)
 	defer cancel()
 	require.NoError(t, c.WaitCopies(ctx, copies))
@@ -37,6 +39,7 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 		_, err := n.Upload(ctx, "/models/first", 1<<20, func() io.Reader { return loadgen.Content(0, 1<<20) })
 		require.NoError(t, err)
 	}
+	kept, early, late := createToken(t, c, "kept"), createToken(t, c, "early"), createToken(t, c, "late")
 	require.NoError(t, network.Limit(megabits))
 	firstTerm, err := c.Term()
 	require.NoError(t, err)
@@ -59,7 +62,7 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 			receipts[i] = r
 		})
 	}
-	clients.Wait()
+	revokeDuring(t, c, clients.Wait, kept, early)
 	after, err := network.Traffic()
 	require.NoError(t, err)
 	var received int64 // without the packets that the switch has dropped
@@ -76,8 +79,70 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 	for i, r := range receipts {
 		clients.Go(func() { assert.NoError(t, c.Nodes[(i+1)%nodes].Download(ctx, r)) })
 	}
-	clients.Wait()
+	revokeDuring(t, c, clients.Wait, kept, late)
 	term, err := c.Term()
 	require.NoError(t, err)
 	assert.Equal(t, firstTerm, term, "there was an election\n%s", c.Logs(20))
+}
+
+// shortLease ends before the transfers do, so the nodes must renew it over full links.
+const shortLease = 8 * time.Second
+
+func startWithShortLease(t *testing.T, o procs.Options) *procs.Cluster {
+	file := filepath.Join(o.Dir, "tokens.yaml")
+	o.Token = (&fortress{t: t}).must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
+	o.Args = []string{"--auth-tokens", file}
+	c, err := procs.Start(o)
+	require.NoError(t, err)
+	t.Cleanup(c.Kill)
+	setting := fmt.Sprintf(`{"access":{"lease_seconds":%d}}`, shortLease/time.Second)
+	require.NoError(t, c.Do(c.Nodes[0], "PUT", "/cluster/config", nil, setting, nil))
+	return c
+}
+
+// createToken returns a token that all nodes know.
+func createToken(t *testing.T, c *procs.Cluster, name string) (token api.Credential) {
+	require.NoError(t, c.Do(c.Nodes[0], "POST", "/tokens", nil, `{"name":"`+name+`","role":"read-only"}`, &token))
+	for _, n := range c.Nodes {
+		require.NoError(t, c.Do(n, "GET", "/whoami", http.Header{"Authorization": {"Bearer " + token.Token}}, "", nil))
+	}
+	return token
+}
+
+// revokeDuring revokes a token while transfers run. Until they end, all nodes must accept the kept token.
+func revokeDuring(t *testing.T, c *procs.Cluster, awaitTransfers func(), kept, leaked api.Credential) {
+	const fillTime, interval = 2 * time.Second, 200 * time.Millisecond
+	status := func(n *procs.Node, token api.Credential) int {
+		<-time.After(interval)
+		status, err := c.StatusFor(n, token.Token, "/whoami")
+		assert.NoError(t, err)
+		return status
+	}
+	transfers, ended := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	all.Go(func() {
+		awaitTransfers()
+		ended()
+	})
+	for _, n := range c.Nodes {
+		all.Go(func() {
+			for ok := true; ok && transfers.Err() == nil; {
+				ok = assert.Equal(t, http.StatusOK, status(n, kept), "the lease of %s", n)
+			}
+		})
+	}
+	<-time.After(fillTime)
+	began := time.Now()
+	assert.NoError(t, c.Do(c.Nodes[1], "DELETE", "/tokens/"+leaked.Name, nil, "", nil))
+	for _, n := range c.Nodes {
+		all.Go(func() {
+			last := http.StatusOK
+			for last == http.StatusOK && time.Since(began) < shortLease {
+				last = status(n, leaked)
+			}
+			assert.Equal(t, http.StatusUnauthorized, last, "the revoked token on %s", n)
+			t.Logf("%s rejects the token after %v; transfers running: %t", n, time.Since(began), transfers.Err() == nil)
+		})
+	}
 }
