@@ -13,7 +13,7 @@ import re
 from pathlib import Path
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from .errors import Conflict, InvalidArgument, NotFound
+from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied
 
 WILDCARD = re.compile(r"[*?[]")
 
@@ -89,7 +89,10 @@ def check_inside(root: str, found: List[Pair]) -> None:
 
 def goes_inside(source: Any, target_fs: Any, target: Any) -> bool:
     """Reports whether the source keeps its name inside the target. With a last slash it stands for its content."""
-    return not has_slash(source) and (has_slash(target) or target_fs.isdir(target))
+    try:
+        return not has_slash(source) and (has_slash(target) or target_fs.isdir(target))
+    except PermissionDenied:  # a token may write where it cannot read
+        return False
 
 
 def _find(fs: Any, directory: str, maxdepth: Optional[int]) -> Dict[str, bool]:

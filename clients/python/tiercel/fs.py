@@ -230,7 +230,13 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
         found: Dict[str, bool] = {}
         for one in path if is_list(path) else [path]:
             self._writable(one)
-            kind, selected = select(self, one, recursive, maxdepth)
+            try:
+                kind, selected = select(self, one, recursive, maxdepth)
+            except PermissionDenied:
+                if recursive:
+                    raise
+                self.rm_file(one)  # a token may delete a file that it cannot read
+                continue
             if kind == "directory" and not recursive:
                 raise IsADirectoryError(errno.EISDIR, "removing a directory needs recursive=True", one)
             found.update(selected)

@@ -90,7 +90,7 @@ func (t *tally) into(ctx context.Context, c *tiercel.Client, dst, name string) (
 		return dst, nil
 	}
 	if below, err := c.Holds(ctx, dst); err != nil || !below {
-		return dst, err
+		return dst, unlessDenied(err)
 	}
 	t.note("%s is a directory, so the file goes to %s/%s", dst, dst, name)
 	return dst + "/" + name, nil

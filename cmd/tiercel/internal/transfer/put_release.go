@@ -96,7 +96,7 @@ func (r *publisher) walk(source string) (items []local, err error) {
 func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	list, err := r.c.Releases(ctx, r.dir)
 	if err != nil {
-		return err
+		return r.unlessUnreadable(err)
 	}
 	if len(list.Releases) == 0 {
 		return r.checkFirstRelease(ctx, items)
@@ -117,6 +117,15 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	return nil
 }
 
+// unlessUnreadable replaces permission_denied with a note, because publishing needs no right to read.
+func (r *publisher) unlessUnreadable(err error) error {
+	if unlessDenied(err) != nil {
+		return err
+	}
+	r.tally.note("this token cannot read %s, so all files are sent, and replace its whole content", shown(r.dir))
+	return nil
+}
+
 // checkFirstRelease returns an error if the directory has a file that items lack. No release could restore that file,
 // and the target may be a mistake, such as /models/ for /models/llm.
 func (r *publisher) checkFirstRelease(ctx context.Context, items []local) error {
@@ -126,7 +135,7 @@ func (r *publisher) checkFirstRelease(ctx context.Context, items []local) error 
 	}
 	for e, err := range r.c.List(ctx, r.dir, "") {
 		if err != nil {
-			return err
+			return r.unlessUnreadable(err)
 		}
 		if !paths[e.File.Path] {
 			return model.Errorf(model.CodeConflict, "publish "+r.dir,
