@@ -44,6 +44,27 @@ func (r *Request) s3Effect(decide func(*policy.Attempt) policy.Effect) (effect p
 	return effect, a.Action
 }
 
+// ACLs says which of a bucket and its object have the ACL public-read.
+type ACLs struct {
+	Bucket bool
+	Object func() (public, missing bool) // called only if the decision depends on it
+}
+
+// aclAllows reports whether an ACL allows an unsigned S3 request.
+func (r *Request) aclAllows() bool {
+	if r.Who != nil || r.S3 == nil || r.S3.ACLs == nil {
+		return false
+	}
+	switch acls := r.S3.ACLs; r.S3.Action {
+	case List.Like.Bucket, ListVersions.Like.Bucket:
+		return acls.Bucket
+	case s3Get:
+		public, missing := acls.Object()
+		return public || missing && acls.Bucket // a listing would show that, too
+	}
+	return false
+}
+
 // sessionAllows applies the policy of a session, which can allow only S3 requests.
 func (r *Request) sessionAllows(bucket policy.Effect) bool {
 	if r.Who == nil || r.Who.SessionPolicy == "" {
@@ -74,7 +95,7 @@ func (r *Request) sessionAllows(bucket policy.Effect) bool {
 	return effect == policy.Allow && !probes && r.deniedIndirectly(session) == "" && r.allowedIndirectly(session)
 }
 
-// allowedIndirectly reports whether the policy of a session allows all that an S3 request leads to.
+// allowedIndirectly reports whether a policy allows all that an S3 request leads to.
 func (r *Request) allowedIndirectly(p *policy.Policy) bool {
 	switch r.S3.Purpose {
 	case SetsExpiry:
@@ -125,10 +146,15 @@ func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 	if action = r.deniedIndirectly(p); action != "" {
 		return policy.Deny, action
 	}
+	decide := r.Policy.Decide
 	if r.Who == nil && r.RestrictPublic {
-		return r.s3Effect(r.Policy.DecideNamed)
+		decide = r.Policy.DecideNamed
 	}
-	return r.s3Effect(r.Policy.Decide)
+	effect, action = r.s3Effect(decide)
+	if effect == policy.Allow && purpose == MakesPublic && !r.allowedIndirectly(r.Policy) {
+		return "", "" // an ACL has no conditions, so it can pass on only a right that has none
+	}
+	return effect, action
 }
 
 // bucketEffect applies the bucket policies.

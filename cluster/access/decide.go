@@ -56,6 +56,7 @@ type S3Request struct {
 	Resource      string
 	Session       *policy.Policy // Who.SessionPolicy, if the caller has parsed it already
 	Purpose       Purpose
+	ACLs          *ACLs // nil if they have no effect
 }
 
 // Purpose marks the S3 requests to which policies apply differently, because they could get around one.
@@ -70,14 +71,15 @@ const (
 	ChangesPolicy
 	// SetsExpiry is also denied by a Deny that can apply to deleting an object of the bucket.
 	SetsExpiry
-	// MakesPublic gives the action to everybody. A Deny that binds only the caller holds whatever its conditions are.
+	// MakesPublic gives the action to everybody. A Deny that binds only the caller holds whatever its conditions are,
+	// and an Allow only if it has none.
 	MakesPublic
 )
 
 // Decision is the result of Decide. The zero value denies.
 type Decision struct {
 	Allowed bool
-	// Explicit means that the request lacks more than a grant, so that no ACL may allow it.
+	// Explicit means that the request lacks more than a grant.
 	Explicit bool
 
 	cause          cause
@@ -91,10 +93,11 @@ const (
 	byTenant
 	byBucketPolicy
 	bySessionPolicy
+	byACL
 )
 
 // Decide allows a request if its principal reaches the tenant, no bucket policy denies it, the policy of its session
-// allows it, and it is granted. Over S3, the bucket policy can take the place of a grant.
+// allows it, and it is granted. Over S3, the bucket policy or an ACL can take the place of a grant.
 func Decide(r *Request) Decision {
 	if !r.reachesTenant() {
 		return Decision{Explicit: true, cause: byTenant}
@@ -110,6 +113,8 @@ func Decide(r *Request) Decision {
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
 		r.PolicyByAdmin && r.missing() == model.ActionAdmin):
 		return Decision{Allowed: true, cause: byBucketPolicy}
+	case r.aclAllows():
+		return Decision{Allowed: true, cause: byACL}
 	}
 	return Decision{}
 }
@@ -127,6 +132,8 @@ func (d Decision) Reason(r *Request) string {
 	switch {
 	case d.cause == byBucketPolicy && d.Allowed:
 		return "the policy of the bucket allows it"
+	case d.cause == byACL:
+		return "the ACL public-read allows it"
 	case r.Who == nil:
 		return "the request is not signed"
 	case d.cause == byTenant:

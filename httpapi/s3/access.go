@@ -145,19 +145,17 @@ func (r *request) authorizeAction() error {
 	case n.action == listBucket || n.action == listVersions || n.action == listUploads:
 		n.prefix = r.param("prefix")
 	}
+	n.byACL = r.Who == nil && r.record.honorsACLs()
 	explicit, err := r.decide(n, r.object, r.record)
-	if err == nil || explicit {
+	if err == nil || explicit || r.Who == nil {
 		return err
 	}
 	return r.withoutGrant(err)
 }
 
-// withoutGrant handles a request that lacks only a grant. An ACL may allow it. Clients also probe the directories above
-// the one that they work in, and get answers as if nothing else existed there.
+// withoutGrant handles a signed request that lacks only a grant. Clients probe the directories above the one that they
+// work in, and get answers as if nothing else existed there.
 func (r *request) withoutGrant(denied error) error {
-	if r.Who == nil {
-		return r.mayByACL(r.op.action)
-	}
 	switch r.op.name {
 	case "ListObjects", "ListObjectVersions", "ListMultipartUploads":
 		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.param("prefix")))
@@ -232,6 +230,7 @@ type need struct {
 	grants                model.Actions // 0: only a policy can reject it
 	prefix                string        // on a bucket, the grants must cover the keys that begin with it
 	purpose               access.Purpose
+	byACL                 bool // an ACL can allow it
 }
 
 func needOf(action, versionAction string) need {
@@ -284,9 +283,9 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 		q.Policy, q.RestrictPublic, q.PolicyByAdmin = b.policy, b.block.RestrictPublicBuckets, b.row.GetPolicyByAdmin()
 	}
 	var d access.Decision
-	if q.Policy == nil && (r.Who == nil || r.Who.SessionPolicy == "") {
+	if q.Policy == nil && !n.byACL && (r.Who == nil || r.Who.SessionPolicy == "") {
 		d = access.Decide(&q)
-	} else if d, err = r.decideWithPolicies(&q, n, o); err != nil {
+	} else if d, err = r.decideWithPolicies(&q, n, o, b); err != nil {
 		return true, err
 	}
 	switch {
@@ -298,8 +297,8 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 	return d.Explicit, s3err.Denied("%s", d.Reason(&q))
 }
 
-// decideWithPolicies adds to q what only policies look at, and decides it. It fails if a fact cannot be read.
-func (r *request) decideWithPolicies(q *access.Request, n need, o *object) (d access.Decision, err error) {
+// decideWithPolicies adds to q what only policies and ACLs need, and decides it. It fails if a fact cannot be read.
+func (r *request) decideWithPolicies(q *access.Request, n need, o *object, b *record) (d access.Decision, err error) {
 	if len(o.key) > model.MaxS3KeyBytes { // bounds the cost of matching
 		return d, errKeyTooLong(o.key)
 	}
@@ -316,6 +315,9 @@ func (r *request) decideWithPolicies(q *access.Request, n need, o *object) (d ac
 		value, found, unknown := r.fact(key, o)
 		err = cmp.Or(err, unknown)
 		return value, found
+	}
+	if n.byACL {
+		q.S3.ACLs = r.aclsOf(o, b, &err)
 	}
 	d = access.Decide(q)
 	return d, err

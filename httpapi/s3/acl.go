@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
@@ -26,23 +27,15 @@ func (b *record) honorsACLs() bool {
 	return b != nil && b.row.GetOwnership() != ownerEnforced && !b.block.IgnorePublicAcls
 }
 
-// mayByACL rejects an action of an unsigned request unless an ACL allows it.
-func (r *request) mayByACL(action string) error {
-	listable := r.record.honorsACLs() && r.record.row.GetPublicRead()
-	switch {
-	case listable && (action == listBucket || action == listVersions):
-		return nil
-	case action != getObject || !r.record.honorsACLs():
-		return s3err.AccessDenied
-	}
-	row, err := r.stat(r.object)
-	if err == nil && row.Public || isNotFound(err) && listable {
-		return nil
-	}
-	if err != nil && s3err.From(err).Status >= http.StatusInternalServerError {
-		return err
-	}
-	return s3err.AccessDenied
+// aclsOf returns the ACLs of an object and its bucket. If the store fails, it sets failure.
+func (r *request) aclsOf(o *object, b *record, failure *error) *access.ACLs {
+	return &access.ACLs{Bucket: b.row.GetPublicRead(), Object: func() (public, missing bool) {
+		row, err := r.stat(o)
+		if err != nil && s3err.From(err).Status >= http.StatusInternalServerError {
+			*failure = err
+		}
+		return err == nil && row.Public, isNotFound(err)
+	}}
 }
 
 // requestedACL reports whether the headers ask for public-read. It rejects every other grant, and one that the bucket's
