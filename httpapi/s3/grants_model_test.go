@@ -151,7 +151,7 @@ func (c policyCase) apply(s *site, condition string) {
 		who.SessionPolicy = policyText(statement + "}")
 	}
 	s.keys["writer"], s.store.buckets["default/pail"] = who, row
-	s.server.records.drop(bucketID{"default", "pail"})
+	s.server.Buckets.drop(bucketID{"default", "pail"})
 }
 
 const allowAll = `{"Effect":"Allow","Action":"*","Resource":"*"}`

@@ -131,7 +131,7 @@ func TestPolicy_AConditionalAllowMakesNothingPublic(t *testing.T) {
 	s.grant("/", model.FileActions&^model.ActionRead)
 	for _, principal := range []string{"app", "*"} {
 		s.setPolicy(says(allow, principal, getObject, "/shut/*", inOffice), says(allow, principal, "*", "", inOffice),
-			says(allow, principal, getObject, "/open/*"))
+			says(allow, principal, getObject, "/open/*"), says(allow, "reader", getObject, "/shut/*"))
 		s.want("", "app", "GET /pail/shut/a", "")
 		s.want(forbidden, "app", "PUT /pail/shut/a?acl", "", public)
 		s.want(forbidden, "app", "PUT /pail?acl", "", public)

@@ -2,7 +2,9 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"sync"
@@ -22,7 +24,8 @@ type bucketRow = messages.BucketRow
 
 const (
 	recordLifetime = 2 * time.Second // how long a node uses a record before it reads it again
-	maxRecords     = 2000            // in the memory of a node
+	maxRecords     = 2000            // single reads after which the cache is swept
+	tenantIdleTime = time.Minute     // after which a sweep forgets the policies of a tenant
 	recordTries    = 32              // of a change that races with others
 )
 
@@ -54,42 +57,186 @@ func (b *record) parse(bucket string) (err error) {
 
 type bucketID struct{ tenant, name string }
 
-// recordCache holds the records that this node has read lately.
-type recordCache struct {
+// BucketCache holds the settings of buckets for all interfaces of a node. S3 reads single buckets, and the others need
+// all policies of a tenant. Both kinds of read update the same records. It is safe for concurrent use.
+type BucketCache struct {
+	list func(context.Context, *messages.List) (*messages.ListReply, error)
+
 	mu      sync.Mutex
-	records map[bucketID]*record
+	tenants map[string]*tenantBuckets
 	changes uint64 // made through this node
+	kept    int    // single reads since sweptAt
+	sweptAt time.Time
+}
+
+type tenantBuckets struct {
+	records  map[string]*record
+	policies map[string]*policy.Policy // derived from records, and never modified; nil: out of date
+	listedAt time.Time                 // when records had all policies
+	listing  *policyListing            // nil if none is in flight
+}
+
+type policyListing struct {
+	done     chan struct{}
+	policies map[string]*policy.Policy
+	err      error
+}
+
+// NewBucketCache returns an empty cache that lists buckets with list.
+func NewBucketCache(list func(context.Context, *messages.List) (*messages.ListReply, error)) *BucketCache {
+	return &BucketCache{list: list, tenants: map[string]*tenantBuckets{}}
+}
+
+// entry returns the buckets of a tenant. At times it first removes all but the policies in use. It needs c.mu.
+func (c *BucketCache) entry(tenant string, now time.Time) *tenantBuckets {
+	if c.kept >= maxRecords || now.Sub(c.sweptAt) > tenantIdleTime {
+		maps.DeleteFunc(c.tenants, func(name string, t *tenantBuckets) bool {
+			maps.DeleteFunc(t.records, func(_ string, b *record) bool { return b.policy == nil })
+			return name != tenant && t.listing == nil && now.Sub(t.listedAt) > tenantIdleTime
+		})
+		c.kept, c.sweptAt = 0, now
+	}
+	t := c.tenants[tenant]
+	if t == nil {
+		t = &tenantBuckets{records: map[string]*record{}}
+		c.tenants[strings.Clone(tenant)] = t // not the whole request target
+	}
+	return t
 }
 
 // get returns a record that has not expired, or nil, and the count to pass to keep.
-func (c *recordCache) get(id bucketID) (b *record, changes uint64) {
+func (c *BucketCache) get(id bucketID) (b *record, changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if b := c.records[id]; b != nil && time.Until(b.expires) > 0 {
-		return b, c.changes
+	if t := c.tenants[id.tenant]; t != nil {
+		if b := t.records[id.name]; b != nil && time.Until(b.expires) > 0 {
+			return b, c.changes
+		}
 	}
 	return nil, c.changes
 }
 
 // keep stores a record, unless this node has changed one since get: the read may have missed that change.
-func (c *recordCache) keep(id bucketID, b *record, changes uint64) {
+func (c *BucketCache) keep(id bucketID, b *record, changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if changes != c.changes {
+	t := c.entry(id.tenant, time.Now())
+	old := cmp.Or(t.records[id.name], &record{})
+	if c.kept++; changes != c.changes || old.expires.After(b.expires) {
 		return
 	}
-	if c.records == nil || len(c.records) >= maxRecords {
-		c.records = make(map[bucketID]*record)
+	if old.row.GetPolicy() != b.row.GetPolicy() {
+		t.policies = nil
 	}
-	c.records[bucketID{strings.Clone(id.tenant), strings.Clone(id.name)}] = b // not the whole request target
+	t.records[strings.Clone(id.name)] = b
 }
 
-// drop is called after each attempt to change a record. An attempt that failed may have been applied, too.
-func (c *recordCache) drop(id bucketID) {
+// drop is called after each attempt to change a record. An attempt that failed may have been applied, too. The record
+// stays as an expired one, in case the next listing is unchecked.
+func (c *BucketCache) drop(id bucketID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changes++
-	delete(c.records, id)
+	if t := c.tenants[id.tenant]; t != nil {
+		t.listing, t.listedAt = nil, time.Now().Add(-recordLifetime)
+		if b := t.records[id.name]; b != nil {
+			t.records[strings.Clone(id.name)] = b.until(time.Time{})
+		}
+	}
+}
+
+// until returns a copy of b with another expiry.
+func (b *record) until(expires time.Time) *record {
+	next := *b
+	next.expires = expires
+	return &next
+}
+
+// All returns the policies of a tenant by bucket. After half of their lifetime, one caller lists them again while the
+// others continue.
+func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*policy.Policy, error) {
+	now := time.Now()
+	c.mu.Lock()
+	t := c.entry(tenant, now)
+	l, age := t.listing, now.Sub(t.listedAt)
+	switch {
+	case age < recordLifetime/2, age < recordLifetime && l != nil:
+		defer c.mu.Unlock()
+		if t.policies == nil {
+			t.policies = policiesOf(t.records)
+		}
+		return t.policies, nil
+	case l != nil:
+		c.mu.Unlock()
+		<-l.done // it began earlier, and has the same timeout
+		return l.policies, l.err
+	}
+	l, known := &policyListing{done: make(chan struct{})}, maps.Clone(t.records)
+	t.listing = l
+	c.mu.Unlock()
+	defer close(l.done)
+	expires := now.Add(recordLifetime)
+	listed, unchecked, err := c.listPolicies(ctx, tenant, known, expires)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, old := range t.records {
+		// An unchecked listing may be behind, so it replaces a record only with a newer one.
+		if b := listed[name]; old.expires.After(expires) || b == nil && (unchecked || old.policy == nil) ||
+			unchecked && old.row.GetVersion() >= b.row.Version {
+			listed[name] = old
+		}
+	}
+	if l.err = err; err == nil {
+		l.policies = policiesOf(listed)
+	}
+	if t.listing == l { // otherwise this node has changed a bucket meanwhile
+		if t.listing = nil; err == nil {
+			t.records, t.policies, t.listedAt = listed, l.policies, time.Now()
+		}
+	}
+	return l.policies, l.err
+}
+
+func policiesOf(records map[string]*record) map[string]*policy.Policy {
+	all := map[string]*policy.Policy{}
+	for name, b := range records {
+		if b.policy != nil {
+			all[name] = b.policy
+		}
+	}
+	return all
+}
+
+// listPolicies returns the records that have a policy. Without a master it uses the node's own catalog, as reads of
+// files do. Such records and unreadable ones are expired, so that S3 does not use them.
+func (c *BucketCache) listPolicies(
+	ctx context.Context, tenant string, known map[string]*record, expires time.Time,
+) (listed map[string]*record, unchecked bool, _ error) {
+	listed = map[string]*record{}
+	for after, more := "", true; more; more = after != "" {
+		page, err := c.list(ctx,
+			&messages.List{Tenant: tenant, Of: messages.List_BUCKETS, After: after, Limit: model.MaxListLimit})
+		if err != nil {
+			return listed, unchecked, err
+		}
+		if after = page.Next; page.Unchecked {
+			unchecked, expires = true, time.Time{}
+		}
+		for _, named := range page.Buckets {
+			if named.Row.GetPolicy() == "" {
+				continue
+			}
+			b, old := &record{row: named.Row, expires: expires}, known[named.Name]
+			if old != nil && !old.expires.IsZero() && proto.Equal(old.row, b.row) {
+				b = old.until(expires)
+			} else if b.parse(named.Name) != nil {
+				b = &record{row: named.Row, policy: policy.DenyAll()}
+			}
+			listed[named.Name] = b
+		}
+	}
+	return listed, unchecked, nil
 }
 
 // recordOf returns the record of a bucket, from memory if possible, or nil if there is no such bucket.
@@ -98,11 +245,11 @@ func (r *request) recordOf(bucket string) (*record, error) {
 		return r.record, nil
 	}
 	id := bucketID{r.Tenant, bucket}
-	b, changes := r.records.get(id)
+	b, changes := r.Buckets.get(id)
 	if b == nil {
 		var err error
 		if b, err = r.readRecord(bucket); err == nil {
-			r.records.keep(id, b, changes)
+			r.Buckets.keep(id, b, changes)
 		} else if s3err.Code(err) != s3err.NoSuchBucket.Code {
 			return nil, err
 		}
@@ -176,7 +323,7 @@ func (r *request) changeSettings(change func(*bucketRow), allowed func(*record) 
 		row := proto.CloneOf(before)
 		change(row)
 		if proto.Equal(row, before) {
-			r.records.drop(bucketID{r.Tenant, r.bucket})
+			r.Buckets.drop(bucketID{r.Tenant, r.bucket})
 			return nil
 		}
 		if err := r.writeBucket(row, &before.Version); model.CodeOf(err) != model.CodePreconditionFailed {
@@ -193,7 +340,7 @@ func (r *request) writeBucket(row *bucketRow, ifVersion *uint64) error {
 			"the policy, CORS rules and tags of a bucket must be UTF-8 of at most %d bytes together",
 			model.MaxMetaBytes)
 	}
-	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+	defer r.Buckets.drop(bucketID{r.Tenant, r.bucket})
 	return r.Store.ChangeBucket(r.ctx,
 		&messages.ChangeBucket{Tenant: r.Tenant, Name: r.bucket, Row: row, IfVersion: ifVersion})
 }

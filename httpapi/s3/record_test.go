@@ -1,13 +1,16 @@
 package s3
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"tiercel/cluster/model"
-
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // In these tests time stands still, so a record expires only when a test waits for that.
@@ -49,4 +52,61 @@ func TestDeleteBucket_IsRejectedWhileTheBucketHasReleases(t *testing.T) {
 	assert.Contains(t, s.want("BucketNotEmpty", "writer", "DELETE /models", ""), s.store.released[0])
 	s.store.released = s.store.released[1:]
 	s.want("", "writer", "DELETE /models", "")
+}
+
+func TestBucketCache_AllInterfacesSeeWhatOneHasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		other := siteOf(t, s.store)
+		policies := func() int {
+			all, err := s.server.Buckets.All(t.Context(), "default")
+			require.NoError(t, err)
+			return len(all)
+		}
+		other.setPolicy(says(deny, "writer", getObject, "/shut/*"))
+		s.want("", "writer", "GET /pail/shut/a", "")
+		assert.Equal(t, 1, policies())
+		s.want(forbidden, "writer", "GET /pail/shut/a", "")
+
+		s.want("", "admin", "DELETE /pail?policy", "")
+		assert.Zero(t, policies())
+		other.setPolicy(says(deny, "writer", getObject, "/shut/*"))
+		s.want(forbidden, "writer", "GET /pail/shut/a", "")
+		assert.Equal(t, 1, policies())
+		s.server.Buckets.kept = maxRecords
+		s.server.Buckets.tenants["default"].policies = nil
+		assert.Equal(t, 1, policies(), "after a sweep")
+	})
+}
+
+func TestBucketCache_MissesNoPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		page, during := &messages.ListReply{}, func() {}
+		var failure error
+		c := NewBucketCache(func(context.Context, *messages.List) (*messages.ListReply, error) {
+			defer during()
+			return page, failure
+		})
+		hasAfter := func(d time.Duration) bool {
+			<-time.After(d)
+			all, err := c.All(t.Context(), "acme")
+			require.Equal(t, failure, err)
+			return all["b"] != nil
+		}
+		during = func() {
+			row := &bucketRow{Version: 7, Policy: "unreadable"}
+			page, during = &messages.ListReply{Buckets: []*messages.NamedBucket{{Name: "b", Row: row}}}, func() {}
+			c.drop(bucketID{"acme", "b"})
+		}
+		assert.False(t, hasAfter(0))
+		assert.True(t, hasAfter(0), "a change during a read")
+		page = &messages.ListReply{Unchecked: true}
+		assert.True(t, hasAfter(recordLifetime), "a catalog that is behind")
+		assert.True(t, hasAfter(2*tenantIdleTime), "also after a pause")
+		page = &messages.ListReply{}
+		assert.True(t, hasAfter(0), "from memory")
+		assert.False(t, hasAfter(recordLifetime))
+		failure = assert.AnError
+		hasAfter(recordLifetime)
+	})
 }

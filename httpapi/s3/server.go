@@ -68,6 +68,8 @@ type Config struct {
 	Sessions *sts.Sessions
 	Domain   string // buckets are also its subdomains; empty: only paths name buckets
 	Log      *slog.Logger
+	// Buckets is shared with the node's other interfaces. If it is nil, New creates one.
+	Buckets *BucketCache
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
@@ -84,11 +86,13 @@ type Server struct {
 	verifier     signature.Verifier
 	actions      actionNames
 	sts          *sts.Handler
-	records      recordCache
 }
 
 // New returns the server for all S3 requests.
 func New(cfg Config) *Server {
+	if cfg.Buckets == nil {
+		cfg.Buckets = NewBucketCache(cfg.Store.List)
+	}
 	s := &Server{Config: cfg}
 	s.addRoutes(operations())
 	s.verifier.Subresource = func(name string) bool { return s.subresources[name] }

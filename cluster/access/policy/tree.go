@@ -29,7 +29,7 @@ func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool
 	return false
 }
 
-// MustAllow reports whether one Allow of a session's policy covers every case of an attempt that is only partly known.
+// MustAllow reports whether one Allow covers every case of an attempt that is only partly known.
 // Its arguments are those of MayDeny.
 func (p *Policy) MustAllow(a *Attempt, tree bool, open func(key string) bool) bool {
 	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
@@ -37,6 +37,7 @@ func (p *Policy) MustAllow(a *Attempt, tree bool, open func(key string) bool) bo
 	mayFail := func(c condition) bool { return open(c.key) || c.holds(&d) != yes }
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
 		return s.effect == Allow && d.matchAny(s.actions, d.action) == yes &&
+			(slices.Contains(s.principals, everybody) || slices.Contains(s.principals, a.Principal)) &&
 			slices.ContainsFunc(s.resources, covers) && !slices.ContainsFunc(s.conditions, mayFail)
 	})
 }

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"context"
 	"errors"
 	"net"
 	"slices"
@@ -10,11 +9,8 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/s3"
 	"tiercel/httpapi/s3/sts"
-	"tiercel/internal/edge"
-	"tiercel/messages"
 )
 
 // listenS3 opens the port of the S3 interface. The default one may belong to another node of this machine.
@@ -43,18 +39,6 @@ func (s *serving) s3Ready() string {
 	return " s3=" + s.s3.Addr().String()
 }
 
-// s3Store makes a change of a bucket's policy apply to this node's other interfaces at once.
-type s3Store struct {
-	*edge.Client
-	policies *backend.PolicyCache
-}
-
-// ChangeBucket implements s3.Store. A change that fails may have been applied, too.
-func (s s3Store) ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error {
-	defer s.policies.Forget(change.Tenant)
-	return s.Client.ChangeBucket(ctx, change)
-}
-
 // openKeys has the keys of a node without --auth-tokens.
 type openKeys struct{}
 
@@ -77,7 +61,7 @@ func (s *serving) serveS3() error {
 	}
 	sessions := &sts.Sessions{Sealer: s.sealer, Rows: s.identity, Keys: keys.Key}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
-		Store: s3Store{s.client, s.policies}, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+		Store: s.client, Buckets: s.policies, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 		Audit: s.auditS3, Watched: s.watched, Sessions: sessions,
 	}))
 }

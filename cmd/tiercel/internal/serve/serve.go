@@ -25,8 +25,8 @@ import (
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/cmd/tiercel/internal/localnode"
 	"tiercel/httpapi"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/connection"
+	"tiercel/httpapi/s3"
 	"tiercel/internal/edge"
 	"tiercel/internal/identity"
 	"tiercel/internal/issuers"
@@ -138,7 +138,7 @@ type serving struct {
 	listener net.Listener
 	s3       net.Listener // nil: off
 	http     *httpapi.Server
-	policies *backend.PolicyCache
+	policies *s3.BucketCache
 	windows  connection.Windows
 	halted   chan error
 	state    atomic.Pointer[readiness]
@@ -229,7 +229,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		return err
 	}
 	s.registerMetrics()
-	s.links, s.policies = s.newLinks(), backend.NewPolicyCache(s.client.List)
+	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client.List)
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
