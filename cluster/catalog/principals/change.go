@@ -212,6 +212,9 @@ func (p *plan) check() *result {
 	}
 	for _, account := range slices.Sorted(maps.Keys(p.charges)) {
 		more, limit := p.charges[account], limits[account[:1]]
+		if account[:1] == ofTenant {
+			limit.usage = p.shareOf(account)
+		}
 		if used := p.usedWith(account, more); more.rows > 0 && used.rows > limit.rows ||
 			more.bytes > 0 && used.bytes > limit.bytes {
 			return refusal.New("access_full", "scope", limit.scope, "rows", refusal.Signed(limit.rows),
@@ -219,6 +222,18 @@ func (p *plan) check() *result {
 		}
 	}
 	return nil
+}
+
+// shareOf returns the limit of a tenant. It falls with the square of the room that the other tenants leave, so n
+// tenants at their limits still leave about 4/(n+5) of the table free.
+func (p *plan) shareOf(account string) usage {
+	share := func(most, total, others int64) int64 {
+		free := max(total-others, 0)
+		return most * free / total * free / total
+	}
+	most, total := limits[ofTenant], limits[ofTenants]
+	own, all := p.usedWith(account, usage{}), p.usedWith(ofTenants, usage{})
+	return usage{share(most.rows, total.rows, all.rows-own.rows), share(most.bytes, total.bytes, all.bytes-own.bytes)}
 }
 
 func (p *plan) commit() {
