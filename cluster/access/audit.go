@@ -28,13 +28,16 @@ func (t *Table) Watched(tenant, path string, tree bool) (actions model.Actions) 
 	if len(t.Rows(messages.AccessKind_ACCESS_AUDIT_RULE)) == 0 {
 		return 0
 	}
+	return t.WatchedBy(tenant, true, path, tree) | t.WatchedBy(tenant, false, path, tree)
+}
+
+// WatchedBy is Watched for only the operator's rules, or only the tenant's.
+func (t *Table) WatchedBy(tenant string, operator bool, path string, tree bool) (actions model.Actions) {
 	destination := model.Destination(path) // of a staged file
-	for _, operator := range [...]bool{true, false} {
-		for _, rule := range t.AuditRule(tenant, operator).GetAuditRule().GetWatched() {
-			g := model.Grant{Prefix: rule.Prefix}
-			if g.Covers(path) || g.Covers(destination) || tree && strings.HasPrefix(g.Prefix, destination) {
-				actions |= model.Actions(rule.Actions)
-			}
+	for _, rule := range t.AuditRule(tenant, operator).GetAuditRule().GetWatched() {
+		g := model.Grant{Prefix: rule.Prefix}
+		if g.Covers(path) || g.Covers(destination) || tree && strings.HasPrefix(g.Prefix, destination) {
+			actions |= model.Actions(rule.Actions)
 		}
 	}
 	return actions

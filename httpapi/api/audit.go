@@ -39,7 +39,7 @@ type AuditRecord struct {
 	Access    string `json:"access,omitempty"`    // of data access: the actions
 	Subject   string `json:"subject,omitempty"`   // path and query
 	Body      string `json:"body,omitempty"`
-	Outcome   string `json:"outcome"` // done, allowed, dropped, or the error code
+	Outcome   string `json:"outcome"` // done, allowed, dropped, unprotected, or the error code
 	Status    int    `json:"status,omitempty"`
 	Detail    string `json:"detail,omitempty"`
 	// In a summary line, Repeated counts the similar refusals or the dropped records from At to Until.

@@ -7,7 +7,7 @@ const Help = `Each node keeps an audit log, one JSON object a line, in audit/ of
   change   of credentials, policies, ACLs, locks, rules, releases or the cluster, and tokens
            added, revoked or changed by a reload (audit.log, excess.log)
   routine  writes that set a lock or an ACL, sessions, dry runs, admins' reads (routine.log)
-  data     access to the prefixes of 'tiercel audit watch' (data.log)
+  data     access to the prefixes of 'tiercel audit watch' (data.log, watched-*.log)
   refusal  no known token (401) in refused.log; denied (403) and failed requests in
            failed.log. Repeated denials are summed into one line a minute
 

@@ -24,6 +24,9 @@ const (
 
 // Log is the audit log of one node. It is safe for concurrent use.
 type Log struct {
+	// Required, if not nil, reports whether a rule of the operator asks for a data record. Set it before Write.
+	Required func(*api.AuditRecord) bool
+
 	dir, node string
 	log       *slog.Logger
 	unit      int64 // of the sizes in classes
@@ -105,7 +108,8 @@ func (l *Log) allSeries() []*series {
 func (l *Log) HasData(tenant string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.series[key{data, tenant}] != nil || l.series[key{class: data}] != nil
+	return l.series[key{data, tenant}] != nil || l.series[key{watched, tenant}] != nil ||
+		l.series[key{class: data}] != nil
 }
 
 // Write records an action, by default as a change. Data access is queued, and a denial that repeats within the Window
@@ -160,7 +164,7 @@ func (l *Log) write(s *series, records ...api.AuditRecord) {
 	l.report(notWritten(s.class), err)
 	switch {
 	case err == nil:
-	case s.class == data: // too many for the node's log
+	case kind == api.AuditData: // too many for the node's log
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for i := range records {

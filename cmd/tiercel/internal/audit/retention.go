@@ -19,6 +19,7 @@ const (
 	excess    class = "excess" // changes beyond the allowance
 	routine   class = "routine"
 	data      class = "data"
+	watched   class = "watched" // data access of tenants that a rule of the operator covers
 	failed    class = "failed"  // refusals of known callers
 	strangers class = "refused" // and of unknown ones
 )
@@ -32,6 +33,7 @@ var classes = map[class]struct {
 	excess:    {api.AuditChange, 32, 16},
 	routine:   {api.AuditRoutine, 32, 16},
 	data:      {api.AuditData, 64, 64},
+	watched:   {api.AuditData, 0, 64},
 	failed:    {api.AuditRefusal, 32, 16},
 	strangers: {api.AuditRefusal, 32, 0},
 }
@@ -105,18 +107,19 @@ func hadNoEffect(a *api.AuditRecord) bool {
 	return a.Outcome != backend.Done && (a.Status/100 == 4 || a.Outcome == string(model.CodeOverloaded))
 }
 
-// allowance limits how fast a series of changes fills. In an hour, one principal may fill 1/128 of it, and all together
-// 1/32. So a flood of requests that succeed, with or without an effect, leaves earlier changes in place.
+// allowance limits how fast a series fills. In an hour, one principal may fill 1/128 of it, and all together 1/32. So a
+// flood of requests that succeed, with or without an effect, leaves earlier records in place.
 type allowance struct {
 	since time.Time
 	total int64
 	used  map[string]int64 // by principal
+	noted map[string]bool  // the results of firstExcess
 }
 
 // take reports whether a line fits into the allowance of a series of that size, and then counts it.
 func (w *allowance) take(principal string, bytes, size int64, now time.Time) bool {
 	if now.Sub(w.since) >= time.Hour {
-		*w = allowance{since: now, used: map[string]int64{}}
+		*w = allowance{since: now, used: map[string]int64{}, noted: map[string]bool{}}
 	}
 	if w.total+bytes > size/32 || w.used[principal] >= size/128 {
 		return false
@@ -124,4 +127,14 @@ func (w *allowance) take(principal string, bytes, size int64, now time.Time) boo
 	w.total += bytes
 	w.used[principal] += bytes
 	return true
+}
+
+// firstExcess follows a failed take. It returns whose allowance is used up, "" for that of all principals, and reports
+// whether it returns that for the first time in this hour.
+func (w *allowance) firstExcess(principal string, size int64) (whose string, first bool) {
+	if w.used[principal] >= size/128 {
+		whose = principal
+	}
+	first, w.noted[whose] = !w.noted[whose], true
+	return whose, first
 }

@@ -100,3 +100,27 @@ func TestClean_MasksSecretsAndNothingAfterThem(t *testing.T) {
 		assert.Contains(t, a.Body, "<rule>")
 	}
 }
+
+func TestRetention_AFloodPushesOutNothingThatTheOperatorHadRecorded(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	l.unit = 1 << 11
+	l.Required = func(a *api.AuditRecord) bool { return a.Subject != "/own" }
+	flood := func(subject string) {
+		for n := range 1000 {
+			a := by("acme", "thief", api.AuditData, n)
+			a.Subject = subject
+			l.Write(a)
+		}
+	}
+	flood("/own")
+	l.Write(by("acme", "thief", api.AuditData, 7))
+	flood("/watched")
+	l.Write(by("acme", "colleague", api.AuditData, 7))
+	flood("/watched")
+	l.Flush(at(0))
+	kept, _ := read(t, Filter{Action: "/r/7"}, 0, []string{l.dir})
+	assert.Len(t, kept, 2)
+	marks, _ := read(t, Filter{Outcome: unprotected}, 0, []string{l.dir})
+	require.Len(t, marks, 1)
+	assert.Equal(t, "thief", marks[0].Principal)
+}

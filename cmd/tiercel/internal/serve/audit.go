@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"tiercel/cluster/model"
@@ -22,6 +23,7 @@ const auditService = "audit"
 func (s *serving) openAudit() {
 	sec := &s.secrets
 	sec.audit = audit.Open(s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
+	sec.audit.Required = s.requiredByOperator
 	sec.watches.Go(func() { sec.audit.Run(sec.base, time.Now) })
 	if to := s.cfg.Audit; to.Collector != "" && to.Collector != config.Stdout {
 		sec.watches.Go(func() { sec.audit.Deliver(sec.base, audit.ToURL(to.Collector, to.AuthFile)) })
@@ -65,6 +67,13 @@ func (s *serving) watched(tenant, path string, tree bool) model.Actions {
 		return model.FileActions
 	}
 	return 0
+}
+
+// requiredByOperator reports whether a rule of the operator may cover a data record.
+func (s *serving) requiredByOperator(a *api.AuditRecord) bool {
+	table := s.identity.Last()
+	return table == nil || slices.ContainsFunc(table.WatchedBy(a.Affected, true, a.Subject, true).Names(),
+		func(action string) bool { return strings.Contains(a.Access, action) })
 }
 
 // searchAudit implements backend.AuditSearch. Without a list of the nodes it searches this one.
