@@ -514,7 +514,7 @@ func (x *PrincipalRow) GetImplicit() bool {
 	return false
 }
 
-// A credential belongs to a principal of its own tenant.
+// A credential belongs to a principal of the same tenant.
 type TokenRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Principal     string                 `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`

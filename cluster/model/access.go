@@ -39,7 +39,7 @@ type Principal struct {
 	Source       CredentialSource
 	Credential   string    // the name of the token, key or issuer; of a session, the one that it was made with
 	CredentialID uint64    // of that row; 0 if it is not in the log
-	Subject      string    // the person or job, as an issuer or a session names it
+	Subject      string    // the person or job, according to an issuer or a session
 	Expires      time.Time // zero: never
 	// SessionPolicy narrows the rights of a session. It is an IAM policy in JSON, or empty.
 	SessionPolicy string

@@ -17,6 +17,6 @@ type Identity struct {
 
 	Source     string    `json:"source,omitempty"`     // of the credential: cluster, file, node or oidc
 	Credential string    `json:"credential,omitempty"` // the name of the token or the issuer
-	Subject    string    `json:"subject,omitempty"`    // the person or job, as the issuer names it
+	Subject    string    `json:"subject,omitempty"`    // the person or job, according to the issuer
 	Decision   *Decision `json:"decision,omitempty"`   // if one was asked for
 }

@@ -146,7 +146,7 @@ func (s *Sealer) obtain(ctx context.Context, row *messages.AccessRow, holders ..
 }
 
 // spread returns once a key is as durable as the log. For a recent key it also waits for the other nodes, so that the
-// first secret works on them at once.
+// first secret works on them immediately.
 func (s *Sealer) spread(ctx context.Context, row *messages.AccessRow) error {
 	voters, others, err := s.peers(ctx)
 	if err != nil {

@@ -96,7 +96,7 @@ func startWithShortLease(t *testing.T, o procs.Options) *procs.Cluster {
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)
 	setting := fmt.Sprintf(`{"access":{"lease_seconds":%d}}`, shortLease/time.Second)
-	require.NoError(t, c.Do(c.Nodes[0], "PUT", "/cluster/config", nil, setting, nil))
+	require.NoError(t, c.Do(c.Nodes[0], "PUT", "/cluster/config", http.Header{"If-Match": {"*"}}, setting, nil))
 	return c
 }
 

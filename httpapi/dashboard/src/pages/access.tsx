@@ -114,15 +114,15 @@ const setPrincipal = (old?: Principal): Question => ({
 });
 
 function remove(kind: Kind | "principal", item: Principal): Question {
-  const verb = kind === "principal" ? "Delete" : "Revoke";
+  const label = kind === "principal" ? "Delete" : "Revoke";
   return {
-    title: `${verb} the ${kind} ${item.name}`,
+    title: `${label} the ${kind} ${item.name}`,
     text: `Nodes reject ${kind === "principal" ? "its credentials" : "it"} within seconds. This cannot be undone.`,
-    confirmLabel: verb,
+    confirmLabel: label,
     danger: true,
     async run() {
       await call("delete", `/${kind}s/{name}`, { id: item.name, query: scopeOf(item) });
-      return `${verb}d the ${kind} ${item.name}.`;
+      return `${label}d the ${kind} ${item.name}.`;
     },
   };
 }
