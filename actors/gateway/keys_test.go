@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
 )
@@ -17,11 +16,9 @@ func TestAccess_AFullQueueRejectsNoRevocation(t *testing.T) {
 	deletion := func(n int) *messages.Delete {
 		return &messages.Delete{Header: patient(), Tenant: "default", Path: fmt.Sprint("/", n%64)}
 	}
-	var flood []proto.Message
 	for n := range maxOps {
-		flood = append(flood, deletion(n))
+		r.send(deletion(n))
 	}
-	r.inject(flood...)
 	r.world.Run(time.Second)
 	r.send(deletion(0))
 	r.world.Run(100 * time.Millisecond)
