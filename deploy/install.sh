@@ -1,14 +1,23 @@
 #!/bin/sh
-# Installs or upgrades Tiercel from the files that 'make packages' writes. It starts nothing.
+# Installs or upgrades Tiercel from the files that 'make packages' writes.
+# With --secure or --join it also starts the node.
 set -eu
 
 usage() {
 	cat <<EOF
 Usage: install.sh [--prefix DIR] SOURCE
+       install.sh [SOURCE] --secure [OPTIONS]
+       install.sh [SOURCE] --join HOST:PORT --join-token TOKEN [OPTIONS]
 
 SOURCE is a directory or an https:// URL that holds SHA256SUMS and the packages.
 The script picks the .deb or .rpm for this machine, verifies its checksum and installs it.
 With --prefix it installs only the program, as DIR/bin/tiercel; that needs no root.
+
+--secure starts the first node of a secured cluster, and prints the command for the others.
+A node that is already set up is not restarted. Options:
+
+  --advertise HOST:PORT  the node's address for other nodes (default: this machine's, port 8892)
+  --disk N               set up tiercel@diskN, on the disk at /srv/tiercel/diskN
 EOF
 }
 
@@ -46,18 +55,8 @@ suffix() {
 	fi
 }
 
-main() {
-	case $#:${1:-} in
-	1:-h | 1:--help) usage && exit ;;
-	1:[!-]*) prefix='' source=${1%/} ;;
-	3:--prefix) prefix=${2:?--prefix needs a directory} source=${3%/} ;;
-	*) usage >&2 && exit 2 ;;
-	esac
+install_package() {
 	suffix=$(suffix)
-	work=$(mktemp -d)
-	trap 'rm -rf "$work"' EXIT
-	trap 'exit 1' HUP INT TERM
-
 	fetch SHA256SUMS
 	grep -E "^[0-9a-f]{64}  tiercel[A-Za-z0-9._+~-]*$suffix\$" "$work/SHA256SUMS" >"$work/wanted" || true
 	[ "$(wc -l <"$work/wanted")" = 1 ] || fail "$source/SHA256SUMS must list exactly one file tiercel*$suffix"
@@ -74,6 +73,136 @@ main() {
 		echo "Installed $prefix/bin/tiercel."
 		;;
 	esac
+}
+
+# setting KEY prints a value of the node's settings.
+setting() {
+	sed -n "s/^$1: *//p" "$settings" | sed "s/ *#.*//; s/[\"']//g"
+}
+
+# store KEY VALUE replaces a setting, which may have continued on further lines.
+store() {
+	awk -v key="$1:" '/^[^ -]/ { skip = $1 == key } !skip' "$settings" >"$work/settings"
+	echo "$1: $2" >>"$work/settings"
+	cat "$work/settings" >"$settings"
+}
+
+# admin runs a command with the node's local token, whatever the caller's environment says.
+admin() {
+	env -i TIERCEL_DATA_DIR="$data" /usr/bin/tiercel "$@" --quiet --timeout 5s
+}
+
+choose_unit() {
+	unit=tiercel settings=/etc/tiercel/tiercel.yaml
+	[ -e $settings ] || fail "the package is not installed; give SOURCE"
+	data=$(setting data-dir)
+	[ -n "$disk" ] || return 0
+	unit=tiercel@disk$disk settings=/etc/tiercel/disk$disk.yaml data=/srv/tiercel/disk$disk
+	mountpoint -q "$data" || fail "no disk is mounted at $data"
+	chown tiercel: "$data"
+	[ ! -e "$settings" ] || return 0
+	cp -p /etc/tiercel/tiercel.yaml "$settings"
+	store data-dir "$data"
+	store name "$(uname -n | cut -d. -f1)-disk$disk"
+	store http "0.0.0.0:$((18000 + disk))"
+	store s3 "0.0.0.0:$((18100 + disk))"
+	store rpc "0.0.0.0:$((18200 + disk))"
+}
+
+# await_node waits until the node is in a cluster, and writes that cluster's CAs and nodes to $work/cluster.
+await_node() {
+	deadline=$(($(date +%s) + 120))
+	until [ -e "$data/tls/ca.crt" ] && admin access ca show >"$work/cluster" 2>/dev/null; do
+		case $(systemctl show --property SubState --value "$unit") in
+		failed | auto-restart*) return 1 ;;
+		esac
+		[ "$(date +%s)" -lt $deadline ] || return 1
+		sleep 1
+	done
+}
+
+# first_start passes the options through the unit's EnvironmentFile, so that the join token never reaches a disk and a
+# failure changes no settings.
+first_start() {
+	[ -n "$join" ] || [ -z "$(setting join)" ] || fail "this machine belongs to a cluster, and --secure would create" \
+		"another. Use --join with a token of 'tiercel access join-token create', or delete the join line of $settings"
+	first=/run/$unit.env
+	(
+		umask 077
+		printf 'TIERCEL_%s\n' SECURE=true "JOIN=$join" "JOIN_TOKEN=$token" "ADVERTISE=$advertise" | grep -v '=$' >"$first"
+	)
+	systemctl stop "$unit"
+	systemctl start --no-block "$unit"
+	if ! await_node; then
+		journalctl --unit "$unit" --lines 10 --output cat --no-pager >&2 || true
+		systemctl stop "$unit"
+		fail "the node did not become ready, and is stopped; correct the cause above, and repeat this command"
+	fi
+	# With a join line, a node that has lost its data never creates another cluster. The first node names itself.
+	store join "'${join:-$(awk '/^n-/ { print $2; exit }' "$work/cluster")}'"
+	[ -z "$advertise" ] || store advertise "'$advertise'"
+	store secure true
+}
+
+set_up() {
+	choose_unit
+	if [ "$(setting secure)" != true ] || [ ! -e "$data/tls/ca.crt" ] || [ "${token#tiercel_rejoin_}" != "$token" ]; then
+		first_start
+	else
+		[ -z "$advertise" ] || [ "$advertise" = "$(setting advertise)" ] ||
+			fail "this node is already set up; change its address in $settings"
+		systemctl start "$unit"
+		await_node || fail "this node is already set up, but is not ready; see 'systemctl status $unit'"
+		[ -z "$join" ] || [ "$join" = "$(setting join)" ] || grep -qwF -- "${join%%,*}" "$work/cluster" ||
+			fail "this node is already in a cluster that has no node $join; to leave it, stop $unit and empty $data"
+	fi
+	systemctl --quiet enable "$unit"
+
+	printf '\nThe node is running. Clients get the CA with:\n  tiercel certs fetch %s --pin %s > ca.crt\n' \
+		"$(sed -n 's/^advertised: //p' "$data/local.yaml")" "$(grep -Eo -m 1 '[0-9a-f]{64}' "$work/cluster")"
+	if [ -e "$data/tls/join-command" ]; then
+		printf 'Install a licence, then run this secret command on the other machines:\n  sudo sh install.sh %s%s\n' \
+			"${source:+$source }" "$(sed 's/^tiercel server //' "$data/tls/join-command")"
+	else
+		echo "To add a machine, get a token with: sudo tiercel access join-token create"
+	fi
+}
+
+parse() {
+	prefix='' source='' secure='' join='' token='' advertise='' disk=''
+	while [ $# -gt 0 ]; do
+		case $1 in
+		-h | --help) usage && exit ;;
+		--secure) secure=true ;;
+		--prefix) prefix=${2:?--prefix needs a directory} && shift ;;
+		--join) join=${2:?--join needs an address} secure=true && shift ;;
+		--join-token) token=${2:?--join-token needs a token} && shift ;;
+		--advertise) advertise=${2:?--advertise needs an address} && shift ;;
+		--disk) disk=${2:?--disk needs a number} && shift ;;
+		-*) return 1 ;;
+		*) [ -z "$source" ] && source=${1%/} || return 1 ;;
+		esac
+		shift
+	done
+	if [ -z "$secure" ]; then
+		[ -n "$source" ] && [ -z "$token$advertise$disk" ]
+		return
+	fi
+	[ "${join:+given}" = "${token:+given}" ] || fail "give --join and --join-token together"
+	case $join$token$advertise in *[!]A-Za-z0-9.,:_[-]*) fail "an address or the token has an invalid character" ;; esac
+	case $disk in '' | [1-9] | [1-9][0-9]) ;; *) fail "--disk needs a number from 1 to 99" ;; esac
+	if [ -n "$prefix" ] || [ ! -d /run/systemd/system ] || [ "$(id -u)" != 0 ]; then
+		fail "the service needs root, systemd and the package; otherwise give these options to 'tiercel server'"
+	fi
+}
+
+main() {
+	parse "$@" || { usage >&2 && exit 2; }
+	work=$(mktemp -d) first=''
+	trap 'rm -rf "$work" "$first"' EXIT
+	trap 'exit 1' HUP INT TERM
+	[ -z "$source" ] || install_package
+	[ -z "$secure" ] || set_up
 }
 
 # Called last, so that a truncated download of this script does nothing.

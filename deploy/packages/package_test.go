@@ -52,6 +52,14 @@ func TestUnit_TheTemplateDiffersOnlyInItsDisk(t *testing.T) {
 	require.Equal(t, common("tiercel.service"), common("tiercel@.service"))
 }
 
+func TestAsRoot_TheGuideSecuresAClusterInEightCommands(t *testing.T) {
+	for _, variant := range []string{"packages", "program", "disks"} {
+		t.Run(variant, func(t *testing.T) {
+			run(t, "testdata/sandbox.sh", filepath.Dir(built.dir), "/run/tests/cluster.sh", variant)
+		})
+	}
+}
+
 func TestAsRoot_PackagesStartNothingAndKeepSettingsAndData(t *testing.T) {
 	t.Parallel()
 	// The next release changes the default settings; otherwise no package manager would touch the file.

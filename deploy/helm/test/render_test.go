@@ -140,7 +140,9 @@ func render(t *testing.T, values string, present ...*core.Secret) *release {
 // secrets is a directory with a subdirectory for each secret.
 type secrets string
 
-const fakeKubectl = `kubectl() {
+// fakeKubectl only creates secrets. The tests render the chart themselves.
+const fakeKubectl = `helm() { :; }
+kubectl() {
 	[ "$4" = secret ] || return 0
 	name=$6; shift 6; mkdir "$name"
 	for arg; do pair=${arg#--from-file=}; cp "${pair#*=}" "$name/${pair%%=*}"; done
@@ -162,7 +164,7 @@ func commandsOfGuide(block int) string {
 func makeSecrets(t *testing.T, r *release) secrets {
 	script := fakeKubectl + commandsOfGuide(0) + optionalSecrets
 	if len(r.generated) == 0 {
-		script += commandsOfGuide(1)
+		script += commandsOfGuide(2)
 	}
 	sh := exec.Command("sh", "-ec", script)
 	sh.Dir = t.TempDir()
@@ -219,10 +221,10 @@ func (s secrets) commandLine(t *testing.T, c *core.Container, pod, zone string) 
 	}
 	var pairs []string
 	for _, e := range c.Env {
-		var value string
-		if ref := e.ValueFrom.SecretKeyRef; ref != nil {
-			value = string(s.read(ref.Name, ref.Key))
-		} else {
+		value := e.Value
+		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			value = string(s.read(from.SecretKeyRef.Name, from.SecretKeyRef.Key))
+		} else if from != nil {
 			require.Contains(t, fields, e.ValueFrom.FieldRef.FieldPath)
 			value = fields[e.ValueFrom.FieldRef.FieldPath]
 		}

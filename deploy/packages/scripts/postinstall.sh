@@ -17,5 +17,5 @@ elif systemctl --quiet is-active 'tiercel@*.service'; then
 else
 	echo "Tiercel is installed and not running."
 	echo "  A single node: systemctl enable --now tiercel, then open http://127.0.0.1:8880"
-	echo "  A cluster:     first follow /usr/share/doc/tiercel/operations/install.md"
+	echo "  A cluster:     install.sh --secure; see /usr/share/doc/tiercel/operations/install.md"
 fi

@@ -49,8 +49,6 @@ spec:
           {{- include "tiercel.container" . | nindent 10 }}
           args:
             - server
-            # A subdirectory, because the root of some volume types is not empty.
-            - --data-dir=/var/lib/tiercel/data
             - --disk-type={{ .Values.persistence.diskType }}
             - --http=0.0.0.0:8880
             - --s3={{ .Values.s3.enabled | ternary "0.0.0.0:8890" "off" }}
@@ -77,6 +75,8 @@ spec:
             - {{ quote . }}
             {{- end }}
           env:
+            # A subdirectory, because the root of some volume types is not empty. Commands find the local token there.
+            - {name: TIERCEL_DATA_DIR, value: /var/lib/tiercel/data}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: MACHINE

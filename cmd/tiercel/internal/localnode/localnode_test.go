@@ -1,0 +1,57 @@
+package localnode
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func published(t *testing.T, dir string) *Node {
+	n := &Node{Server: "https://127.0.0.1:1", Advertised: "https://node-1:1", CA: "ca.crt"}
+	require.NoError(t, n.Publish(dir))
+	return n
+}
+
+func TestPublish_OnlyTheNewestTokenIsValid(t *testing.T) {
+	dir := t.TempDir()
+	old, current := published(t, dir), published(t, dir)
+	for token, valid := range map[string]bool{current.Token: true, old.Token: false, "": false} {
+		who, err := current.Identify(token, time.Time{})
+		require.NoError(t, err)
+		require.Equal(t, valid, who != nil)
+	}
+}
+
+func TestFind_ReturnsANodeOnlyForItsOwnAddress(t *testing.T) {
+	dir := t.TempDir()
+	n := published(t, dir)
+	for server, want := range map[string]*Node{
+		"": n, n.Server: n, n.Advertised + "/": n,
+		"https://node-2:1": nil, "http://127.0.0.1:1": nil, n.Server + "0": nil, n.Server + ",https://node-2:1": nil,
+	} {
+		got, err := Find(dir, server)
+		require.NoError(t, err)
+		require.Equal(t, want, got, server)
+	}
+}
+
+func TestFind_SkipsAnUnsafeFile(t *testing.T) {
+	for name, replace := range map[string]func(good, path string) error{
+		"a link":   os.Symlink,
+		"a pipe":   func(_, path string) error { return syscall.Mkfifo(path, 0o600) },
+		"no TLS":   func(_, path string) error { return os.WriteFile(path, []byte("server: http://a"), 0o600) },
+		"writable": func(good, path string) error { return errors.Join(os.Rename(good, path), os.Chmod(path, 0o620)) },
+	} {
+		good, dir := t.TempDir(), t.TempDir()
+		published(t, good)
+		require.NoError(t, replace(filepath.Join(good, FileName), filepath.Join(dir, FileName)))
+		got, err := Find(dir, "")
+		require.Nil(t, got, name)
+		require.ErrorContains(t, err, "is ignored", name)
+	}
+}
