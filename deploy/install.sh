@@ -102,6 +102,7 @@ choose_unit() {
 	chown tiercel: "$data"
 	[ ! -e "$settings" ] || return 0
 	cp -p /etc/tiercel/tiercel.yaml "$settings"
+	sed -i /^advertise:/d "$settings"
 	store data-dir "$data"
 	store name "$(uname -n | cut -d. -f1)-disk$disk"
 	store http "0.0.0.0:$((18000 + disk))"
@@ -124,8 +125,10 @@ await_node() {
 # first_start passes the options through the unit's EnvironmentFile, so that the join token never reaches a disk and a
 # failure changes no settings.
 first_start() {
-	[ -n "$join" ] || [ -z "$(setting join)" ] || fail "this machine belongs to a cluster, and --secure would create" \
-		"another. Use --join with a token of 'tiercel access join-token create', or delete the join line of $settings"
+	if [ -z "$join" ] && joined=$(grep -l '^join:' /etc/tiercel/*.yaml); then
+		fail "this machine belongs to a cluster, and --secure would create another." \
+			"Use --join with a token of 'tiercel access join-token create', or delete the join line of $joined"
+	fi
 	first=/run/$unit.env
 	(
 		umask 077
@@ -159,7 +162,7 @@ set_up() {
 	systemctl --quiet enable "$unit"
 
 	printf '\nThe node is running. Clients get the CA with:\n  tiercel certs fetch %s --pin %s > ca.crt\n' \
-		"$(sed -n 's/^advertised: //p' "$data/local.yaml")" "$(grep -Eo -m 1 '[0-9a-f]{64}' "$work/cluster")"
+		"$(sed -n 's/^advertised: //p' "$data/local.yaml")" "$(awk '$2 == "true" { print $NF }' "$work/cluster")"
 	if [ -e "$data/tls/join-command" ]; then
 		printf 'Install a licence, then run this secret command on the other machines:\n  sudo sh install.sh %s%s\n' \
 			"${source:+$source }" "$(sed 's/^tiercel server //' "$data/tls/join-command")"

@@ -262,11 +262,8 @@ func (l *Live) HTTP() *tls.Config {
 			tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 			tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 		},
-		NextProtos: []string{"http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			cert := l.current.Load().cert
-			return &cert, nil
-		},
+		NextProtos:     []string{"http/1.1"},
+		GetCertificate: l.chainFor,
 	}
 	if !l.files.Clients {
 		return config

@@ -21,7 +21,8 @@ func certsCommand() *cli.Command {
 		Short: "Create the TLS certificates for a cluster's nodes and clients",
 		Long: `Creates a certificate authority (CA) for one cluster and a certificate for each of
 its nodes. Keep ca.key only on the machine that issues certificates. A node gets
-ca.crt and its own two files; clients get ca.crt.
+ca.crt and its own two files; clients get ca.crt. With 'tiercel server --secure' the
+cluster does this itself, and clients need only 'tiercel certs fetch'.
 
 Nodes accept each other only with a certificate that this authority has signed and marked as
 a node's. A certificate from another tool needs the alternative name
@@ -30,7 +31,7 @@ URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
   tiercel certs node node-1 --names node-1.example,10.0.0.11
   tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
   tiercel status --server https://node-1.example:8880 --tls-ca tiercel-certs/ca.crt`,
-	}, initCACommand(), nodeCertCommand(), clientCertCommand())
+	}, initCACommand(), nodeCertCommand(), clientCertCommand(), fetchCACommand())
 }
 
 func initCACommand() *cli.Command {
