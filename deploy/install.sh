@@ -110,10 +110,10 @@ choose_unit() {
 	store rpc "0.0.0.0:$((18200 + disk))"
 }
 
-# await_node waits until the node is in a cluster, and writes that cluster's CAs and nodes to $work/cluster.
+# await_node FILE waits until the node has tls/FILE and a cluster. It writes the CAs and nodes to $work/cluster.
 await_node() {
 	deadline=$(($(date +%s) + 120))
-	until [ -e "$data/tls/ca.crt" ] && admin access ca show >"$work/cluster" 2>/dev/null; do
+	until [ -e "$data/tls/$1" ] && admin access ca show >"$work/cluster" 2>/dev/null; do
 		case $(systemctl show --property SubState --value "$unit") in
 		failed | auto-restart*) return 1 ;;
 		esac
@@ -134,9 +134,11 @@ first_start() {
 		umask 077
 		printf 'TIERCEL_%s\n' SECURE=true "JOIN=$join" "JOIN_TOKEN=$token" "ADVERTISE=$advertise" | grep -v '=$' >"$first"
 	)
+	last=ca.crt
+	[ -n "$join" ] || [ -e "$data/SECURE" ] || last=join-command
 	systemctl stop "$unit"
 	systemctl start --no-block "$unit"
-	if ! await_node; then
+	if ! await_node $last; then
 		journalctl --unit "$unit" --lines 10 --output cat --no-pager >&2 || true
 		systemctl stop "$unit"
 		fail "the node did not become ready, and is stopped; correct the cause above, and repeat this command"
@@ -155,7 +157,7 @@ set_up() {
 		[ -z "$advertise" ] || [ "$advertise" = "$(setting advertise)" ] ||
 			fail "this node is already set up; change its address in $settings"
 		systemctl start "$unit"
-		await_node || fail "this node is already set up, but is not ready; see 'systemctl status $unit'"
+		await_node ca.crt || fail "this node is already set up, but is not ready; see 'systemctl status $unit'"
 		[ -z "$join" ] || [ "$join" = "$(setting join)" ] || grep -qwF -- "${join%%,*}" "$work/cluster" ||
 			fail "this node is already in a cluster that has no node $join; to leave it, stop $unit and empty $data"
 	fi

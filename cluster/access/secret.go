@@ -45,7 +45,7 @@ func HashOf(secret string) (Hash, error) {
 		}
 	}
 	return Hash{}, model.Errorf(model.CodeInvalidArgument, "read a token",
-		"this is not a token of Tiercel: %s and %d characters; make one with 'tiercel token create'",
+		"this is not a token of Tiercel: %s and %d characters; make one with 'tiercel access token create'",
 		SecretPrefix, secretLength-len(SecretPrefix))
 }
 

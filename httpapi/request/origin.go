@@ -19,7 +19,7 @@ func (c *Call) checkBrowser() error {
 	if host := c.HTTP.Request.Header.Host(); !c.Env.Config.Hosts.Trusts(string(host)) {
 		return model.Errorf(model.CodePermissionDenied, "authorize",
 			"a node without tokens does not answer to the name %q, because a web site could point its own name at "+
-				"this node; use the IP address, or start the node with --allowed-hosts NAME or --auth-tokens",
+				"this node; use the IP address, or start the node with --allowed-hosts NAME or --secure",
 			parse.Clip(string(host)))
 	}
 	if c.Route.protocol != nil {
@@ -43,7 +43,7 @@ func checkOrigin(ctx *fasthttp.RequestCtx, trusted func(origin *url.URL, host st
 	}
 	return model.Errorf(model.CodePermissionDenied, "authorize",
 		"a page from %q may not use a node without tokens; open the node by its IP address, "+
-			"or start it with --auth-tokens",
+			"or start it with --secure or --auth-tokens",
 		parse.Clip(string(sent)))
 }
 

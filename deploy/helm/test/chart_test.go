@@ -145,7 +145,7 @@ func TestChart_TheMonitorGivesTheAlertsAJobForEachClusterAndTheQuotas(t *testing
 }
 
 func TestChart_TheGuideMakesRulesForTheOperator(t *testing.T) {
-	sh := exec.Command("sh", "-ec", commandsOfGuide(3)+"cat rules.yaml")
+	sh := exec.Command("sh", "-ec", commandsOfGuide(alertsBlock)+"cat rules.yaml")
 	sh.Dir = t.TempDir()
 	require.NoError(t, os.Symlink(must(filepath.Abs("../..")), filepath.Join(sh.Dir, "deploy")))
 	var rules monitoring.PrometheusRule

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,6 +25,7 @@ func TestDrill_InstallUpdateRestartAndALostVolume(t *testing.T) {
 	}
 	step("first install", d.install)
 	step("a scoped user", d.addUser)
+	step("a service account", d.addServiceAccount)
 	step("scrape", d.scrape)
 	step("a disk grows", d.growDisk)
 	step("rolling update", d.roll)
@@ -50,29 +50,6 @@ func (d *drill) install() {
 	d.awaitReady(0, 1, 2)
 	d.awaitAnswer("/cluster/workers", `"role":"voter"`)
 	d.awaitAnswer("/cluster/workers", `"rack":"zone-of-tiercel-1","host":"machine-of-tiercel-1"`)
-}
-
-// addUser runs the guide's command in pod 0, and tries the new token on each pod.
-func (d *drill) addUser() {
-	require.Equal(d.t, 5, strings.Count(commandsOfGuide(0)+commandsOfGuide(1), "\n"), "the guide promises five")
-	args, ok := strings.CutPrefix(commandsOfGuide(1), "kubectl -n tiercel exec "+d.podName(0)+" -- tiercel ")
-	require.True(d.t, ok)
-	node := d.pods[0].cmd
-	enter := node.Args[1 : slices.Index(node.Args, "/tiercel")+1]
-	cmd := exec.Command(node.Path, slices.Concat(enter, strings.Fields(args))...)
-	cmd.Env, cmd.Stderr = node.Env, d.t.Output()
-	token, err := cmd.Output()
-	require.NoError(d.t, err)
-
-	user := &service{roots: d.service.roots, token: strings.TrimSpace(string(token)), endpoints: d.service.endpoints}
-	for _, c := range []struct{ method, path, want string }{
-		{"PUT", "/files/models/llm/", "201 Created"}, {"PUT", "/files/models/other/", "403 Forbidden"},
-		{"DELETE", "/files/models/llm/", "403 Forbidden"},
-	} {
-		for i := range d.pods {
-			require.Contains(d.t, user.ask(c.method, fmt.Sprint(c.path, i)), c.want)
-		}
-	}
 }
 
 func (d *drill) awaitAnswer(path, want string) {

@@ -155,16 +155,24 @@ tiercel keyring create keyring/keyring.yaml
 echo "secrets: []" > links/link-secrets.yaml
 `
 
-// commandsOfGuide returns a block of shell commands, counted from 0.
+// The guide's blocks of shell commands.
+const (
+	installBlock = iota
+	userBlock
+	serviceAccountBlock
+	secretsBlock
+	alertsBlock
+)
+
 func commandsOfGuide(block int) string {
 	return string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(must(os.ReadFile(guide)), -1)[block][1])
 }
 
 // makeSecrets runs the commands of the guide, and adds the secrets that the chart has generated.
 func makeSecrets(t *testing.T, r *release) secrets {
-	script := fakeKubectl + commandsOfGuide(0) + optionalSecrets
+	script := fakeKubectl + commandsOfGuide(installBlock) + optionalSecrets
 	if len(r.generated) == 0 {
-		script += commandsOfGuide(2)
+		script += commandsOfGuide(secretsBlock)
 	}
 	sh := exec.Command("sh", "-ec", script)
 	sh.Dir = t.TempDir()

@@ -80,7 +80,7 @@ func (c *Call) connect() (err error) {
 	}
 	if (o.Token != "" || o.TokenSource != nil) && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +
-			" without TLS, and can be intercepted; use https:// (see 'tiercel certs --help')")
+			" without TLS, and can be intercepted; use https:// and 'tiercel server --secure'")
 	}
 	c.Options = o
 	c.Conn, err = NewClient(o)

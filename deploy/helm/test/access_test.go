@@ -1,0 +1,79 @@
+package test
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// execKubectl runs commands in the pod, with a file as /dev/stdin, and prints the keys of the API server.
+const execKubectl = `kubectl() {
+	case $* in
+	'get --raw /openid/v1/jwks') echo "$JWKS" ;;
+	'-n tiercel exec '*'tiercel-0 -- tiercel '*)
+		while [ "$1" != -- ]; do shift; done
+		shift 2
+		cat > "$ROOT/dev/stdin"
+		env -i $ENTER "$@" ;;
+	*) [ "$4" = configmap ] ;;
+	esac
+}
+mkdir -p "$ROOT/dev"
+`
+
+// followGuide runs a block of the guide against pod 0, and returns its output.
+func (d *drill) followGuide(block int, env ...string) string {
+	node := d.pods[0].cmd
+	enter := slices.Concat(node.Env, []string{node.Path}, node.Args[1:slices.Index(node.Args, "/tiercel")+1])
+	sh := exec.Command("sh", "-ec", execKubectl+commandsOfGuide(block))
+	sh.Env, sh.Stderr = append(env, "ROOT="+d.pods[0].root, "ENTER="+strings.Join(enter, " ")), d.t.Output()
+	out, err := sh.Output()
+	require.NoError(d.t, err)
+	return strings.TrimSpace(string(out))
+}
+
+func (d *drill) as(token string) *service {
+	return &service{roots: d.service.roots, token: token, endpoints: d.service.endpoints}
+}
+
+// requireConfined tries a token on each pod.
+func (d *drill) requireConfined(token, file string) {
+	user := d.as(token)
+	for _, c := range []struct{ method, dir, want string }{
+		{"PUT", "llm", "201 Created"}, {"PUT", "other", "403 Forbidden"}, {"DELETE", "llm", "403 Forbidden"},
+	} {
+		for i := range d.pods {
+			require.Contains(d.t, user.ask(c.method, fmt.Sprintf("/files/models/%s/%s-%d", c.dir, file, i)), c.want)
+		}
+	}
+}
+
+func (d *drill) addUser() {
+	commands := commandsOfGuide(installBlock) + commandsOfGuide(userBlock)
+	require.Equal(d.t, 5, strings.Count(commands, "\n"), "the guide promises five commands")
+	d.requireConfined(d.followGuide(userBlock), "user")
+}
+
+func (d *drill) addServiceAccount() {
+	key, encode := must(rsa.GenerateKey(rand.Reader, 2048)), base64.RawURLEncoding.EncodeToString
+	d.followGuide(serviceAccountBlock, fmt.Sprintf(
+		`JWKS={"keys":[{"use":"sig","kty":"RSA","kid":"1","alg":"RS256","n":%q,"e":"AQAB"}]}`, encode(key.N.Bytes())))
+	tokenOf := func(account string) string {
+		text := encode([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + encode(fmt.Appendf(nil,
+			`{"iss":"https://kubernetes.default.svc.cluster.local","aud":["tiercel"],"sub":%q,"exp":%d}`,
+			"system:serviceaccount:"+account, time.Now().Add(time.Hour).Unix()))
+		sum := sha256.Sum256([]byte(text))
+		return text + "." + encode(must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, sum[:])))
+	}
+	d.requireConfined(tokenOf("training:trainer"), "job")
+	require.Contains(d.t, d.as(tokenOf("other:trainer")).ask("GET", "/files/models/llm/job-0"), "401 Unauthorized")
+}
