@@ -64,6 +64,7 @@ install_package() {
 	fetch "$name"
 	[ "$(sha256sum <"$work/$name")" = "$sum  -" ] || fail "$name does not match its checksum; nothing was installed"
 
+	export STARTING_TIERCEL="$secure" # for postinstall.sh
 	case $name in
 	*.deb) dpkg --force-confdef --force-confold --install "$work/$name" ;;
 	*.rpm) rpm --upgrade --oldpackage --replacepkgs "$work/$name" ;;
@@ -135,8 +136,9 @@ first_start() {
 		printf 'TIERCEL_%s\n' SECURE=true "JOIN=$join" "JOIN_TOKEN=$token" "ADVERTISE=$advertise" | grep -v '=$' >"$first"
 	)
 	last=ca.crt
-	[ -n "$join" ] || [ -e "$data/SECURE" ] || last=join-command
+	[ -n "$join" ] || [ -e "$data/SECURE" ] || last='join-command'
 	systemctl stop "$unit"
+	systemctl reset-failed "$unit" 2>/dev/null || true # fails unless the unit is loaded
 	systemctl start --no-block "$unit"
 	if ! await_node $last; then
 		journalctl --unit "$unit" --lines 10 --output cat --no-pager >&2 || true
@@ -166,8 +168,8 @@ set_up() {
 	printf '\nThe node is running. Clients get the CA with:\n  tiercel certs fetch %s --pin %s > ca.crt\n' \
 		"$(sed -n 's/^advertised: //p' "$data/local.yaml")" "$(awk '$2 == "true" { print $NF }' "$work/cluster")"
 	if [ -e "$data/tls/join-command" ]; then
-		printf 'Install a licence, then run this secret command on the other machines:\n  sudo sh install.sh %s%s\n' \
-			"${source:+$source }" "$(sed 's/^tiercel server //' "$data/tls/join-command")"
+		printf 'Install a licence, then run this secret command on the other machines:\n  sudo sh install.sh %s %s\n' \
+			"${source:-SOURCE}${disk:+ --disk $disk}" "$(sed 's/^tiercel server //' "$data/tls/join-command")"
 	else
 		echo "To add a machine, get a token with: sudo tiercel access join-token create"
 	fi

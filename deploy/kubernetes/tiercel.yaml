@@ -176,8 +176,6 @@ spec:
             capabilities: {drop: [ALL]}
           args:
             - server
-            # A subdirectory, because the root of some volume types is not empty.
-            - --data-dir=/var/lib/tiercel/data
             - --disk-type=auto
             - --http=0.0.0.0:8880
             - --s3=off
@@ -193,6 +191,8 @@ spec:
             - --auth-tokens=/etc/tiercel/tokens/tokens.yaml
             - --license=/etc/tiercel/license/license.txt
           env:
+            # A subdirectory, because the root of some volume types is not empty. Commands find the local token there.
+            - {name: TIERCEL_DATA_DIR, value: /var/lib/tiercel/data}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: MACHINE

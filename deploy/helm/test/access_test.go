@@ -15,19 +15,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// execKubectl runs commands in the pod, with a file as /dev/stdin, and prints the keys of the API server.
+// execKubectl runs commands in the pod, and prints the keys of the API server.
 const execKubectl = `kubectl() {
 	case $* in
 	'get --raw /openid/v1/jwks') echo "$JWKS" ;;
 	'-n tiercel exec '*'tiercel-0 -- tiercel '*)
 		while [ "$1" != -- ]; do shift; done
 		shift 2
-		cat > "$ROOT/dev/stdin"
 		env -i $ENTER "$@" ;;
 	*) [ "$4" = configmap ] ;;
 	esac
 }
-mkdir -p "$ROOT/dev"
 `
 
 // followGuide runs a block of the guide against pod 0, and returns its output.
@@ -35,7 +33,7 @@ func (d *drill) followGuide(block int, env ...string) string {
 	node := d.pods[0].cmd
 	enter := slices.Concat(node.Env, []string{node.Path}, node.Args[1:slices.Index(node.Args, "/tiercel")+1])
 	sh := exec.Command("sh", "-ec", execKubectl+commandsOfGuide(block))
-	sh.Env, sh.Stderr = append(env, "ROOT="+d.pods[0].root, "ENTER="+strings.Join(enter, " ")), d.t.Output()
+	sh.Env, sh.Stderr = append(env, "ENTER="+strings.Join(enter, " ")), d.t.Output()
 	out, err := sh.Output()
 	require.NoError(d.t, err)
 	return strings.TrimSpace(string(out))

@@ -134,6 +134,11 @@ check_installer() {
 	ls /tmp/{1,2,3}/run/tiercel.enabled
 	if grep -r tiercel_join_ /tmp/[123]/{etc/tiercel,run}; then fail "the join token was kept or logged"; fi
 
+	# A node loses its certificate.
+	on 3 'sudo systemctl stop tiercel; rm -r /var/lib/tiercel/tls'
+	rejected 3 "$join" --rejoin
+	on 3 "sudo sh install.sh $(on 2 'sudo tiercel access join-token create --rejoin' | cut -d ' ' -f 3-)"
+
 	# The first node loses its disk.
 	on 1 'sudo systemctl stop tiercel; rm -r /var/lib/tiercel; systemctl start tiercel'
 	await grep -q 'needs --join-token' /tmp/1/run/journal

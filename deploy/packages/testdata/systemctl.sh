@@ -2,6 +2,7 @@
 # Stands in for systemctl in cluster.sh: it runs a unit's command, with the unit's user and environment file.
 set -eu
 unit=${*: -1}
+unit=${unit%.service}
 
 value() {
 	sed -n "s/%i/${unit#*@}/g; s/%N/$unit/g; s/^$1=-\?//p" "/usr/lib/systemd/system/${unit/@*/@}.service"

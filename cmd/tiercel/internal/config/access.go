@@ -71,9 +71,9 @@ func checkExposure(s *Server) []error {
 		}
 		problems = append(problems,
 			fmt.Errorf(
-				"%s: %s can be reached from other machines, without %s; add what is missing, listen on 127.0.0.1, "+
-					"or add --insecure if this network is trusted", l.name, l.address,
-				strings.Join(l.lacks, " and without ")))
+				"%s: %s can be reached from other machines, without %s; use --secure, which needs no files, "+
+					"or add what is missing, listen on 127.0.0.1, or add --insecure if this network is trusted",
+				l.name, l.address, strings.Join(l.lacks, " and without ")))
 	}
 	return problems
 }

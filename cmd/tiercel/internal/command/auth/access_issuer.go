@@ -2,6 +2,7 @@ package auth
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -54,10 +55,10 @@ Removing a mapping, an audience or a key ends all STS sessions of the issuer.`,
 			}
 			r.Mappings = append(r.Mappings, m)
 		}
-		if r.CAPEM, err = readFlagFile("ca", caFile); err != nil {
+		if r.CAPEM, err = readFlagFile(c, "ca", caFile); err != nil {
 			return err
 		}
-		if r.JWKS, err = readFlagFile("jwks", jwksFile); err != nil {
+		if r.JWKS, err = readFlagFile(c, "jwks", jwksFile); err != nil {
 			return err
 		}
 		issuer, err := c.Conn.SetIssuer(c.Context(), c.Arg(), r)
@@ -69,15 +70,19 @@ Removing a mapping, an audience or a key ends all STS sessions of the issuer.`,
 	f.StringVar(&r.ClientID, "client-id", "", "the `ID` of a public client for sign-in; also an audience")
 	f.StringArrayVar(&r.Scopes, "scope", nil, "request this `SCOPE` at sign-in; repeatable")
 	f.StringVar(&caFile, "ca", "", "a PEM `FILE` with the issuer's CA, instead of the system's roots")
-	f.StringVar(&jwksFile, "jwks", "", "a `FILE` with the issuer's public keys, instead of discovery")
+	f.StringVar(&jwksFile, "jwks", "", "a `FILE` with the issuer's public keys, instead of discovery; - for stdin")
 	f.StringArrayVar(&mappings, "map", nil, "a `MAPPING` of claims to a principal; repeatable")
 	return cmd
 }
 
 // readFlagFile returns "" if the flag was not given.
-func readFlagFile(flag, path string) (string, error) {
+func readFlagFile(c *cli.Call, flag, path string) (string, error) {
 	if path == "" {
 		return "", nil
+	}
+	if path == "-" {
+		text, err := io.ReadAll(c.Stdin)
+		return string(text), err
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -28,6 +28,10 @@ stops it immediately. When it is ready, it prints one line to standard output:
 
   ready http=<host:port> rpc=<host:port> node=<id> s3=<host:port>
 
+With --secure, the first node of a cluster turns on TLS and authentication, and prints the
+command with which others join. Commands on a node's machine then need no token, if their
+user can read its data directory.
+
 Logs go to standard error. Every flag is also an environment variable (--data-dir is
 TIERCEL_DATA_DIR) and a key of the YAML file named by --config (data-dir: /srv/tiercel);
 'tiercel config example' prints such a file. Flags override the environment, which
@@ -41,6 +45,7 @@ Exit status: 0 clean shutdown, or --check found nothing wrong; 1 failed; 2 the
 settings are wrong.`,
 		Example: `  tiercel server
   tiercel server --data-dir /srv/tiercel --disk-type nvme --capacity 500GiB
+  tiercel server --secure --license license.txt
   tiercel server --rpc 127.0.0.1:8893 --http 127.0.0.1:8881 --data-dir ./second --join 127.0.0.1:8892
   tiercel server --http 10.0.0.12:8880 --rpc 10.0.0.12:8892 --auth-tokens tokens.yaml --tls-ca ca.crt --tls-cert node-2.crt --tls-key node-2.key
   TIERCEL_HTTP=127.0.0.1:9000 tiercel server --config /etc/tiercel.yaml
