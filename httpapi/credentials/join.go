@@ -152,7 +152,12 @@ func changeAuthorities(
 	if err != nil {
 		return err
 	}
-	done := api.AuthorityChange{Withdrawn: len(change.Delete)}
+	var done api.AuthorityChange
+	for _, row := range change.Delete {
+		if row.GetAuthority() != nil {
+			done.Withdrawn++
+		}
+	}
 	for _, row := range append(v.table.Rows(messages.AccessKind_ACCESS_AUTHORITY), change.Put...) {
 		if row.GetAuthority().Signs {
 			done.Signer = row.Name

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"regexp"
@@ -31,11 +30,11 @@ func (n *Node) JoinTLS(hello *tls.ClientHelloInfo) *tls.Config {
 	if !slices.Contains(hello.SupportedProtos, protocol) {
 		return nil
 	}
-	cert := n.Certs.Nodes()().Certificates[0]
-	cert.Certificate = slices.Concat(cert.Certificate, n.state.Load().Roots)
 	if !n.serving.Load() {
 		return &tls.Config{MinVersion: tls.VersionTLS13} // the handshake fails, and the client tries again
 	}
+	cert := n.Certs.Nodes()().Certificates[0]
+	cert.Certificate = slices.Concat(cert.Certificate, n.state.Load().Roots)
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, NextProtos: []string{protocol},
 		SessionTicketsDisabled: true,
@@ -57,14 +56,17 @@ func (n *Node) ServeJoin(conn net.Conn) {
 	case err == nil:
 		n.cfg.Records.Write(record)
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInvalidArgument:
-		record.Outcome, record.Detail = string(code), err.Error()
+		record.Outcome, record.Detail = string(code), reasonOf(err)
 		n.cfg.Records.Refuse(record)
-		answer = response{Error: err.Error(), Final: true}
+		answer = response{Error: reasonOf(err), Final: true}
 	default:
 		answer = response{Error: err.Error()}
 	}
 	_ = json.NewEncoder(conn).Encode(answer) // the client tries again
 }
+
+// reasonOf returns the text of an error without its operation and code.
+func reasonOf(err error) string { return messages.FromError(err).GetMessage() }
 
 // admit signs a first certificate. The client chooses no name in it.
 func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (none response, err error) {
@@ -78,7 +80,8 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	}
 	row, err := checkToken(table, token)
 	if err != nil {
-		return none, fmt.Errorf("%w. 'tiercel access join-token create' prints a new join command", err)
+		return none, model.Errorf(model.CodeUnauthenticated, "",
+			"%s. 'tiercel access join-token create' prints a new join command", reasonOf(err))
 	}
 	record.Name, record.Source, record.Operator = row.Name, "join_token", true
 	if err := n.checkNode(ctx, token, r); err != nil {

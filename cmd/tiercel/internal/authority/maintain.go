@@ -78,7 +78,7 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 		case time.Since(good) < gracePeriod:
 			continue
 		case n.provisional != nil:
-			return fmt.Errorf("this node cannot get a certificate: %w", err)
+			return fmt.Errorf("this node cannot get a certificate: %s", reasonOf(err))
 		case n.problem.Swap(&err) == nil:
 			n.cfg.Log.Error("cannot update the certificate of this node", "error", err)
 		}

@@ -84,8 +84,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, errors.New("this node has no valid certificate; start it with the --join and --join-token of " +
 			"'tiercel access join-token create'")
 	case len(s.Roots) > 0:
-		return nil, fmt.Errorf("this node cannot use or renew its certificate: %w. Check the clock and the keyring, "+
-			"or %s. If it is the only node, delete %s instead", unusable, rejoinAdvice, n.path(StateFile))
+		return nil, fmt.Errorf("this node cannot use or renew its certificate: %s. Check the clock and the keyring, "+
+			"or %s. If it is the only node, delete %s instead", unusable.Error(), rejoinAdvice, n.path(StateFile))
 	}
 	return n, n.startProvisionally(s)
 }

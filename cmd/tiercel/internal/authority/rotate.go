@@ -96,6 +96,11 @@ func (n *Node) PlanWithdrawal(
 		return nil
 	}
 	change.Require, change.Delete = append(change.Require, rows[0]), rows[1:]
+	for _, token := range table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN) { // checkToken rejects any that remain
+		if token.CreatedUnixMs < rows[0].CreatedUnixMs && len(change.Delete) < access.MaxChangeRows/2 {
+			change.Delete = append(change.Delete, token)
+		}
+	}
 	for deadline := time.Now().Add(switchTimeout); ; {
 		shown, err := n.Describe(ctx, table)
 		if err != nil {

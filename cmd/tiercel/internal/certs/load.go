@@ -242,7 +242,8 @@ func (l *Live) verifyNode(state tls.ConnectionState) error {
 // authority. It checks no signature, so it is cheap enough to repeat for each established connection.
 func (l *Live) stillTrusts(state tls.ConnectionState) error {
 	now, authorities := l.now(), l.current.Load().authorities
-	expired := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
+	// A managed node renews its own certificate, so ending its connections at the expiry would only disturb writes.
+	expired := func(c *x509.Certificate) bool { return !l.managed && now.After(c.NotAfter) }
 	for _, chain := range state.VerifiedChains {
 		if slices.ContainsFunc(authorities, chain[len(chain)-1].Equal) && !slices.ContainsFunc(chain, expired) {
 			return nil
