@@ -4,11 +4,13 @@ import (
 	"crypto/sha256"
 	_ "embed"
 	"encoding/base64"
+	"regexp"
 	"strings"
 	"sync"
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/request"
 )
@@ -23,7 +25,7 @@ var (
 	dashboardStyle string
 )
 
-// page is an HTML document with its Content-Security-Policy.
+// page is an HTML document with the constant part of its Content-Security-Policy.
 type page struct {
 	plain, gzipped []byte
 	policy         string
@@ -38,7 +40,7 @@ var dashboardPage = sync.OnceValue(func() page {
 	).Replace(dashboardFrame))
 	return page{plain: html, gzipped: fasthttp.AppendGzipBytes(nil, html), policy: strings.Join([]string{
 		"default-src 'none'", "script-src " + sourceHash(dashboardScript), "style-src " + sourceHash(dashboardStyle),
-		"connect-src 'self'", "img-src data:", "worker-src blob:",
+		"img-src data:", "worker-src blob:",
 		"form-action 'self'", "frame-src 'self'", // for POST /download
 		"frame-ancestors 'none'", "base-uri 'none'", "require-trusted-types-for 'script'", "trusted-types preview",
 	}, "; ")}
@@ -49,12 +51,30 @@ func sourceHash(text string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
+// policySource matches a URL that cannot add a wildcard, a source or a directive to a policy.
+var policySource = regexp.MustCompile(`^https?://[\w.:-]+/[\w.~%/@:-]*$`)
+
+// connectPolicy lets the page call the node, and the token endpoints of the issuers.
+func connectPolicy(signIn api.SignIn) string {
+	sources := []string{"connect-src 'self'"}
+	for _, issuer := range signIn.Issuers {
+		if source, _, _ := strings.Cut(issuer.TokenEndpoint, "?"); policySource.MatchString(source) {
+			sources = append(sources, source)
+		}
+	}
+	return strings.Join(sources, " ")
+}
+
 // serveDashboard answers GET /.
 func serveDashboard(c *request.Call) error {
 	p, h := dashboardPage(), &c.HTTP.Response.Header
 	h.SetContentType("text/html; charset=utf-8")
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
-	h.SetBytesK(files.HeaderPolicy, p.policy)
+	var signIn api.SignIn
+	if issuers := c.Env.Config.Issuers; issuers != nil {
+		signIn = issuers.SignIn()
+	}
+	h.SetBytesK(files.HeaderPolicy, p.policy+"; "+connectPolicy(signIn))
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
 	h.Set("Vary", "Accept-Encoding")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/request"
 )
@@ -27,6 +28,16 @@ func TestDashboard_RunsOnlyItsOwnScript(t *testing.T) {
 	policy := inMemory(t, Config{}).do("GET", "http://tiercel/", nil).header.Get("Content-Security-Policy")
 	assert.Regexp(t, `^default-src 'none'; script-src 'sha256-\S+'; style-src 'sha256-\S+';`, policy)
 	assert.Contains(t, policy, "frame-ancestors 'none'")
+}
+
+func TestDashboard_AnIssuerAddsOnlyItsTokenEndpointToThePolicy(t *testing.T) {
+	var signIn api.SignIn
+	for _, endpoint := range []string{
+		"", "https://*/token", "https://id/a *", "https://id/a;script-src-elem", "https://id/a,b", "https://id/token?a;b",
+	} {
+		signIn.Issuers = append(signIn.Issuers, api.SignInIssuer{TokenEndpoint: endpoint})
+	}
+	assert.Equal(t, "connect-src 'self' https://id/token", connectPolicy(signIn))
 }
 
 func TestOrigin_OtherSitesCannotChangeANodeWithoutTokens(t *testing.T) {

@@ -79,7 +79,7 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 	if c.Headers.Authorization == nil {
 		c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel"`)
 		return nil, model.Errorf(model.CodeUnauthenticated, op,
-			"a token is needed; send it as \"Authorization: Bearer <token>\" (tiercel --token, or TIERCEL_TOKEN)")
+			"a token is needed; send it as \"Authorization: Bearer <token>\" (tiercel login, or TIERCEL_TOKEN)")
 	}
 	scheme, secret, _ := bytes.Cut(c.Headers.Authorization, []byte(" "))
 	var who *model.Principal

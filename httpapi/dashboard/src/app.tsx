@@ -7,7 +7,7 @@ import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { useGet } from "./api/poll";
 import { identity, may, signOut } from "./api/session";
 import { Files } from "./files/browse";
-import { messageOf, until } from "./format";
+import { messageOf, until, visible } from "./format";
 import { Access } from "./pages/access";
 import { Jobs } from "./pages/jobs";
 import { Licence } from "./pages/licence";
@@ -16,7 +16,7 @@ import { Links } from "./pages/links";
 import { Overview } from "./pages/overview";
 import { Placement } from "./pages/placement";
 import { Settings } from "./pages/settings";
-import { SignIn, signIn } from "./pages/signin";
+import { resume, SignIn } from "./pages/signin";
 import { Tenants } from "./pages/tenants";
 import { Tiers } from "./pages/tiers";
 import { Timeline } from "./pages/timeline";
@@ -91,7 +91,7 @@ function Account() {
   if (!who) return null;
   return (
     <div class="account small">
-      <b>{who.authenticated ? who.name : "No sign-in needed"}</b>
+      <b>{who.authenticated ? visible(who.subject || who.name) : "No sign-in needed"}</b>
       <div class="muted">
         {who.authenticated ? `${who.role || "scoped"} · ${who.tenant ?? "whole cluster"}` : "This node has no tokens."}
       </div>
@@ -127,4 +127,4 @@ function App() {
 }
 
 render(<App />, document.getElementById("app")!);
-void signIn();
+void resume();

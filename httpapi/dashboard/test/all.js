@@ -3,6 +3,7 @@
 import "./setup.js";
 import "./access.js";
 import "./credentials.js";
+import "./signin.js";
 import "./files.js";
 import "./previews.js";
 import "./manage.js";

@@ -22,8 +22,7 @@ type Issuer struct {
 	config *oauth2.Config
 }
 
-// Discover reads the endpoints from the issuer itself, so that a server cannot choose where secrets go. It adds the
-// scopes openid and, if the issuer supports it, offline_access.
+// Discover reads an issuer's endpoints. It adds the scopes openid and, if the issuer supports it, offline_access.
 func Discover(ctx context.Context, issuerURL, ca, clientID string, scopes []string) (*Issuer, error) {
 	var more struct {
 		Revocation string   `json:"revocation_endpoint"`
@@ -52,27 +51,11 @@ func Discover(ctx context.Context, issuerURL, ca, clientID string, scopes []stri
 	return i, nil
 }
 
-// checkEndpoint rejects an issuer that sends the user to a second issuer, but wants the code for itself (a mix-up
-// attack, RFC 9700).
-func (i *Issuer) checkEndpoint(endpoint string) error {
-	if err := checkURL(endpoint); err != nil {
-		return err
-	}
-	if at := origin(endpoint); at != origin(i.login.Issuer) && at != origin(i.login.TokenURL) {
-		return fmt.Errorf("%s is on neither the issuer's host nor that of its token endpoint; "+
-			"ask the operator to check the issuer", endpoint)
-	}
-	return nil
-}
-
 // HasDeviceFlow reports whether the issuer supports WithDevice.
 func (i *Issuer) HasDeviceFlow() bool { return i.config.Endpoint.DeviceAuthURL != "" }
 
 // WithDevice runs the device flow (RFC 8628). show tells the user to open a page and to enter a code there.
 func (i *Issuer) WithDevice(ctx context.Context, show func(page, code string)) (*Login, error) {
-	if err := i.checkEndpoint(i.config.Endpoint.DeviceAuthURL); err != nil {
-		return nil, err
-	}
 	ctx = oidc.ClientContext(ctx, newClient(i.login.CA))
 	verifier := oauth2.GenerateVerifier() // an issuer that requires PKCE of a client may do so in this flow, too
 	device, err := i.config.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
@@ -95,7 +78,7 @@ func (i *Issuer) WithDevice(ctx context.Context, show func(page, code string)) (
 // WithBrowser runs the authorization code flow with PKCE and a loopback redirect (RFC 8252). Port 0 is any free port.
 // open sends the user to a page.
 func (i *Issuer) WithBrowser(ctx context.Context, port uint16, open func(page string)) (*Login, error) {
-	if err := i.checkEndpoint(i.config.Endpoint.AuthURL); err != nil {
+	if err := checkURL(i.config.Endpoint.AuthURL); err != nil {
 		return nil, err
 	}
 	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))

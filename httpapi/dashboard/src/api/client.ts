@@ -1,4 +1,5 @@
-import { signOut, token } from "./session";
+import { keepFresh } from "./oidc";
+import { identity, signOut, token } from "./session";
 import { base, type Answer, type Method, type Request, type Route, type Schema } from "./types";
 
 // A node answers a change within a minute. A read that takes this long is repeated by the next poll.
@@ -68,6 +69,7 @@ export function credentials(tenant?: string): Record<string, string> {
 export async function call<M extends Method, R extends Route>(method: M, route: R, request: Request<M, R> = {}) {
   const { id, query, body, headers, tenant } = request;
   const plain = typeof body === "string";
+  await keepFresh();
   return fetchJson<Answer<M, R>>(urlOf(route, id, query ?? {}), {
     method,
     headers: { ...credentials(tenant), "Content-Type": plain ? "text/plain" : "application/json", ...headers },
@@ -89,6 +91,10 @@ export async function fetchJson<T>(url: string, init: RequestInit = { method: "g
   const answer = jsonOf<T>(text);
   if (response.ok && (!text || answer !== undefined)) return answer as T;
   const error = errorOf(text, response.status);
-  if (error.code === "unauthenticated" && sentToken === token.peek()) signOut(sentToken && error.message);
+  if (error.code === "unauthenticated" && sentToken === token.peek()) {
+    const who = identity.peek();
+    const expired = who?.source === "oidc" && Date.parse(who.expires_at ?? "") <= Date.now();
+    if (sentToken || who !== null) signOut(expired ? "Your sign-in has expired. Sign in again." : sentToken && error.message);
+  }
   throw error;
 }

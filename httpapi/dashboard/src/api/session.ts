@@ -9,6 +9,11 @@ export const identity = signal<Schema<"Identity"> | null>();
 /** Why the last token was refused. */
 export const refusal = signal("");
 
+export function keepToken(secret: string) {
+  token.value = secret;
+  sessionStorage.setItem("token", secret);
+}
+
 export function signOut(reason = "") {
   sessionStorage.removeItem("token");
   token.value = "";

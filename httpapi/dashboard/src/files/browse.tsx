@@ -1,5 +1,5 @@
 import { useGet } from "../api/poll";
-import { may } from "../api/session";
+import { identity, may } from "../api/session";
 import type { Schema } from "../api/types";
 import { bytes, tierName, time, visible } from "../format";
 import { currentTenant, go, href, param } from "../route";
@@ -48,6 +48,7 @@ export function Files() {
         />
         <button>Search</button>
       </form>
+<Grants />
       <Uploads />
       <UnreadableFiles tenant={tenant} />
       {directory !== "/" && <Releases tenant={tenant} directory={directory} />}
@@ -58,6 +59,24 @@ export function Files() {
         {param("show") ? <Versions tenant={tenant} of={{ prefix }} /> : <Listing tenant={tenant} prefix={prefix} />}
       </Card>
     </Page>
+  );
+}
+
+/** Leads a user with limited rights to their directories, which no listing shows while they are empty. */
+function Grants() {
+  const grants = identity.value?.grants ?? [];
+  if (grants.every(({ prefix }) => prefix === "/")) return null;
+  return (
+    <Card title="Your access">
+      <div class="short">
+      {grants.map(({ prefix, actions }) => (
+        <div class="actions">
+          <a href={href("files", { prefix })}>{visible(prefix)}</a>
+          <span class="muted">{actions.join(", ")}</span>
+        </div>
+      ))}
+      </div>
+    </Card>
   );
 }
 

@@ -9,6 +9,7 @@ import { absolute } from "./paths";
 
 interface Upload {
   path: string;
+  tenant: string;
   file: File;
   headers: Record<string, string>;
   state: "waiting" | "running" | "stored" | "failed" | "cancelled";
@@ -32,7 +33,7 @@ function sendNext() {
   if (upload.request) return;
   const request = new XMLHttpRequest();
   request.open("PUT", urlOf("/files/{path}", upload.path));
-  for (const header of Object.entries(upload.headers)) request.setRequestHeader(...header);
+  for (const header of Object.entries({ ...credentials(upload.tenant), ...upload.headers })) request.setRequestHeader(...header);
   request.upload.onprogress = ({ loaded }) => update(upload, { sentBytes: loaded });
   request.onload = request.onerror = () => {
     // The sign-in page of a proxy has the status 200, too. Only a receipt proves that the file is stored.
@@ -58,7 +59,8 @@ addEventListener("beforeunload", (event) => {
 });
 
 // Uploads end with the session that started them.
-identity.subscribe(() => {
+identity.subscribe((who) => {
+if (who) return;
   const ended = uploads.peek();
   uploads.value = [];
   ended.forEach(cancel);
@@ -86,14 +88,13 @@ export function chooseFiles(tenant: string, directory: string): Question {
     async run(values) {
       const prefix = absolute(values("directory")).replace(/\/?$/, "/");
       const headers = {
-        ...credentials(tenant),
         ...(values("tier") && { "X-Storage-Tier": values("tier") }),
         ...(!values("replace") && { "If-None-Match": "*" }),
       };
       checkSegments(prefix);
       uploads.value = [
         ...uploads.value,
-        ...files.map((file): Upload => ({ path: prefix + file.name, file, headers, state: "waiting", sentBytes: 0 })),
+        ...files.map((file): Upload => ({ path: prefix + file.name, tenant, file, headers, state: "waiting", sentBytes: 0 })),
       ];
       sendNext();
       return `The upload of ${plural(files.length, "file")} has started.`;

@@ -22,6 +22,7 @@ import {
   type Question,
   type Values,
 } from "../ui";
+import { Issuers } from "./issuers";
 
 type Kind = "token" | "key";
 type Principal = Omit<Schema<"Principal">, "implicit">;
@@ -238,6 +239,7 @@ export function Access() {
       <Credentials kind="token" title="Tokens" />
       <Credentials kind="key" title="S3 keys" />
       <Principals />
+{may.manage && <Issuers />}
     </Page>
   );
 }

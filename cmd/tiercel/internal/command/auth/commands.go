@@ -6,6 +6,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		accessCommand(), tokenCommand(), keyCommand(), keyringCommand(), certsCommand(), auditCommand(),
-		whoamiCommand(),
+		whoamiCommand(), loginCommand(), logoutCommand(),
 	}
 }
