@@ -33,7 +33,8 @@ func TestDashboard_RunsOnlyItsOwnScript(t *testing.T) {
 func TestDashboard_AnIssuerAddsOnlyItsTokenEndpointToThePolicy(t *testing.T) {
 	var signIn api.SignIn
 	for _, endpoint := range []string{
-		"", "https://*/token", "https://id/a *", "https://id/a;script-src-elem", "https://id/a,b", "https://id/token?a;b",
+		"", "https://*/token", "https://id/a *", "https://id/a;script-src-elem", "https://id/a,b",
+		"https://id/token?a;b",
 	} {
 		signIn.Issuers = append(signIn.Issuers, api.SignInIssuer{TokenEndpoint: endpoint})
 	}

@@ -52,8 +52,11 @@ const provider = new Provider(url, {
 });
 
 provider.use(async (ctx, next) => {
+  await next();
   // The provider's pages would load a font from the internet.
-  ctx.set("Content-Security-Policy", "style-src 'unsafe-inline'");
+  if (typeof ctx.body === "string") ctx.body = ctx.body.replace(/@import url\(.*\);/, "");
+});
+provider.use(async (ctx, next) => {
   if (ctx.path !== "/mint") return next();
   const { claims, seconds, audience = "tiercel" } = await json(ctx.req);
   const client = Object.create(await provider.Client.find("tiercel"), { clientId: { value: audience } });

@@ -36,7 +36,8 @@ func TokenFile(path string) TokenSource {
 		if next, err := readToken(path); err == nil {
 			token = next
 		} else if token == "" {
-			return "", model.Errorf(model.CodeUnauthenticated, "", "cannot read a token from %s: %w", path, rootCause(err))
+			return "", model.Errorf(model.CodeUnauthenticated, "",
+				"cannot read a token from %s: %w", path, rootCause(err))
 		}
 		readAt = time.Now()
 		return token, nil

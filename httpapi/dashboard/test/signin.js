@@ -66,13 +66,17 @@ test("a user with one prefix signs in, returns to their view, and outlasts their
   await check("signed-in");
   for (const name of ["tenants", "tiers", "lifecycle", "files"]) {
     await open(name);
-    await eventually(async () => assert.deepEqual(await page.locator("main .notice, :text('Loading…')").allInnerTexts(), []));
+    await eventually(async () =>
+      assert.deepEqual(await page.locator("main .notice, :text('Loading…')").allInnerTexts(), []),
+    );
   }
   await eventually(async () => (await fetch(`${nodes[0].url}/api/v1/storage/whoami`, { headers })).status === 401);
   await card("Your access").getByRole("link", { name: "/models/llm/" }).click();
   await row("weights").waitFor();
   await click("Upload");
-  await page.getByLabel("Files to upload").setInputFiles({ name: "notes", mimeType: "text/plain", buffer: Buffer.from("x") });
+  await page
+    .getByLabel("Files to upload")
+    .setInputFiles({ name: "notes", mimeType: "text/plain", buffer: Buffer.from("x") });
   await confirm("Upload");
   await see("1 stored");
 });

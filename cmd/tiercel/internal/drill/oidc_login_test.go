@@ -153,11 +153,15 @@ func TestOIDC_TransfersOutlastTheTokensOfADeviceLogin(t *testing.T) {
 	require.NoError(t, err)
 	// The proxy stops the next large body halfway, until its token has expired and the node has noticed.
 	var armed atomic.Bool
+	var paused sync.WaitGroup
+	defer paused.Wait()
 	delay := func(r *http.Request, body io.ReadCloser, length int64) io.ReadCloser {
 		if length < 64<<10 || r.Method == http.MethodHead || !armed.Swap(false) {
 			return body
 		}
 		return io.NopCloser(io.MultiReader(io.LimitReader(body, length/2), pausing(func() {
+			paused.Add(1)
+			defer paused.Done()
 			l.awaitExpiry(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 			l.awaitExpiry(l.issuer.mint(providerClient,
 				map[string]any{"sub": "ada", "email": "ada@example.com", "email_verified": true}, 4*time.Second))
@@ -186,7 +190,8 @@ func TestOIDC_TransfersOutlastTheTokensOfADeviceLogin(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(small, rand.Text()), content[:4096], 0o600))
 	}
 	for _, args := range [][]string{
-		{"put", large, "/models/large"}, {"get", "/models/large", large + ".back"}, {"put", small + "/", "/models/small"},
+		{"put", large, "/models/large"}, {"get", "/models/large", large + ".back"},
+		{"put", small + "/", "/models/small"},
 	} {
 		armed.Store(true)
 		stdout, stderr, status := l.cli(nil, args...)

@@ -55,7 +55,7 @@ func (l *Login) accept(ctx context.Context, response *oauth2.Token, nonce string
 	if nonce != "" && token.Nonce != nonce {
 		return errors.New("the ID token belongs to another sign-in: its nonce differs")
 	}
-	// A server ends a request when its token expires. Refreshing halfway leaves each request half of the lifetime.
+	// A request in flight fails when its token expires. Refreshing halfway leaves each request half the lifetime.
 	lifetime := token.Expiry.Sub(cmp.Or(token.IssuedAt, now))
 	now = now.Round(0) // the monotonic clock stops while a laptop sleeps
 	l.IDToken, l.RefreshAt, l.ExpiresAt = raw, now.Add(lifetime/2), now.Add(lifetime)

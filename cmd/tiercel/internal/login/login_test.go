@@ -58,7 +58,8 @@ func (f *fakeIssuer) signIn(t *testing.T, override string) (*Login, error) {
 		u, err := url.Parse(page)
 		require.NoError(t, err)
 		q := u.Query()
-		for _, query := range []string{"state=x&code=x", override + "&state=" + q.Get("state") + "&code=" + q.Get("nonce")} {
+		genuine := override + "&state=" + q.Get("state") + "&code=" + q.Get("nonce")
+		for _, query := range []string{"state=x&code=x", genuine} {
 			resp, err := http.Get(q.Get("redirect_uri") + "?" + query)
 			require.NoError(t, err)
 			resp.Body.Close()

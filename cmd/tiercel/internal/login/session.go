@@ -58,7 +58,7 @@ func (s *Session) Token(ctx context.Context) (string, error) {
 		return s.login.IDToken, nil
 	}
 	if _, unreachable := errors.AsType[*url.Error](s.failure); unreachable {
-		return "", model.Errorf(model.CodeUnavailable, "", "cannot reach the issuer to refresh your login: %w", s.failure)
+		return "", model.Errorf(model.CodeUnavailable, "", "cannot refresh your login: %w", s.failure)
 	}
 	return "", model.Errorf(model.CodeUnauthenticated, "", "your login has expired: %w; run 'tiercel login'",
 		cmp.Or(s.failure, errors.New("it cannot be refreshed")))

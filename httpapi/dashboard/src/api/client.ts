@@ -94,7 +94,8 @@ export async function fetchJson<T>(url: string, init: RequestInit = { method: "g
   if (error.code === "unauthenticated" && sentToken === token.peek()) {
     const who = identity.peek();
     const expired = who?.source === "oidc" && Date.parse(who.expires_at ?? "") <= Date.now();
-    if (sentToken || who !== null) signOut(expired ? "Your sign-in has expired. Sign in again." : sentToken && error.message);
+    if (sentToken || who !== null)
+      signOut(expired ? "Your sign-in has expired. Sign in again." : sentToken && error.message);
   }
   throw error;
 }

@@ -1,4 +1,4 @@
-// The authorization code flow of OpenID Connect, with PKCE. The ID token becomes the bearer token; the node verifies it.
+// The authorization code flow of OpenID Connect, with PKCE. The ID token is the bearer token; the node verifies it.
 import { identity, keepToken, token } from "./session";
 import type { Answer } from "./types";
 
@@ -23,7 +23,10 @@ let renewing: Promise<void> | undefined;
 token.subscribe((value) => void (value || (renewal = undefined)));
 
 const base64url = (bytes: Uint8Array) =>
-  btoa(String.fromCharCode(...bytes)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  btoa(String.fromCharCode(...bytes))
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replaceAll("=", "");
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
 /** Sends the user to the issuer. With otherAccount, the issuer asks who they are even if it knows. */

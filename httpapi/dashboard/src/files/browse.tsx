@@ -48,7 +48,7 @@ export function Files() {
         />
         <button>Search</button>
       </form>
-<Grants />
+      <Grants />
       <Uploads />
       <UnreadableFiles tenant={tenant} />
       {directory !== "/" && <Releases tenant={tenant} directory={directory} />}
@@ -69,12 +69,12 @@ function Grants() {
   return (
     <Card title="Your access">
       <div class="short">
-      {grants.map(({ prefix, actions }) => (
-        <div class="actions">
-          <a href={href("files", { prefix })}>{visible(prefix)}</a>
-          <span class="muted">{actions.join(", ")}</span>
-        </div>
-      ))}
+        {grants.map(({ prefix, actions }) => (
+          <div class="actions">
+            <a href={href("files", { prefix })}>{visible(prefix)}</a>
+            <span class="muted">{actions.join(", ")}</span>
+          </div>
+        ))}
       </div>
     </Card>
   );

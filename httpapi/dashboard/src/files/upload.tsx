@@ -33,7 +33,8 @@ function sendNext() {
   if (upload.request) return;
   const request = new XMLHttpRequest();
   request.open("PUT", urlOf("/files/{path}", upload.path));
-  for (const header of Object.entries({ ...credentials(upload.tenant), ...upload.headers })) request.setRequestHeader(...header);
+  for (const header of Object.entries({ ...credentials(upload.tenant), ...upload.headers }))
+    request.setRequestHeader(...header);
   request.upload.onprogress = ({ loaded }) => update(upload, { sentBytes: loaded });
   request.onload = request.onerror = () => {
     // The sign-in page of a proxy has the status 200, too. Only a receipt proves that the file is stored.
@@ -60,7 +61,7 @@ addEventListener("beforeunload", (event) => {
 
 // Uploads end with the session that started them.
 identity.subscribe((who) => {
-if (who) return;
+  if (who) return;
   const ended = uploads.peek();
   uploads.value = [];
   ended.forEach(cancel);
@@ -94,7 +95,14 @@ export function chooseFiles(tenant: string, directory: string): Question {
       checkSegments(prefix);
       uploads.value = [
         ...uploads.value,
-        ...files.map((file): Upload => ({ path: prefix + file.name, tenant, file, headers, state: "waiting", sentBytes: 0 })),
+        ...files.map((file): Upload => ({
+          path: prefix + file.name,
+          tenant,
+          file,
+          headers,
+          state: "waiting",
+          sentBytes: 0,
+        })),
       ];
       sendNext();
       return `The upload of ${plural(files.length, "file")} has started.`;

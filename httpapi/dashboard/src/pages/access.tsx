@@ -239,7 +239,7 @@ export function Access() {
       <Credentials kind="token" title="Tokens" />
       <Credentials kind="key" title="S3 keys" />
       <Principals />
-{may.manage && <Issuers />}
+      {may.manage && <Issuers />}
     </Page>
   );
 }

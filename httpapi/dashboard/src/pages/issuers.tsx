@@ -19,7 +19,14 @@ const stateOf = ({ state, problem }: Schema<"Issuer">) => (
 );
 
 export const Issuers = () => (
-  <Card title="Issuers" about={<>Trusted identity providers. Change them with <code>tiercel access issuer</code>.</>}>
+  <Card
+    title="Issuers"
+    about={
+      <>
+        Trusted identity providers. Change them with <code>tiercel access issuer</code>.
+      </>
+    }
+  >
     <Loaded of={useGet("/issuers", {}, 5000)}>
       {({ issuers }) => (
         <Table

@@ -46,7 +46,11 @@ export function SignIn() {
           <Notice>This connection is not encrypted. Others on the network can read the token.</Notice>
         )}
         {refusal.value && <Notice tone="critical">{messageOf(refusal.value)}</Notice>}
-{issuers.map((issuer) => (<button type="button" class="primary" onClick={() => leave(issuer)}>Sign in with {issuer.name}</button>))}
+        {issuers.map((issuer) => (
+          <button type="button" class="primary" onClick={() => leave(issuer)}>
+            Sign in with {issuer.name}
+          </button>
+        ))}
         <Field name="token" label="Token" secret placeholder="tiercel_…" hint="It is kept in this tab only." />
         <button class={issuers.length ? "" : "primary"}>Sign in</button>
         <p class="muted small">
