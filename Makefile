@@ -34,7 +34,8 @@ OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
 # lock at every start.
 RACED    := ./actors/runtime ./actors/runtime/sim ./internal/edge/... ./store/... ./clients/go \
-	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3
+	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3 \
+	./httpapi/s3/sts ./internal/identity ./internal/issuers ./internal/sealing ./cmd/tiercel/internal/login
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci soak drills-gate drills-soak drills-s3 openapi golangci planted race drill-partitions \
