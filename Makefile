@@ -224,9 +224,10 @@ drill-upgrade:
 # Issuers, STS and `tiercel login` against a third-party OpenID provider.
 OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json
 .PHONY: drill-oidc
-drill-oidc:
+drill-oidc: ml-env
 	@if command -v npm >/dev/null 2>&1; then \
-		$(MAKE) -s $(OIDC_PROVIDER) && go test -count=1 -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
+		$(MAKE) -s $(OIDC_PROVIDER) && \
+			ML_ENV=$(ML_ENV) go test -count=1 -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
 	else \
 		$(MISSING) "OIDC drills" "Node.js 20 and npm"; \
 	fi

@@ -158,7 +158,8 @@ func (r *request) auditRecord(o *object, err error) api.AuditRecord {
 func isDenial(code string) bool {
 	switch code {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "ExpiredToken",
-		"InvalidToken", "InvalidIdentityToken", "InvalidClientTokenId", "MissingAuthenticationToken":
+		"InvalidToken", "InvalidIdentityToken", "InvalidClientTokenId", "MissingAuthenticationToken",
+		"ExpiredTokenException":
 		return true
 	}
 	return false

@@ -2,6 +2,7 @@ package sts
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -130,6 +131,10 @@ func (c *call) byWebIdentity() (none access.Session, _ error) {
 	}
 	mapped, err := c.sessions.WebIdentity(jwt, c.now)
 	switch {
+	case errors.Is(err, access.ErrJWTExpired):
+		return none, s3err.New(http.StatusBadRequest, "ExpiredTokenException", "%s", s3err.From(err).Message)
+	case errors.Is(err, access.ErrUnmapped):
+		return none, s3err.Denied("%s", s3err.From(err).Message)
 	case model.CodeOf(err) == model.CodeUnauthenticated:
 		return none, s3err.New(http.StatusBadRequest, rejected, "%s", s3err.From(err).Message)
 	case err != nil:

@@ -55,11 +55,11 @@ func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error)
 func (openKeys) HasPrincipal(_, name string) bool { return name == model.Anonymous.Name }
 
 func (s *serving) serveS3() error {
-	keys := s3.Keys(openKeys{})
+	keys, sessions := s3.Keys(openKeys{}), &sts.Sessions{Sealer: s.sealer, Rows: s.identity}
 	if s.authenticates() {
-		keys = s.identity
+		keys, sessions.WebIdentity = s.identity, s.issuers.Principals
 	}
-	sessions := &sts.Sessions{Sealer: s.sealer, Rows: s.identity, Keys: keys.Key}
+	sessions.Keys = keys.Key
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Buckets: s.policies, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 		Audit: s.auditS3, Watched: s.watched, Sessions: sessions,
