@@ -6,7 +6,7 @@ type ClaimMapping struct {
 	Tenant    string            `json:"tenant,omitempty"`
 	Cluster   bool              `json:"cluster,omitempty"` // the principal is bound to the cluster instead
 	Principal string            `json:"principal"`
-	Deleted   bool              `json:"deleted,omitempty"` // in responses: the principal was deleted, so nothing matches
+	Deleted   bool              `json:"deleted,omitempty"` // in responses: the principal was deleted
 }
 
 // IssuerRequest creates or replaces an issuer.
@@ -37,13 +37,13 @@ type IssuerList struct {
 // SignInIssuer is an issuer through which people sign in. An endpoint is empty if the issuer has none, or if the
 // responding node has not reached the issuer yet.
 type SignInIssuer struct {
-	Name                        string   `json:"name"`
-	URL                         string   `json:"url"`
-	ClientID                    string   `json:"client_id"`
-	Scopes                      []string `json:"scopes"`
-	CAPEM                       string   `json:"ca_pem"`
-	AuthorizationEndpoint       string   `json:"authorization_endpoint"`
-	TokenEndpoint               string   `json:"token_endpoint"`
+	Name                  string   `json:"name"`
+	URL                   string   `json:"url"`
+	ClientID              string   `json:"client_id"`
+	Scopes                []string `json:"scopes"`
+	CAPEM                 string   `json:"ca_pem"`
+	AuthorizationEndpoint string   `json:"authorization_endpoint"`
+	TokenEndpoint         string   `json:"token_endpoint"`
 }
 
 // SignIn has the active issuers with a client id.
