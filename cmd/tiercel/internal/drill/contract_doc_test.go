@@ -51,6 +51,7 @@ type operation struct {
 
 // maps are the places in answers whose names are data, and a whole document.
 var maps = []string{
+	"$.body.**.claims",
 	"$.body.error.details.*", "$.body.candidates[*].terms.*", "$.body.capacity.by_disk_type.*", "$.body.features.*",
 	"$.body.replication.debt_bytes.*", "$.body.points[*].debt_bytes.*",
 	"$.body.openapi", "$.body.info", "$.body.tags", "$.body.servers", "$.body.paths", "$.body.components",
