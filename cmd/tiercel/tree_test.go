@@ -82,7 +82,8 @@ func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	// one word for a pipe, or they only list their subcommands.
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
 		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
-		"tiercel access", "tiercel access token", "tiercel access key", "tiercel access principal",
+		"tiercel access", "tiercel access token", "tiercel access key", "tiercel access issuer",
+		"tiercel access principal",
 		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start",
 		"tiercel release", "tiercel keyring"}
 	for _, c := range tree(t) {

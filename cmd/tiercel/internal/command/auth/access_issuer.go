@@ -37,10 +37,8 @@ In a pattern, * is any text and ? one character. A slash selects a nested claim.
 matches if an element does, and email only if it is verified.
 
 Removing a mapping, an audience or a key ends all STS sessions of the issuer.`,
-		Example: `  tiercel access issuer set corp --url https://id.example.com --client-id tiercel \
-    --map 'acme/researchers:groups=ml,email=*@example.com'
-  tiercel access issuer set k8s --url https://kubernetes.default.svc.cluster.local \
-    --audience tiercel --jwks jwks.json --map 'acme/trainer:kubernetes.io/namespace=training'`,
+		Example: `  tiercel access issuer set corp --url https://id.example --client-id tiercel --map acme/ml:groups=ml
+  tiercel access issuer set k8s --url https://k8s.example --audience tiercel --map acme/ml:kubernetes.io/namespace=ml`,
 	}, func(c *cli.Call) (err error) {
 		if r.ClientID != "" && !slices.Contains(r.Audiences, r.ClientID) {
 			r.Audiences = append(r.Audiences, r.ClientID)
