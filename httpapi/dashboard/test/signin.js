@@ -64,6 +64,7 @@ test("a user with one prefix signs in, returns to their view, and outlasts their
   await row("llm/").waitFor();
   assert.equal(await row("secret/").count(), 0);
   await check("signed-in");
+  assert.deepEqual(await page.locator("main button").allInnerTexts(), ["Search"]);
   for (const name of ["tenants", "tiers", "lifecycle", "files"]) {
     await open(name);
     await eventually(async () =>

@@ -26,6 +26,8 @@ const holdsAny = (...actions: Schema<"Grant">["actions"]) =>
 
 /** What the token allows on some path. This only hides controls; the node decides. */
 export const may = {
+  at: (path: string, action: Schema<"Grant">["actions"][number]) =>
+    identity.value?.grants.some((grant) => path.startsWith(grant.prefix) && grant.actions.includes(action)) ?? false,
   get watch() {
     return holdsAny("monitor");
   },

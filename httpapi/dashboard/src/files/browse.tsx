@@ -27,7 +27,7 @@ export function Files() {
       title="Files"
       about={<Breadcrumbs tenant={tenant} path={prefix} />}
       actions={
-        may.write && (
+        may.at(directory, "write") && (
           <Action kind="primary" run={() => chooseFiles(tenant, directory)}>
             Upload
           </Action>
@@ -101,7 +101,7 @@ function Listing({ tenant, prefix }: { tenant: string; prefix: string }) {
     file && (
       <>
         <Download tenant={tenant} path={path} />
-        {may.write && (
+        {may.at(path, "delete") && (
           <Action kind="danger" run={() => remove({ tenant, path }, file.etag)}>
             Delete
           </Action>

@@ -118,7 +118,7 @@ export function Versioning({ tenant, path }: FileRef) {
           ? `Old versions are kept for ${keep ? duration(keep) : "ever"}`
           : `Versioning is ${rule?.state ?? "off"}`}
       </span>
-      {may.write && <Action run={edit}>Versioning</Action>}
+      {may.at(path, "configure") && <Action run={edit}>Versioning</Action>}
     </>
   );
 }
