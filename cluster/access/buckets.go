@@ -66,7 +66,7 @@ func (r *Request) aclAllows() bool {
 }
 
 // sessionAllows applies the policy of a session, which can allow only S3 requests.
-func (r *Request) sessionAllows(bucket policy.Effect) bool {
+func (r *Request) sessionAllows() bool {
 	if r.Who == nil || r.Who.SessionPolicy == "" {
 		return true
 	}
@@ -82,17 +82,37 @@ func (r *Request) sessionAllows(bucket policy.Effect) bool {
 	}
 	// The caller wrote this policy, so its conditions must reveal nothing about an object that the caller cannot read.
 	guarded, probes := *r, false
-	if fact := r.Fact; fact != nil && bucket != policy.Allow && r.Who.Granted(r.judgedPath())&model.ActionRead == 0 {
+	if r.Fact != nil {
+		plain, readsVersion, readsTags := *r, false, false // a copy keeps r off the heap
 		guarded.Fact = func(key string) (string, bool) {
-			if key == policy.KeyVersionID || strings.HasPrefix(key, policy.KeyExistingTag) {
-				probes = true
+			switch {
+			case probes:
+			case key == policy.KeyVersionID && !readsVersion:
+				readsVersion = plain.principalReads(s3Get, "s3:GetObjectVersion")
+				probes = !readsVersion
+			case strings.HasPrefix(key, policy.KeyExistingTag) && !readsTags:
+				readsTags = plain.principalReads("s3:GetObjectTagging", "s3:GetObjectVersionTagging")
+				probes = !readsTags
+			}
+			if probes {
 				return "", false
 			}
-			return fact(key)
+			return plain.Fact(key)
 		}
 	}
 	effect, _ := guarded.s3Effect(session.Decide)
 	return effect == policy.Allow && !probes && r.deniedIndirectly(session) == "" && r.allowedIndirectly(session)
+}
+
+// principalReads reports whether the grants and the bucket policy allow a reading action on the object of a request.
+func (r *Request) principalReads(action, versionAction string) bool {
+	read := *r
+	read.Actions, read.S3 = model.ActionRead, &S3Request{Action: action, Resource: r.S3.Resource}
+	if r.S3.VersionAction != "" {
+		read.S3.VersionAction = versionAction
+	}
+	effect, _, _ := read.bucketEffect()
+	return effect == policy.Allow || effect != policy.Deny && read.missing() == 0
 }
 
 // allowedIndirectly reports whether a policy allows all that an S3 request leads to.

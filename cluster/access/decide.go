@@ -106,7 +106,7 @@ func Decide(r *Request) Decision {
 	switch {
 	case effect == policy.Deny:
 		return Decision{Explicit: true, cause: byBucketPolicy, bucket: bucket, action: action}
-	case !r.sessionAllows(effect):
+	case !r.sessionAllows():
 		return Decision{Explicit: true, cause: bySessionPolicy}
 	case r.missing() == 0:
 		return Decision{Allowed: true}

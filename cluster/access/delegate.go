@@ -30,6 +30,9 @@ func NewDelegator(t *Table, who *model.Principal, now time.Time) (*Delegator, er
 		return nil, model.Errorf(model.CodePermissionDenied, opDelegate, "an STS session cannot manage credentials")
 	}
 	d := &Delegator{table: t, who: new(*who)}
+	if who.Source == model.SourceIssuer { // its holder can get another token for as long as the issuer lasts
+		d.who.Expires = time.Time{}
+	}
 	for _, id := range []uint64{who.ID, who.CredentialID} {
 		if id == 0 {
 			continue
@@ -41,7 +44,7 @@ func NewDelegator(t *Table, who *model.Principal, now time.Time) (*Delegator, er
 		if p := row.GetPrincipal(); p != nil {
 			d.who.Role, d.who.Grants = model.Role(p.Role), GrantsOf(p.Grants)
 		}
-		d.own = append(d.own, row)
+		d.own, d.who.Expires = append(d.own, row), earlierExpiry(d.who.Expires, expiryOf(row))
 	}
 	if !Holds(d.who, model.ActionAdmin) {
 		return nil, model.Errorf(model.CodePermissionDenied, opDelegate, "%q lacks the action admin", who.Name)
@@ -78,11 +81,9 @@ func (d *Delegator) CoversPolicies(tenant, name string, byBucket map[string]*pol
 	return nil
 }
 
-// outlivedBy reports whether an expiry, in which 0 means never, is after that of the caller's stored credential. An
-// issuer's tokens set no limit: they last minutes, and their holder can get another.
+// outlivedBy reports whether an expiry, in which 0 means never, is after that of the caller's credential or issuer.
 func (d *Delegator) outlivedBy(unixMs int64) bool {
-	limited := !d.who.Expires.IsZero() && d.who.Source != model.SourceIssuer
-	return limited && (unixMs == 0 || unixMs > d.who.Expires.UnixMilli())
+	return !d.who.Expires.IsZero() && (unixMs == 0 || unixMs > d.who.Expires.UnixMilli())
 }
 
 // Expiry returns when a new credential expires. A zero wanted means as late as possible, and a zero result never.

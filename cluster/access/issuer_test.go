@@ -108,3 +108,16 @@ func TestSetIssuer_WithdrawingChangesTheIDAndWideningNeedsALastingAdmin(t *testi
 		assert.ErrorContains(t, err, want)
 	}
 }
+
+func TestDelegator_ASignInCreatesNothingThatOutlivesItsIssuer(t *testing.T) {
+	who := &model.Principal{Role: model.RoleAdmin, Source: model.SourceIssuer, CredentialID: 5}
+	who.Expires = time.Unix(2, 0)
+	for _, unixMs := range []int64{0, 9000} {
+		issuer := &messages.AccessRow{Name: "idp", Id: 5, ExpiresUnixMs: unixMs, Kind: &messages.AccessRow_Issuer{}}
+		d, err := NewDelegator(TableOf(issuer), who, time.Unix(1, 0))
+		require.NoError(t, err)
+		latest, err := d.Expiry(time.Time{})
+		require.NoError(t, err)
+		assert.Equal(t, expiryOf(issuer), latest)
+	}
+}

@@ -28,6 +28,7 @@ type AuditRecord struct {
 	Role     string `json:"role,omitempty"`
 	Source   string `json:"source,omitempty"`   // where the credential is defined
 	Identity string `json:"identity,omitempty"` // the person or job, according to an issuer or a session
+	Session  string `json:"session,omitempty"`  // the access key of an STS session
 	Tenant   string `json:"tenant,omitempty"`   // of the principal; empty: bound to the cluster
 	Operator bool   `json:"operator,omitempty"` // the principal may manage the cluster
 	Remote   string `json:"remote,omitempty"`

@@ -221,7 +221,31 @@ func (r *request) authorizeSource() (err error) {
 	if err == nil && record == nil {
 		return errNoBucket(r.source.bucket)
 	}
-	return err
+	if err != nil || !r.copiesTags() {
+		return err
+	}
+	denied := r.may("GetObjectTagging", "GetObjectVersionTagging", r.source)
+	if denied != nil {
+		if all, err := r.tagsOf(r.source); len(all) == 0 {
+			return err
+		}
+	}
+	return denied
+}
+
+// copiesTags reports whether the request gives an object the tags of another.
+func (r *request) copiesTags() bool {
+	return r.op.name == "CopyObject" && r.field("x-amz-tagging-directive") != "REPLACE"
+}
+
+// mayCompare rejects conditions on the content of an object that the caller may not read. They would confirm a guess.
+func (r *request) mayCompare(o *object, conditions ...string) error {
+	for _, value := range conditions {
+		if value != "" && value != "*" {
+			return r.may(getObject, getVersion, o)
+		}
+	}
+	return nil
 }
 
 // need is what a request needs on a bucket or an object.
@@ -244,15 +268,18 @@ func (r *request) may(action, versionAction string, o *object) error {
 
 // mayMakePublic rejects the ACL public-read unless the caller may do all that it allows.
 func (r *request) mayMakePublic() error {
-	reading := func(action, versionAction string) error {
-		n := needOf(action, versionAction)
+	reading := func(action string) error {
+		n := needOf(action, "")
 		n.purpose = access.MakesPublic
 		return r.require(n, r.object)
 	}
-	if r.key == "" {
-		return cmp.Or(reading(listBucket, ""), reading(listVersions, ""))
+	switch {
+	case r.key == "":
+		return cmp.Or(reading(listBucket), reading(listVersions))
+	case r.version != "":
+		return cmp.Or(reading(getObject), reading(getVersion))
 	}
-	return reading(getObject, getVersion)
+	return reading(getObject)
 }
 
 // mayChangePolicy rejects replacing or removing the policy in a record. Handlers call it again with the record that

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -91,6 +92,11 @@ func (r *request) auditAccess(o *object, allowed bool) {
 		}
 		a := r.auditRecord(of, nil)
 		a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, action.String(), path, "allowed"
+		if id, _ := parseVersion(of.version); id == model.NullVersion {
+			a.Detail = "version=" + nullVersion
+		} else if id != 0 && id != foreignVersion {
+			a.Detail = "version=" + strconv.FormatUint(id, 10) // the request may have padded it
+		}
 		if !allowed {
 			a.Outcome = string(model.CodePermissionDenied)
 		}
@@ -144,6 +150,9 @@ func (r *request) auditRecord(o *object, err error) api.AuditRecord {
 	}
 	if o.key != "" {
 		a.Subject += "/" + o.key[:min(len(o.key), model.MaxS3KeyBytes)]
+	}
+	if key, token := r.signer(); token != "" {
+		a.Session = strings.Clone(key) // the original shares its memory with all headers
 	}
 	if r.op != nil {
 		a.Operation = r.op.name

@@ -142,10 +142,8 @@ func (r *request) createBucket() error {
 	if err := r.addBucketACL(row); err != nil {
 		return err
 	}
-	if row.Tags != "" || row.PublicRead || row.Ownership != "" || r.asksForLock() {
-		if err := r.require(need{action: createBucket, grants: model.ActionConfigure}, r.object); err != nil {
-			return err
-		}
+	if err := r.mayCreateWith(row); err != nil {
+		return err
 	}
 	if err = r.writeBucket(row, new(uint64)); model.CodeOf(err) == model.CodePreconditionFailed {
 		return errBucketExists.With("BucketName", r.bucket)
@@ -158,6 +156,19 @@ func (r *request) createBucket() error {
 		r.setHeader("x-amz-bucket-arn", policy.ARNPrefix+r.bucket)
 	}
 	return err
+}
+
+// mayCreateWith checks the action of each setting that CreateBucket includes.
+func (r *request) mayCreateWith(row *bucketRow) error {
+	check := func(included bool, action string) error {
+		if !included {
+			return nil
+		}
+		return r.require(need{action: action, grants: model.ActionConfigure}, r.object)
+	}
+	return cmp.Or(check(row.Tags != "", "PutBucketTagging"), check(row.PublicRead, "PutBucketAcl"),
+		check(row.Ownership != "", "PutBucketOwnershipControls"),
+		check(r.asksForLock(), "PutBucketObjectLockConfiguration"), check(r.asksForLock(), "PutBucketVersioning"))
 }
 
 // deleteBucket removes an empty bucket with its uploads and rules, so that a new one starts without them.

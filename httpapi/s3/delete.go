@@ -38,10 +38,14 @@ type deleted struct {
 }
 
 func (r *request) deleteObject() error {
-	gone, err := r.remove(deletion{
+	d := deletion{
 		r.key, r.version, r.field("if-match"), r.field("x-amz-if-match-size"),
 		r.field("x-amz-if-match-last-modified-time"), r.bypasses(r.object),
-	})
+	}
+	if err := r.mayCompare(r.object, d.ETag, d.Size, d.LastModifiedTime); err != nil {
+		return err
+	}
+	gone, err := r.remove(d)
 	if err != nil {
 		return err
 	}
@@ -121,6 +125,9 @@ func (r *request) deleteObjects() error {
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.may(r.op.action, r.op.versionAction, o); errs[i] == nil {
+			errs[i] = r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime)
+		}
+		if errs[i] == nil {
 			d.bypass = r.bypasses(o)
 			r.auditAccess(o, true)
 			deletes.Go(func() error {
@@ -142,7 +149,7 @@ func (r *request) deleteObjects() error {
 	for i, d := range in.Object {
 		switch {
 		case errs[i] != nil:
-			e := r.report(&object{bucket: r.bucket, key: d.Key}, errs[i])
+			e := r.report(&object{bucket: r.bucket, key: d.Key, version: d.VersionId}, errs[i])
 			out.Error = append(out.Error, failure{d.Key, d.VersionId, e.Code, e.Message})
 		case !in.Quiet:
 			if d.VersionId != "" && gone[i].DeleteMarker == nil {

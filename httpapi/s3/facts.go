@@ -57,7 +57,7 @@ func (r *request) tagFact(key string, o *object) (value string, found bool, err 
 		if err = r.openBody(); err == nil {
 			all, err = r.tagsInBody(maxObjectTags)
 		}
-	case requested && r.op.name == "CopyObject" && r.field("x-amz-tagging-directive") != "REPLACE":
+	case requested && r.copiesTags():
 		if r.source == nil {
 			err = r.authorizeSource()
 		}

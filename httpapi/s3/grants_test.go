@@ -142,3 +142,31 @@ func TestPolicy_AConditionalAllowMakesNothingPublic(t *testing.T) {
 	s.want("", "job", "GET /pail/shut/a", "")
 	s.want(forbidden, "job", "PUT /pail/shut/a?acl", "", public)
 }
+
+func TestPolicy_NoSessionOrCopyRevealsHiddenTags(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/shut/a", "", "X-Amz-Tagging: a=right")
+	probe := policyText(`{"Effect":"Allow","Action":"*","Resource":"*",` +
+		condition("StringEquals", "ExistingObjectTag/a", "right") + "}")
+	s.keys["job"] = model.Principal{SessionPolicy: probe}
+	s.keys["app"] = model.Principal{SessionPolicy: probe, Role: model.RoleReadWrite}
+	s.setPolicy(says(allow, "job", putObject, "/*"), says(deny, "app", "GetObjectTagging", "/*"),
+		says(deny, "writer", "GetObjectTagging", "/*"))
+	s.want(forbidden, "job", "POST /pail/shut/a?uploads", "")
+	s.want(forbidden, "app", "POST /pail/shut/a?uploads", "")
+	s.want(forbidden, "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/shut/a")
+	s.want("", "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/shut/a", "X-Amz-Tagging-Directive: REPLACE")
+	s.want("", "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/open/a")
+}
+
+func TestGrants_AConditionOnContentNeedsRead(t *testing.T) {
+	s := newSite(t)
+	s.grant("/", model.FileActions&^model.ActionRead)
+	s.want(forbidden, "app", "PUT /pail/shut/a", "", "If-Match: guess")
+	s.want(forbidden, "app", "PUT /pail/shut/a", "", "If-None-Match: guess")
+	s.want(forbidden, "app", "DELETE /pail/shut/a", "", "X-Amz-If-Match-Size: 99")
+	assert.Contains(t, s.want("", "app", "POST /pail?delete",
+		"<Delete><Object><Key>shut/a</Key><ETag>guess</ETag></Object></Delete>"), forbidden)
+	s.want("", "app", "PUT /pail/shut/a", "", "If-Match: *")
+	s.want("", "app", "PUT /pail/new", "", "If-None-Match: *")
+}

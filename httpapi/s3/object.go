@@ -257,6 +257,9 @@ func (r *request) addConditions(req *model.PutRequest) error {
 		req.MustNotExist = noneMatch == "*"
 		return nil
 	}
+	if err := r.mayCompare(r.object, match, noneMatch); err != nil {
+		return err
+	}
 	switch row, err := r.statPath(req.Path, ""); {
 	case isNotFound(err) && match == "":
 		req.MustNotExist = true

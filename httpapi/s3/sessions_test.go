@@ -287,3 +287,31 @@ func TestSTS_AuditsASessionWithoutItsSecrets(t *testing.T) {
 	assert.Contains(t, a.Detail, session.AccessKeyID)
 	assert.NotRegexp(t, "jwt|"+session.SecretAccessKey+"|"+session.SessionToken, fmt.Sprint(a))
 }
+
+func TestSession_NeedsEachActionThatARequestIncludes(t *testing.T) {
+	s := newSTSSite(t)
+	const locked = "X-Amz-Bucket-Object-Lock-Enabled: true"
+	for action, c := range map[string]struct{ line, header string }{
+		"PutBucketAcl":                     {"PUT /new", public},
+		"PutBucketVersioning":              {"PUT /new", locked},
+		"PutBucketObjectLockConfiguration": {"PUT /new", locked},
+		"PutBucketOwnershipControls":       {"PUT /new", "X-Amz-Object-Ownership: ObjectWriter"},
+	} {
+		denies := fmt.Sprintf(`{"Effect":"Deny","Action":"s3:%s","Resource":"*"}`, action)
+		s.use(forbidden, s.start("", writerKey, assume+withPolicy(allowAll, denies)), c.line, "", c.header)
+	}
+	inOffice := s.start("", writerKey, assume+withPolicy(allowAll,
+		says(deny, "", getVersion, "/*", `"Condition":{"NotIpAddress":{"aws:SourceIp":"10.0.0.0/8"}}`)))
+	s.use("", inOffice, "GET /pail/shut/a?versionId=null", "")
+	s.use(forbidden, inOffice, "PUT /pail/shut/a?acl&versionId=null", "", public)
+}
+
+func TestSession_ItsRecordsNameItAndTheVersion(t *testing.T) {
+	s := newSTSSite(t)
+	session := s.start("", writerKey, assume)
+	s.server.Watched = func(string, string, bool) model.Actions { return model.FileActions }
+	s.use("", session, "GET /pail/shut/a?versionId=null", "")
+	records := s.takeRecords(getObject)
+	require.Len(t, records, 1)
+	assert.Equal(t, session.AccessKeyID+" version=null", records[0].Session+" "+records[0].Detail)
+}

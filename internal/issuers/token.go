@@ -69,6 +69,14 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 	if decoder.Decode(&claims) != nil || claims.Subject() == "" {
 		return nil, rejected("the token's claim sub is missing or too long")
 	}
+	// go-oidc ignores the case of names, so a custom claim could have replaced one that it has checked.
+	for name := range claims {
+		for _, standard := range [...]string{"iss", "aud", "exp", "nbf"} {
+			if name != standard && strings.EqualFold(name, standard) {
+				return nil, rejected("the token's claim %q differs from %q only in case; rename it", name, standard)
+			}
+		}
+	}
 	return &access.VerifiedJWT{
 		Issuer: row, Subject: claims.Subject(), Expires: id.Expiry.UTC(), Mappings: claims.Matching(issuer.Mappings),
 	}, nil

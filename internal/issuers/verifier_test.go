@@ -150,6 +150,8 @@ func TestVerifier_RejectsInvalidTokens(t *testing.T) {
 			{"does not trust", w.token("a", claims{"iss": issuerURL + "/"})},
 			{"audience", w.token("a", claims{"aud": "x"})},
 			{"audience", w.token("a", claims{"aud": nil})},
+			{"only in case", w.token("a", claims{"aud": nil, "AUD": "tiercel"})},
+			{"only in case", w.token("a", claims{"iss": "https://other", "is\u017f": issuerURL})},
 			{"no claim exp", w.token("a", claims{"exp": nil})},
 			{"expired", w.token("a", claims{"exp": time.Now().Unix()})},
 			{"nbf", w.token("a", claims{"nbf": time.Now().Unix() + 3600})},
