@@ -59,13 +59,13 @@ func TestJoins_TheBytesOfAClientAreLimited(t *testing.T) {
 
 func TestUnverified_AFloodEvictsOnlyItsOwnConnections(t *testing.T) {
 	dial := startJoins(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
-	slowPeer, oldest := dial("127.0.0.1"), dial("127.0.0.2")
+	slowPeer, oldest := dial("127.0.0.1"), dial("127.0.73.1")
 	require.NoError(t, oldest.Handshake())
 	for range 520 {
-		dial("127.0.0.2")
+		dial("127.0.73.1")
 	}
 	_, err := oldest.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)
 	assert.NoError(t, slowPeer.Handshake(), "a timeout would have ended this connection first")
-	assert.NoError(t, dial("127.0.0.2").Handshake(), "a peer behind the same NAT")
+	assert.NoError(t, dial("127.0.73.1").Handshake(), "a peer behind the same NAT")
 }

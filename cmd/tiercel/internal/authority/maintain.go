@@ -60,22 +60,22 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 	if err := n.checkAlone(ctx); err != nil {
 		return err
 	}
-	for good, pause := time.Now(), time.Duration(0); sleep(ctx, pause); {
+	for succeeded, pause := time.Now(), time.Duration(0); sleep(ctx, pause); {
 		if pause = pollEvery; n.serving.Load() {
 			pause = maintainEvery
 		}
 		table := n.cluster.Rows.Last()
 		if table == nil {
-			if good = time.Now(); n.provisional == nil {
+			if succeeded = time.Now(); n.provisional == nil {
 				_ = n.resume(*n.state.Load()) // the wait for a quorum may outlast the certificate
 			}
 			continue
 		}
 		switch err := n.maintain(ctx, table); {
 		case err == nil:
-			good = time.Now()
+			succeeded = time.Now()
 			n.problem.Store(nil)
-		case time.Since(good) < gracePeriod:
+		case time.Since(succeeded) < gracePeriod:
 			continue
 		case n.provisional != nil:
 			return fmt.Errorf("this node cannot get a certificate: %s", reasonOf(err))

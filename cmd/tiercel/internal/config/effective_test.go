@@ -63,7 +63,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 		"shutdown-delay": "1s",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1", "audit-collector": "stdout",
 		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json",
-		"pprof": "127.0.0.1:6", "insecure": "true", "read-cache": "0",
+		"pprof": "127.0.0.1:6", "insecure": "true", "read-cache": "0", "secure": "true", "tls-lifetime": "1h",
 	}
 	var before, after Server
 	for _, s := range settings {
@@ -85,6 +85,7 @@ func equalFields(a, b reflect.Value, prefix string) (same []string) {
 	for i := range a.NumField() {
 		name := prefix + a.Type().Field(i).Name
 		switch {
+		case !a.Type().Field(i).IsExported(): // Load derives it
 		case a.Field(i).Kind() == reflect.Struct:
 			same = append(same, equalFields(a.Field(i), b.Field(i), name+".")...)
 		case reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()):

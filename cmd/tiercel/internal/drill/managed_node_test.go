@@ -124,7 +124,6 @@ func (n *managedNode) exits(reason string) {
 	n.t.Helper()
 	require.False(n.t, n.comesUp(), reason)
 	require.Contains(n.t, n.log.String(), reason)
-	n.t.Log(n.log.String()[strings.LastIndex(n.log.String(), "tiercel: "):])
 }
 
 func (n *managedNode) try(args ...string) (string, error) {
