@@ -141,6 +141,8 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly",
 		"/audit":            "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",
+		"/cluster/join-tokens": "Access.Refresh is quorum-checked",
+		"/cluster/authorities": "Access.Refresh is quorum-checked",
 	}
 	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "tiers/{id}", "tiers/1",
 		"{id}", "4", "/explain", "/explain?path=/a")

@@ -83,7 +83,7 @@ func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
 		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
 		"tiercel access", "tiercel access token", "tiercel access key", "tiercel access issuer",
-		"tiercel access principal",
+		"tiercel access principal", "tiercel access ca", "tiercel access join-token",
 		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start",
 		"tiercel release", "tiercel keyring"}
 	for _, c := range tree(t) {

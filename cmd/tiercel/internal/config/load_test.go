@@ -35,7 +35,8 @@ func TestLoad_DefaultsAreThoseOfTheContract(t *testing.T) {
 		DiskType:          "auto",
 		HeartbeatInterval: 30 * time.Second, JournalInterval: 2 * time.Second, StallTimeout: 10 * time.Minute,
 		MasterHeartbeatInterval: 500 * time.Millisecond, Failover: true,
-		LogLevel: slog.LevelInfo, LogFormat: "text", Access: Access{TLSClients: "none", TLSNames: []string{}, TLSLifetime: 90 * 24 * time.Hour}, Traces: Traces{Share: 0.01},
+		LogLevel: slog.LevelInfo, LogFormat: "text", Traces: Traces{Share: 0.01},
+		Access: Access{TLSClients: "none", TLSNames: []string{}, TLSLifetime: 90 * 24 * time.Hour},
 	}, s)
 }
 
