@@ -66,6 +66,7 @@ type AuditPage struct {
 	Records     []AuditRecord `json:"records"` // the newest first
 	NextCursor  string        `json:"next_cursor,omitempty"`
 	Unreachable []string      `json:"unreachable_nodes,omitempty"` // their records are missing
+	Removed     int           `json:"removed_nodes,omitempty"`     // they are not searched
 }
 
 // AuditRules lists the prefixes of a tenant on which data access is recorded.

@@ -66,6 +66,8 @@ type Report struct {
 	Dirs        []DirReport     `json:"dirs"`
 	Notes       []string        `json:"notes,omitempty"` // damage that was skipped
 	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
+
+	NeedsSealingFile bool `json:"needs_sealing_keys,omitempty"` // after a restore
 }
 
 // DirReport describes one directory after the recovery.
@@ -108,6 +110,7 @@ func (s *sources) recover(opt Options) error {
 	if err != nil {
 		return err
 	}
+	report.NeedsSealingFile = opt.restore && base.needsSealingFile()
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
 	report.ClusterID, report.Backup = model.ClusterID(base.cat.Cluster().GetClusterId()), opt.Backup.Name != ""
 	report.Generation = max(opt.Generation, s.nextGeneration(base.generation()))

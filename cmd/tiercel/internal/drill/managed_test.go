@@ -202,9 +202,11 @@ func TestManaged_ARestoreKeepsTheAuthorityOnlyWithItsKey(t *testing.T) {
 				restored.must("keyring", "create", flags[1])
 			}
 			old := managedCluster(t, 1, flags...)[0]
-			old.must("backup", backup)
+			backedUp := old.must("backup", backup)
 			old.offline("recover", "--worker", "--discard-log", "--yes")
-			restored.offline("restore", backup)
+			for _, out := range []string{backedUp, restored.must("restore", backup, "--data-dir", restored.dir)} {
+				assert.Equal(t, with != "keyring", strings.Contains(out, "copy sealing.keys"), out)
+			}
 			switch with {
 			case "keyring":
 				restored.start().exits("--keyring")
@@ -222,6 +224,15 @@ func TestManaged_ARestoreKeepsTheAuthorityOnlyWithItsKey(t *testing.T) {
 			restored.hasFile()
 		})
 	}
+}
+
+func TestManaged_AnAuditSearchDoesNotWaitForARemovedNode(t *testing.T) {
+	nodes := managedCluster(t, 3)
+	nodes[2].kill()
+	nodes[0].soon("workers", "remove", nodes[2].host, "--force")
+	out := nodes[0].must("audit")
+	assert.NotContains(t, out, "no answer from")
+	assert.Contains(t, out, "the records of 1 removed node are not included")
 }
 
 func TestContract_TheOperationsOfAManagedCluster(t *testing.T) {

@@ -81,12 +81,20 @@ func (s *serving) searchAudit(ctx context.Context, q backend.AuditQuery) (api.Au
 	listing, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	status, unlisted := s.client.Cluster(listing)
-	nodes := append([]string{string(s.data.Dir.Identity().NodeID)}, status.GetWorkerNodes()...)
+	nodes, removed := []string{string(s.data.Dir.Identity().NodeID)}, 0
+	for i, w := range status.GetWorkers() {
+		if w.State == messages.WorkerState_LEFT {
+			removed++
+		} else {
+			nodes = append(nodes, status.WorkerNodes[i])
+		}
+	}
 	slices.Sort(nodes)
 	call := func(ctx context.Context, node string, request []byte) ([]byte, error) {
 		return s.client.CallNode(ctx, model.NodeID(node), auditService, request)
 	}
 	page, err := s.secrets.audit.Search(ctx, q, slices.Compact(nodes), call)
+	page.Removed = removed
 	if unlisted != nil {
 		page.Unreachable = append(page.Unreachable, "all other nodes")
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -91,6 +92,7 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		Lines       []api.AuditRecord `json:"lines"`
 		More        bool              `json:"more"`
 		Unreachable []string          `json:"unreachable_nodes,omitempty"`
+		Removed     int               `json:"removed_nodes,omitempty"`
 	}
 	found.Lines, found.More = []api.AuditRecord{}, true
 	for cursor, left := "", cmp.Or(int(limit), math.MaxInt); found.More && left > 0; {
@@ -101,6 +103,7 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		}
 		found.Lines = append(found.Lines, page.Records[:min(left, len(page.Records))]...)
 		found.Unreachable = append(found.Unreachable, page.Unreachable...)
+		found.Removed = page.Removed
 		cursor, left = page.NextCursor, left-len(page.Records)
 		found.More = cursor != "" || left < 0
 	}
@@ -116,6 +119,10 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 			c.Note("note: earlier records are not shown (--limit 0 shows all)")
 		}
 	})
+	if found.Removed > 0 {
+		c.Notef("note: the records of %s are not included; --data-dir reads a copy of them",
+			cli.Count(found.Removed, "removed node"))
+	}
 	if len(found.Unreachable) > 0 {
 		fmt.Fprintln(c.Stderr, "warning: records are missing; no answer from", strings.Join(found.Unreachable, ", "))
 	}
@@ -211,6 +218,9 @@ func auditTable(c *cli.Call, log *audit.Reader, filter audit.Filter, report audi
 // maxAuditWhat limits the length of a table cell. JSON output is not cut.
 const maxAuditWhat = 300
 
+// publicKeys matches the fields of a body that would push the others out of a table cell.
+var publicKeys = regexp.MustCompile(`("(?:ca_pem|jwks)":)"(?:[^"\\]|\\.)+"`)
+
 // auditWhat describes a line's action, with its body, repeat count and detail.
 func auditWhat(l *api.AuditRecord) string {
 	what := audit.Summary(l)
@@ -218,7 +228,7 @@ func auditWhat(l *api.AuditRecord) string {
 		what = "[" + l.Affected + "] " + what
 	}
 	if l.Body != "" {
-		what += " " + l.Body
+		what += " " + publicKeys.ReplaceAllString(l.Body, `$1"…"`)
 	}
 	if l.Repeated > 0 {
 		what += fmt.Sprintf("  ×%d until %s", l.Repeated, l.Until.UTC().Format(time.RFC3339))

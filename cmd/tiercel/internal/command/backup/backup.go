@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/internal/recovery"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 )
@@ -41,10 +43,10 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 			return cli.Usagef("did you mean 'tiercel backup %s'? To write a backup to this file, give ./%s",
 				near, c.Args[0])
 		}
-		made, err := backup(c, c.Args[0])
+		made, needsKeys, err := backup(c, c.Args[0])
 		result := map[string]any{
 			"file": c.Args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,
-			"bytes": made.Bytes, "id": nil, "restorable_until": nil,
+			"bytes": made.Bytes, "id": nil, "restorable_until": nil, "needs_sealing_keys": needsKeys,
 		}
 		pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
 			"A pin needs backup.keep_seconds above 0 and fewer than 256 pinned backups."
@@ -52,6 +54,10 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 			result["id"], result["restorable_until"] = made.ID, made.RestorableUntil
 			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
 				made.RestorableUntil, made.ID)
+		}
+		if needsKeys {
+			pin += "\nIt lacks the key that decrypts S3 keys and a managed CA. Also copy sealing.keys from a node's\n" +
+				"data directory, and store it separately, as a secret."
 		}
 		return c.Result(result, err, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
 			c.Args[0], made.ClusterID, made.Index, made.Generation, cli.Bytes(made.Bytes), pin)
@@ -101,7 +107,7 @@ files unreadable, even files that have not changed. 'tiercel backup ls' shows th
 }
 
 // backup downloads the catalog and reads it back. Only then does the file get its name.
-func backup(c *cli.Call, target string) (made tiercel.Backup, err error) {
+func backup(c *cli.Call, target string) (made tiercel.Backup, needsKeys bool, err error) {
 	err = atomicfile.Write(target, func(f *os.File) (err error) {
 		if made, err = c.Conn.Backup(c.Context(), partial{f}, func(int64) {}); err != nil {
 			return err
@@ -110,14 +116,17 @@ func backup(c *cli.Call, target string) (made tiercel.Backup, err error) {
 		if err != nil {
 			return err
 		}
-		meta, err := snapshot.LoadFile(file.FS, file.Name, func([]kv.Pair) error { return nil })
+		meta, err := snapshot.LoadFile(file.FS, file.Name, func(rows []kv.Pair) error {
+			needsKeys = needsKeys || slices.ContainsFunc(rows, recovery.NeedsSealingFile)
+			return nil
+		})
 		if err == nil && meta.Index != made.Index {
 			err = model.Errorf(model.CodeCorrupt, "backup", "the received backup is at log index %d, not %d",
 				meta.Index, made.Index)
 		}
 		return err
 	})
-	return made, err
+	return made, needsKeys, err
 }
 
 // partial is a file that serves as a tiercel.Sink.

@@ -115,9 +115,13 @@ func recoverSteps(r *recovery.Report) []string {
 	if r.Generation == 0 {
 		return workerSteps(r)
 	}
-	steps := []string{
-		fmt.Sprintf("start %s first; it votes alone until the others are there", r.Dirs[0].Name),
+	var steps []string
+	if r.NeedsSealingFile {
+		steps = append(steps, "copy sealing.keys from an old node's data directory into "+r.Dirs[0].Name+".\n"+
+			"Without it the node cannot decrypt S3 keys, and replaces a managed CA: old nodes then need\n"+
+			"'tiercel access join-token create --rejoin', and clients the new ca.crt")
 	}
+	steps = append(steps, fmt.Sprintf("start %s first; it votes alone until the others are there", r.Dirs[0].Name))
 	if others := r.Dirs[1:]; len(others) > 0 {
 		steps = append(steps,
 			fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first",
@@ -126,7 +130,7 @@ func recoverSteps(r *recovery.Report) []string {
 	if len(r.Absent) > 0 {
 		steps = append(steps,
 			"start the workers that were not named here with --join HOST:PORT, the rpc address of the first.\n"+
-				"On a former voter, run this first, or its volumes are quarantined:\n"+oldVoter,
+				"On a former voter, run this first, or it exits when it joins:\n"+oldVoter,
 			neverAgain)
 	}
 	return steps

@@ -21,7 +21,8 @@ func restoreCommand() *cli.Command {
 		Short: "Create a new node from a backup of the catalog",
 		Long: `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
 backup FILE, one generation higher. Then:
-1. start that node, without --join;
+1. start that node, without --join. To keep the CA and the S3 keys, give it the cluster's
+   keyring or, if there was none, first copy an old node's sealing.keys into DIR;
 2. start the workers of the old cluster with --join and its rpc address. On a former
    voter run this first, or it exits when it joins:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes

@@ -239,7 +239,10 @@ func removeWorkerCommand() *cli.Command {
 process stops when it learns of the removal. Empty it first with 'tiercel drain'. The
 command is refused while the worker holds the only verified copy of any live data. --force
 removes it anyway and reports how much is lost. Shortages that the removal causes are
-printed as warnings.`,
+printed as warnings.
+
+A drain does not move the worker's audit log. Unless a collector has the records, copy
+audit/ from its data directory before you erase the disk.`,
 		Example: "  tiercel workers remove store-2",
 	}, func(c *cli.Call) error {
 		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
