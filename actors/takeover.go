@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/internal/recovery"
+	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
@@ -106,4 +107,21 @@ func (t *Takeover) checkAllowed(conf *raftpb.ConfState, self uint64) error {
 			"this node is the only voter of its cluster; start it, there is nothing to take over")
 	}
 	return nil
+}
+
+// Generation implements live.Fence.
+func (d *Data) Generation() *messages.Superseded {
+	id := d.Dir.Identity()
+	return &messages.Superseded{ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork}
+}
+
+// Supersede implements live.Fence.
+func (d *Data) Supersede(by *messages.Superseded) error {
+	if holder, err := d.holdsLog(); err != nil || !holder {
+		return err
+	}
+	if err := d.Dir.UpdateNode(func(n *datadir.NodeFile) { n.Supersede(by.Generation, by.Fork) }); err != nil {
+		return err
+	}
+	return d.Dir.Identity().SupersededError()
 }

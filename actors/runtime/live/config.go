@@ -13,6 +13,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 	"tiercel/store/vfs"
 )
 
@@ -68,6 +69,8 @@ type Config struct {
 	NodeOf func(*x509.Certificate) model.NodeID
 	// Joins serves the nodes that have no certificate yet. It may be nil.
 	Joins Joins
+	// Fence has the node's generation. It may be nil.
+	Fence Fence
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
 	Insecure bool
@@ -92,6 +95,15 @@ type Joins interface {
 	JoinTLS(*tls.ClientHelloInfo) *tls.Config
 	// ServeJoin serves such a client within the limits of a handshake. The connection is closed afterwards.
 	ServeJoin(net.Conn)
+}
+
+// Fence keeps a removed node from starting again with the log of an older generation.
+type Fence interface {
+	// Generation returns the node's cluster, generation and fork.
+	Generation() *messages.Superseded
+	// Supersede durably records a higher generation, and returns why the node must stop. A node without a log records
+	// nothing, and returns nil.
+	Supersede(by *messages.Superseded) error
 }
 
 // check validates the config and fills in defaults.

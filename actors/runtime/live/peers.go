@@ -1,8 +1,8 @@
 package live
 
 import (
+	"cmp"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -22,8 +22,8 @@ import (
 // recheckEvery is how often the peer of a TLS connection is verified again.
 const recheckEvery = time.Second
 
-// errRemoved ends the stream of a removed node. No other error has its code.
-var errRemoved = status.Error(codes.PermissionDenied, "the node was removed from the cluster")
+// codeRemoved ends the stream of a removed node. No other error has this code.
+const codeRemoved = codes.PermissionDenied
 
 // Exclude ends the connections of a node that was removed, and rejects its new ones. That node then halts.
 func (n *Node) Exclude(node model.NodeID) {
@@ -31,19 +31,47 @@ func (n *Node) Exclude(node model.NodeID) {
 	n.excludes.Store(true)
 }
 
+// checkMember rejects a removed node. The error includes the generation, because no message can tell that node of a
+// takeover.
 func (n *Node) checkMember(node model.NodeID) error {
-	if _, removed := n.excluded.Load(node); removed {
-		return errRemoved
+	if _, removed := n.excluded.Load(node); !removed {
+		return nil
 	}
-	return nil
+	rejection, err := status.New(codeRemoved, "the node was removed from the cluster").WithDetails(n.generation())
+	return cmp.Or(err, rejection.Err())
 }
 
-// haltIfRemoved halts this node if a verified peer has ended a stream with errRemoved.
-func (n *Node) haltIfRemoved(cause error) {
-	if n.config.TLS != nil && errors.Is(cause, errRemoved) && !n.closing.Load() {
-		go n.Halt(model.Errorf(model.CodeConflict, "connect to a peer", "the worker %s was permanently removed from "+
-			"this cluster; to add it again, use an empty data directory", n.config.Node))
+func (n *Node) generation() *messages.Superseded {
+	if n.config.Fence == nil {
+		return &messages.Superseded{}
 	}
+	return n.config.Fence.Generation()
+}
+
+// haltIfRemoved halts this node if a verified peer has rejected it as removed. A peer of another cluster or of an older
+// generation is ignored: the removal is not part of this node's history.
+func (n *Node) haltIfRemoved(cause error) {
+	rejection := status.Convert(cause)
+	if n.config.TLS == nil || rejection.Code() != codeRemoved || len(rejection.Details()) != 1 {
+		return
+	}
+	own := n.generation()
+	peer, ok := rejection.Details()[0].(*messages.Superseded)
+	member := own.ClusterId != ""
+	if !ok || member && (peer.ClusterId != own.ClusterId || peer.Generation < own.Generation) {
+		return
+	}
+	if n.closing.Swap(true) { // no request is served while the fence is written
+		return
+	}
+	go func() {
+		var reason error = model.Errorf(model.CodeConflict, "connect to a peer", "the worker %s was permanently "+
+			"removed from this cluster; to add it again, use an empty data directory", n.config.Node)
+		if member && peer.Generation > own.Generation {
+			reason = cmp.Or(n.config.Fence.Supersede(peer), reason)
+		}
+		n.Halt(reason)
+	}()
 }
 
 // boundTo returns the node to which the certificate of a peer is bound, or "".

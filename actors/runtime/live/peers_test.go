@@ -23,7 +23,17 @@ type securedPair struct {
 	withdrawn atomic.Bool
 	halted    atomic.Pointer[error]
 	received  counting // by a
+	ofA, ofB  fence
 }
+
+// fence implements live.Fence.
+type fence struct{ generation atomic.Uint64 }
+
+func (f *fence) Generation() *messages.Superseded {
+	return &messages.Superseded{ClusterId: "c-1", Generation: f.generation.Load(), Fork: "t-1"}
+}
+
+func (*fence) Supersede(by *messages.Superseded) error { return errors.New("superseded by " + by.Fork) }
 
 func startSecured(t *testing.T, bound model.NodeID) *securedPair {
 	p, shared := &securedPair{}, authority(t)
@@ -36,12 +46,13 @@ func startSecured(t *testing.T, bound model.NodeID) *securedPair {
 	}
 	p.bound.Store(model.NodeID("n-a"))
 	p.a = start(t, live.Config{
-		Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(checking),
+		Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(checking), Fence: &p.ofA,
 		NodeOf: func(*x509.Certificate) model.NodeID { return p.bound.Load().(model.NodeID) },
 	})
 	p.bound.Store(bound)
 	p.b = start(t, live.Config{
 		Node: "n-b", RPC: "127.0.0.1:0", TLS: fixed(shared), OnHalt: func(err error) { p.halted.Store(&err) },
+		Fence: &p.ofB,
 	})
 	introduce(p.a, p.b)
 	spawn(t, p.a, "sink", p.received.producer())
@@ -81,6 +92,24 @@ func TestTLS_ARemovedNodeIsNotHeardAndLearnsWhy(t *testing.T) {
 			return p.halted.Load() != nil
 		})
 		require.ErrorContains(t, *p.halted.Load(), "permanently removed")
+		assert.Zero(t, p.received.words.Load())
+	}
+}
+
+func TestTLS_ARejectionIsIgnoredFromAnOlderGenerationAndFencesFromANewerOne(t *testing.T) {
+	for _, bound := range []model.NodeID{"n-b", ""} {
+		p := startSecured(t, bound)
+		p.ofB.generation.Store(1)
+		p.a.Exclude("n-b")
+		halts := func() bool {
+			send(p.b, p.b.Peer("n-a", "sink"), "hello")
+			return p.halted.Load() != nil
+		}
+		eventually(t, func() bool { return halts() || p.b.Stats().LinksLost >= 3 })
+		require.Nil(t, p.halted.Load())
+		p.ofA.generation.Store(2)
+		eventually(t, halts)
+		require.EqualError(t, *p.halted.Load(), "superseded by t-1")
 		assert.Zero(t, p.received.words.Load())
 	}
 }

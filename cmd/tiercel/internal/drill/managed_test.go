@@ -181,8 +181,7 @@ func TestManaged_RecoverAndTakeoverKeepTheAuthority(t *testing.T) {
 	second.offline("takeover", "--yes")
 	second.restart().ready().hasFile()
 	first.restart().await("the old master exits", func() bool { return !first.comesUp() })
-	assert.Regexp(t, "permanently removed|taken over without", first.log.String())
-	first.dir = t.TempDir()
+	assert.Contains(t, first.log.String(), "taken over without")
 	first.start(second.invite()...).ready().hasFile()
 
 	second.soon("backup", backup)

@@ -129,7 +129,7 @@ type serving struct {
 	node     *live.Node
 	client   *edge.Client
 	identity *identity.Directory
-	issuers *issuers.Verifier
+	issuers  *issuers.Verifier
 	services *services.Registry
 	sealer   *sealing.Sealer
 	licence  licence
@@ -208,6 +208,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) { s.halted <- reason },
 		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf, Joins: joins,
+		Fence: s.data,
 	})
 	if err != nil {
 		return err
