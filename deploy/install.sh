@@ -17,6 +17,7 @@ With --prefix it installs only the program, as DIR/bin/tiercel; that needs no ro
 A node that is already set up is not restarted. Options:
 
   --advertise HOST:PORT  the node's address for other nodes (default: this machine's, port 8892)
+  --join-token -         read the token from standard input, which other users cannot see
   --disk N               set up tiercel@diskN, on the disk at /srv/tiercel/diskN
 EOF
 }
@@ -194,6 +195,10 @@ parse() {
 	if [ -z "$secure" ]; then
 		[ -n "$source" ] && [ -z "$token$advertise$disk" ]
 		return
+	fi
+	if [ "$token" = - ]; then
+		[ ! -t 0 ] || printf 'Join token: ' >&2
+		read -r token || true # the line may lack its end
 	fi
 	[ "${join:+given}" = "${token:+given}" ] || fail "give --join and --join-token together"
 	case $join$token$advertise in *[!]A-Za-z0-9.,:_[-]*) fail "an address or the token has an invalid character" ;; esac

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -13,11 +15,48 @@ import (
 )
 
 func main() {
+	hideJoinToken()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	ctx := stopOnSignal(signals, os.Stderr, os.Exit)
 	a := &cli.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}
 	os.Exit(a.Run(ctx, rootCommand(), os.Args[1:]))
+}
+
+// hideJoinToken executes a server again with --join-token in its environment, because all local users can read a
+// command line.
+func hideJoinToken() {
+	args, token := cutJoinToken(os.Args)
+	if token == "" {
+		return
+	}
+	program, err := os.Executable()
+	if err == nil {
+		err = os.Setenv("TIERCEL_JOIN_TOKEN", token)
+	}
+	if err == nil {
+		err = syscall.Exec(program, args, os.Environ())
+	}
+	fmt.Fprintf(os.Stderr, "tiercel: warning: local users can read --join-token (%v); use TIERCEL_JOIN_TOKEN\n", err)
+}
+
+// cutJoinToken removes --join-token from a command line that starts a server, and returns its last value.
+func cutJoinToken(args []string) (rest []string, token string) {
+	if len(args) < 2 || args[1] != "server" || slices.Contains(args, "--check") {
+		return args, ""
+	}
+	for i := 0; i < len(args); i++ {
+		switch value, joined := strings.CutPrefix(args[i], "--join-token="); {
+		case joined:
+			token = value
+		case args[i] == "--join-token" && i+1 < len(args):
+			i++
+			token = args[i]
+		default:
+			rest = append(rest, args[i])
+		}
+	}
+	return rest, token
 }
 
 // sameSignal is how long further signals count as repeats of the first. Wrappers such as timeout(1) signal both the

@@ -306,10 +306,18 @@ func TestServe_EndsCleanlyWhenItIsTold(t *testing.T) {
 	var line struct{ Msg, Address string }
 	require.NoError(t, json.Unmarshal([]byte(strings.SplitN(stderr.String(), "\n", 2)[0]), &line), stderr.String())
 	assert.Equal(t, "profiles are served", line.Msg)
-	resp, err := http.Get("http://" + line.Address + "/debug/pprof/cmdline")
+	resp, err := http.Get("http://" + line.Address + "/debug/pprof/heap")
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	assert.Equal(t, http.StatusOK, resp.StatusCode)
 	cancel()
 	assert.Equal(t, cli.ExitDone, <-ended, stderr.String())
+}
+
+func TestCutJoinToken_LeavesNoTokenOnTheCommandLine(t *testing.T) {
+	for _, flags := range []string{"--join-token T", "--join-token=T", "--join-token=old --join-token T"} {
+		rest, token := cutJoinToken(strings.Fields("tiercel server " + flags + " --join a:1"))
+		require.Equal(t, "tiercel server --join a:1", strings.Join(rest, " "))
+		require.Equal(t, "T", token)
+	}
 }

@@ -93,6 +93,8 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		return err
 	}
 	if b.cat.HasAuthority() {
+		report.note("a CA that was withdrawn after this catalog is trusted again, and so is a node that was " +
+			"removed. Block such nodes in the firewall before you start; see docs/operations/certificates.md#recovery")
 		if err := dir.MarkSecure(); err != nil {
 			return err
 		}

@@ -64,7 +64,7 @@ type Report struct {
 	Elsewhere   int64           `json:"files_elsewhere"`          // files with a part in none of the directories
 	Missing     []string        `json:"missing,omitempty"`
 	Dirs        []DirReport     `json:"dirs"`
-	Notes       []string        `json:"notes,omitempty"` // damage that was skipped
+	Notes       []string        `json:"notes,omitempty"` // damage that was skipped, and risks
 	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
 
 	NeedsSealingFile bool `json:"needs_sealing_keys,omitempty"` // after a restore

@@ -25,6 +25,17 @@ const (
 // SecureFile marks the directory of a node whose certificates the cluster manages. Such a node starts only with TLS.
 const SecureFile = "SECURE"
 
+// CertificateFile has the key and the managed certificate of a node.
+const CertificateFile = "tls/node.json"
+
+// IsSecure reports whether a directory has SecureFile, or the key of a managed certificate. The loss of one of them
+// must not turn authentication off.
+func IsSecure(dir fs.FS) bool {
+	_, noMark := fs.Lstat(dir, SecureFile)
+	_, noKey := fs.Lstat(dir, CertificateFile)
+	return noMark == nil || noKey == nil
+}
+
 // MarkSecure creates SecureFile.
 func (d *Dir) MarkSecure() error {
 	return files.Unavailable(files.Replace(d.FS, SecureFile, nil), "secure data directory", "SECURE cannot be written")

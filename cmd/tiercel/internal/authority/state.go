@@ -18,7 +18,7 @@ import (
 
 // Files in the data directory. The node reads only StateFile, so one rename changes all that it depends on.
 const (
-	StateFile   = "tls/node.json"
+	StateFile   = datadir.CertificateFile
 	CommandFile = "tls/join-command"
 )
 

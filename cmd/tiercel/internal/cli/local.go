@@ -18,6 +18,9 @@ func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
 		server = ""
 	}
 	node, skipped := localnode.Find(c.Variable(config.EnvName("data-dir")), server)
+	if server == "" && errors.Is(skipped, localnode.ErrStopped) { // the default server has no TLS
+		return model.Errorf(model.CodeUnavailable, "", "%w", skipped)
+	}
 	if node == nil {
 		c.localSkipped = skipped
 		return nil

@@ -64,8 +64,7 @@ func (s *Server) CertificateNames(hostname string) []string {
 
 // applyManaged finds out whether the node is managed. If so, it replaces the defaults of the addresses.
 func applyManaged(s *Server, layers []layer) {
-	_, err := os.Lstat(filepath.Join(s.DataDir, datadir.SecureFile))
-	s.marked = err == nil
+	s.marked = datadir.IsSecure(os.DirFS(s.DataDir))
 	if !s.Managed() {
 		return
 	}

@@ -47,7 +47,7 @@ type Server struct {
 	Audit        Audit
 	Access
 
-	marked    bool // DataDir has datadir.SecureFile
+	marked    bool // see datadir.IsSecure
 	s3Default bool // S3 is the default of a managed node
 }
 

@@ -203,7 +203,9 @@ func TestManaged_ARestoreKeepsTheAuthorityOnlyWithItsKey(t *testing.T) {
 			old := managedCluster(t, 1, flags...)[0]
 			backedUp := old.must("backup", backup)
 			old.offline("recover", "--worker", "--discard-log", "--yes")
-			for _, out := range []string{backedUp, restored.must("restore", backup, "--data-dir", restored.dir)} {
+			report := restored.must("restore", backup, "--data-dir", restored.dir)
+			assert.Contains(t, report, "is trusted again")
+			for _, out := range []string{backedUp, report} {
 				assert.Equal(t, with != "keyring", strings.Contains(out, "copy sealing.keys"), out)
 			}
 			switch with {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"go.yaml.in/yaml/v3"
+
+	"tiercel/store/datadir"
 )
 
 const (
@@ -21,6 +23,9 @@ const (
 
 	maxFileBytes = 16 << 10
 )
+
+// ErrStopped means that a secured node is not running. Any local user may be listening on its port.
+var ErrStopped = errors.New("is not running; start it, or choose another with --server")
 
 // Find returns the node in dataDir or, if that is "", the first in the usual directories. If server is not "", only a
 // node with that URL qualifies. Without a node it returns nil, and an error if it had to skip a file.
@@ -35,6 +40,8 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 		// Anybody may have prepared the working directory, to send this user's files or token to another server.
 		n, err := read(dir, dataDir != "" || dir != defaultDir)
 		switch {
+		case errors.Is(err, ErrStopped), errors.Is(err, os.ErrNotExist) && datadir.IsSecure(os.DirFS(dir)):
+			skipped = fmt.Errorf("the secured node in %s %w", dir, ErrStopped)
 		case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		case errors.Is(err, os.ErrPermission):
 			skipped = cmp.Or(skipped, fmt.Errorf("to manage the node in %s, run this command with sudo", dir))
@@ -63,6 +70,10 @@ func read(dir string, trustDir bool) (*Node, error) {
 	}
 	if int(file.Uid) != os.Geteuid() && (!trustDir || file.Uid != parent.Uid) {
 		return nil, errors.New("it belongs to another user; run this command as that user")
+	}
+	// An unpacked archive also belongs to this user, but it cannot hold a lock.
+	if !trustDir && !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return nil, ErrStopped
 	}
 	var n Node
 	err = yaml.NewDecoder(io.LimitReader(f, maxFileBytes)).Decode(&n)

@@ -36,7 +36,7 @@ func TestFind_ReturnsANodeOnlyForItsOwnAddress(t *testing.T) {
 	} {
 		got, err := Find(dir, server)
 		require.NoError(t, err)
-		require.Equal(t, want, got, server)
+		require.EqualExportedValues(t, want, got, server)
 	}
 }
 
@@ -53,5 +53,29 @@ func TestFind_SkipsAnUnsafeFile(t *testing.T) {
 		got, err := Find(dir, "")
 		require.Nil(t, got, name)
 		require.ErrorContains(t, err, "is ignored", name)
+	}
+}
+
+func TestFind_TheWorkingDirectoryNeedsARunningNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir(defaultDir, 0o700))
+	n := published(t, defaultDir)
+	got, err := Find("", n.Advertised)
+	require.NoError(t, err)
+	require.EqualExportedValues(t, n, got)
+
+	require.NoError(t, n.locked.Close())
+	got, err = Find("", n.Advertised)
+	require.Nil(t, got)
+	require.ErrorIs(t, err, ErrStopped)
+}
+
+func TestFind_ReportsAStoppedNodeByEitherOfItsFiles(t *testing.T) {
+	for name, want := range map[string]error{"SECURE": ErrStopped, "tls/node.json": ErrStopped, "node.yaml": nil} {
+		dir := t.TempDir()
+		require.NoError(t, os.Mkdir(filepath.Join(dir, "tls"), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		_, err := Find(dir, "")
+		require.ErrorIs(t, err, want, name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -24,6 +25,8 @@ type Node struct {
 	Advertised string `yaml:"advertised"` // the URL for other machines
 	CA         string `yaml:"tls-ca"`
 	Token      string `yaml:"token"`
+
+	locked *os.File // the published file; its lock shows that a running process has written it
 }
 
 // admin has a reserved name, so no other principal can be mistaken for it.
@@ -41,6 +44,12 @@ func (n *Node) Publish(dir string) (err error) {
 		text, err := yaml.Marshal(n)
 		if err == nil {
 			_, err = f.Write(text)
+		}
+		if err == nil {
+			n.locked, err = os.OpenFile(f.Name(), os.O_RDWR, 0)
+		}
+		if err == nil {
+			err = syscall.Flock(int(n.locked.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		}
 		return err
 	})
