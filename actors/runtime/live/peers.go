@@ -27,8 +27,10 @@ const codeRemoved = codes.PermissionDenied
 
 // Exclude ends the connections of a node that was removed, and rejects its new ones. That node then halts.
 func (n *Node) Exclude(node model.NodeID) {
-	n.excluded.Store(node, nil)
 	n.excludes.Store(true)
+	if _, known := n.excluded.LoadOrStore(node, nil); !known {
+		n.log.Info("rejecting connections of a removed node", slog.String("peer", string(node)))
+	}
 }
 
 // checkMember rejects a removed node. The error includes the generation, because no message can tell that node of a

@@ -4,21 +4,22 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// excludedWithin is the time after which a small cluster rejects its removed nodes. A node that returns earlier is
+// awaitExclusion waits until n rejects a removed node. A node that returns earlier is
 // stopped by the reply to its greeting, as without TLS.
-const excludedWithin = 4 * time.Second
+func awaitExclusion(n *managedNode) {
+	n.await("the exclusion", func() bool { return strings.Contains(n.log.String(), "connections of a removed node") })
+}
 
 // requireFenced takes over, and checks that the old master stays stopped once it has met the standby.
 func requireFenced(old, standby *managedNode) {
 	old.kill()
 	standby.offline("takeover", "--yes")
 	standby.restart().ready()
-	time.Sleep(excludedWithin)
+	awaitExclusion(standby)
 	old.restart().await("the old master exits", func() bool { return !old.comesUp() })
 	standby.kill()
 	old.restart().exits("Restart this node with --join")
@@ -67,7 +68,7 @@ func TestManaged_ARemovedVoterStaysOutAndARecoveryFencesTheOthers(t *testing.T) 
 	first, stale, removed := nodes[0], nodes[1], nodes[2]
 	removed.kill()
 	first.soon("workers", "remove", removed.host, "--force")
-	time.Sleep(excludedWithin)
+	awaitExclusion(first)
 	removed.restart().exits("permanently removed")
 
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -75,7 +76,7 @@ func TestManaged_ARemovedVoterStaysOutAndARecoveryFencesTheOthers(t *testing.T) 
 	stale.kill()
 	first.offline("recover", "--catalog", backup, "--discard-log", "--yes")
 	first.restart().ready()
-	time.Sleep(excludedWithin)
+	awaitExclusion(first)
 	for range 2 { // the second time, no peer tells them
 		stale.restart().exits("has continued without this node")
 		removed.restart().exits("has continued without this node")
