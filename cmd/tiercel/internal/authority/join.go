@@ -129,7 +129,7 @@ func exchange(ctx context.Context, address string, pin access.Hash, r request) (
 	context.AfterFunc(ctx, func() { _ = raw.Close() }) // the exchange has ended
 	conn := tls.Client(raw, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},
-		InsecureSkipVerify: true, // the root is not known before the handshake
+		InsecureSkipVerify: true, //nolint:gosec // verified by the pin
 		VerifyConnection:   func(s tls.ConnectionState) error { return verifyPinned(s.PeerCertificates, pin) },
 	})
 	if err := conn.Handshake(); err != nil {

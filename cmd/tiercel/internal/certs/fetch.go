@@ -45,7 +45,7 @@ func Fetch(ctx context.Context, host, port string, pin [sha256.Size]byte) (root 
 	}
 	dialer := tls.Dialer{Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1", fetchProtocol},
-		InsecureSkipVerify: true, VerifyConnection: verify, // the root is not known before the handshake
+		InsecureSkipVerify: true, VerifyConnection: verify, //nolint:gosec // verified by the pin
 	}}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 	if err != nil {

@@ -108,15 +108,15 @@ func TestStore_OffersALoginOnlyToItsServers(t *testing.T) {
 }
 
 // signedIn returns a function that opens the saved login as another process would, some minutes later.
-func signedIn(t *testing.T) (*fakeIssuer, Store, func(minutes time.Duration) *Session) {
+func signedIn(t *testing.T) (*fakeIssuer, Store, func(minutes int) *Session) {
 	f, s := newFakeIssuer(t, "https://id/auth"), Store(filepath.Join(t.TempDir(), "logins.json"))
 	l, err := f.signIn(t, "")
 	require.NoError(t, err)
 	require.NoError(t, s.Save("a", l))
-	return f, s, func(minutes time.Duration) *Session {
+	return f, s, func(minutes int) *Session {
 		session, err := s.Open("a")
 		require.NoError(t, err)
-		session.now = func() time.Time { return time.Now().Add(minutes * time.Minute) }
+		session.now = func() time.Time { return time.Now().Add(time.Duration(minutes) * time.Minute) }
 		return session
 	}
 }

@@ -89,7 +89,7 @@ func (s Store) edit(change func([]*Login) []*Login) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(change(all), "", "  ")
+	text, err := json.MarshalIndent(change(all), "", "  ") //nolint:gosec // the file is private, and meant for tokens
 	if err != nil {
 		return err
 	}
