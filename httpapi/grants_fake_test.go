@@ -24,7 +24,8 @@ type tripwire struct {
 	*fakeGateway
 	reached  atomic.Bool
 	policies map[string]*policy.Policy
-	failure  error // of reading the policies
+	failure  error             // of reading the policies
+	release  *messages.Release // if set, each change of a release succeeds with it
 }
 
 func (g *tripwire) All(context.Context, string) (map[string]*policy.Policy, error) {
@@ -122,6 +123,9 @@ func (g *tripwire) ChangeMultipart(context.Context, *messages.ChangeMultipart) (
 }
 
 func (g *tripwire) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {
+	if g.release != nil {
+		return &messages.CommandResult{Release: g.release}, nil
+	}
 	return nil, g.trip()
 }
 

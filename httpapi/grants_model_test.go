@@ -44,16 +44,16 @@ var fileOperations = map[string]string{
 	`POST /batch/read {"paths":["$F"]}`:       "$F read GetObject",
 	`POST /batch ` + fixtures.Line("$F", "x"): "$F write PutObject",
 
-	`POST /copy {"from":"$G","to":"$F"}`: "$G read GetObject; $F write PutObject copies",
-	`POST /move {"from":"$G","to":"$F"}`: "$G read,delete GetObject DeleteObject; $F write PutObject copies",
-	`POST /move {"from":"$E","to":"$D"}`: "$E* read,delete GetObject DeleteObject; $D* write PutObject copies",
+	`POST /copy {"from":"$G","to":"$F"}`: "$G read $C; $F write PutObject copies",
+	`POST /move {"from":"$G","to":"$F"}`: "$G read,delete $C DeleteObject; $F write PutObject copies",
+	`POST /move {"from":"$E","to":"$D"}`: "$E* read,delete $C DeleteObject; $D* write PutObject copies",
 
-	`POST /copy {"from":"$G","to":"$F","from_release":"v1"}`: "$G read GetObject; $F write PutObject copies",
+	`POST /copy {"from":"$G","to":"$F","from_release":"v1"}`: "$G read $C; $F write PutObject copies",
 
 	`POST /retier {"path":"$F","tier":2}`:            "$F read,write GetObject PutObject copies",
 	`POST /retier {"prefix":"/models/llm","tier":2}`: "/models/llm* read,write GetObject PutObject copies",
 	`POST /rollback {"steps":[{"path":"$F","version":1},{"path":"$G","version":0}]}`: "$G delete DeleteObject; " +
-		"$F read,write GetObject GetObjectVersion PutObject copies",
+		"$F read,write GetObject GetObjectVersion GetObjectVersionTagging PutObject copies",
 
 	`POST /uploads?path=$F`:    "$F write PutObject",
 	`GET /uploads`:             "$F read ListBucketMultipartUploads",
@@ -66,9 +66,9 @@ var fileOperations = map[string]string{
 	`POST /releases {$R}`:             "$D* publish PutObject copies",
 	`POST /releases {$R,"from":"$S"}`: "$D* publish PutObject DeleteObject copies",
 	`POST /releases {$R,"from":"$E"}`: "$D* publish PutObject DeleteObject copies; " +
-		"$E* read,delete GetObject DeleteObject",
+		"$E* read,delete $C DeleteObject",
 	`POST /releases {$R,"from":"$T"}`: "$D* publish PutObject DeleteObject copies; " +
-		"$E* read,delete GetObject DeleteObject",
+		"$E* read,delete $C DeleteObject",
 	`POST /releases/activate {$R}`:          "$D* publish PutObject DeleteObject copies",
 	`POST /releases/keep {$R,"keep":true}`:  "$D* publish PutObject copies",
 	`POST /releases/keep {$R,"keep":false}`: "$D* publish PutObject copies; $X",
@@ -115,7 +115,7 @@ var fileOperations = map[string]string{
 var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E", otherDir, "$G", otherFile,
 	"$S", model.StagingAddress(modelDir, 1), "$T", model.StagingAddress(otherDir, 1), "$U", uploadName+"-1",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
-	"$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
+	"$C", "GetObject GetObjectTagging", "$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
 
 // allFiles is the namespace of the reference model, which decides file by file.
 var allFiles = []string{"/models/llm", modelFile, modelDir + "g", otherFile, otherDir + "g", "/models/llm3"}

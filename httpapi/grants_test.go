@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/messages"
 )
 
 const asJob = "Authorization: Bearer job"
@@ -125,5 +126,17 @@ func TestWhoami_ExplainsADecision(t *testing.T) {
 		var who api.Identity
 		require.NoError(t, json.Unmarshal(w.do("GET", storageURL+"/whoami?"+query, nil, asJob).body, &who))
 		assert.Equal(t, &want, who.Decision)
+	}
+}
+
+func TestGrants_TheDigestOfAReleaseNeedsRead(t *testing.T) {
+	s := newGrantedServer()
+	s.gw.release = &messages.Release{Directory: modelDir, Digest: "sum"}
+	for actions, want := range map[model.Actions]string{model.ActionPublish: "", model.FileActions: "sum"} {
+		s.who.Grants = []model.Grant{{Prefix: modelDir, Actions: actions}}
+		for _, op := range []string{` {$R}`, `/activate {$R}`, `/keep {$R,"keep":true}`} {
+			_, response := s.gets(t, "POST /releases"+op)
+			assert.Contains(t, response, `"digest":"`+want+`"`, op)
+		}
 	}
 }

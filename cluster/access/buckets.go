@@ -88,10 +88,10 @@ func (r *Request) sessionAllows() bool {
 			switch {
 			case probes:
 			case key == policy.KeyVersionID && !readsVersion:
-				readsVersion = plain.principalReads(s3Get, "s3:GetObjectVersion")
+				readsVersion = plain.principalReads(s3Get, s3GetVersion)
 				probes = !readsVersion
 			case strings.HasPrefix(key, policy.KeyExistingTag) && !readsTags:
-				readsTags = plain.principalReads("s3:GetObjectTagging", "s3:GetObjectVersionTagging")
+				readsTags = plain.principalReads(s3GetTags, s3GetVersionTags)
 				probes = !readsTags
 			}
 			if probes {

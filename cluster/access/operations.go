@@ -16,11 +16,13 @@ type Equivalent struct {
 }
 
 const (
-	s3Get           = "s3:GetObject"
-	s3GetVersion    = "s3:GetObjectVersion"
-	s3Put           = "s3:PutObject"
-	s3Delete        = "s3:DeleteObject"
-	s3DeleteVersion = "s3:DeleteObjectVersion"
+	s3Get            = "s3:GetObject"
+	s3GetVersion     = "s3:GetObjectVersion"
+	s3GetTags        = "s3:GetObjectTagging"
+	s3GetVersionTags = "s3:GetObjectVersionTagging"
+	s3Put            = "s3:PutObject"
+	s3Delete         = "s3:DeleteObject"
+	s3DeleteVersion  = "s3:DeleteObjectVersion"
 )
 
 func onObjects(actions model.Actions, names ...string) *Operation {
@@ -48,13 +50,14 @@ var (
 	Write       = onObjects(model.ActionWrite, s3Put)
 	Stage       = onObjects(model.ActionWrite) // each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
+	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target
 	CopyTo      = copying(model.ActionWrite, s3Put)
 	Retier      = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put)
-	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3Put)
+	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3GetVersionTags, s3Put)
 
 	Delete   = onObjects(model.ActionDelete, s3Delete)
 	Destroy  = onObjects(model.ActionDelete, s3Delete, s3DeleteVersion) // versions or releases, now or by a rule
-	MoveFrom = onObjects(model.ActionRead|model.ActionDelete, s3Get, s3Delete)
+	MoveFrom = onObjects(model.ActionRead|model.ActionDelete, s3Get, s3GetTags, s3Delete)
 
 	Publish  = copying(model.ActionPublish, s3Put)           // the directory stays as it is
 	Activate = copying(model.ActionPublish, s3Put, s3Delete) // the directory becomes equal to a release

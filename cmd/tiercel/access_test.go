@@ -17,6 +17,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/login"
 	"tiercel/cmd/tiercel/internal/tokens"
 )
 
@@ -208,4 +209,23 @@ func TestToken_InTheClearToAnotherMachineIsWarnedOf(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLogin_WarnsOfAServerWithoutTLS(t *testing.T) {
+	got := newShell(t).run("login", "--server", "http://0.0.0.0:1", "--timeout", "1ms")
+	assert.Contains(t, got.stderr, "without TLS")
+}
+
+func TestLogin_ARequestWithoutATokenNamesTheOtherLogins(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		assert.NotContains(t, r.Header.Get("Authorization"), "saved")
+		w.WriteHeader(http.StatusUnauthorized)
+		_, _ = w.Write([]byte(`{"error":{"code":"unauthenticated","message":"a token is needed"}}`))
+	}))
+	defer server.Close()
+	c := &shell{t: t, environ: []string{"HOME=" + t.TempDir(), "TIERCEL_SERVER=" + server.URL}}
+	assert.NotContains(t, c.run("whoami").stderr, "signed in")
+	require.NoError(t, (&cli.App{Environ: c.environ}).Logins().Save("https://a:8880", &login.Login{IDToken: "saved"}))
+	assert.Contains(t, c.run("whoami").stderr, "signed in only with --server https://a:8880,")
+	assert.NotContains(t, c.run("whoami", "--token", "x").stderr, "signed in")
 }

@@ -108,7 +108,7 @@ func moveDirectory(c *request.Call, f *parse.Fields) error {
 func Copy(c *request.Call) error {
 	f := c.ReadObject("from", "to", "overwrite", "from_release")
 	release := f.Text("from_release")
-	r, err := readRelocation(c, f, access.Read)
+	r, err := readRelocation(c, f, access.CopyFrom)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,11 @@ func answerRelease(c *request.Call, status int, r *messages.Release, err error) 
 	if err != nil {
 		return err
 	}
-	return c.AnswerValueAs(status, describeRelease(r))
+	shown := describeRelease(r)
+	if !c.May(access.Inspect, access.Tree, shown.Directory) {
+		shown.Digest = "" // it would confirm a guess of the content
+	}
+	return c.AnswerValueAs(status, shown)
 }
 
 // requiredText returns a string field that must not be empty.

@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"encoding/xml"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -169,4 +171,28 @@ func TestGrants_AConditionOnContentNeedsRead(t *testing.T) {
 		"<Delete><Object><Key>shut/a</Key><ETag>guess</ETag></Object></Delete>"), forbidden)
 	s.want("", "app", "PUT /pail/shut/a", "", "If-Match: *")
 	s.want("", "app", "PUT /pail/new", "", "If-None-Match: *")
+}
+
+func TestList_RevealsNoKeyWithoutItsPrefix(t *testing.T) {
+	s := newSite(t)
+	for _, key := range []string{"d/.a", "d/.~", "d//hid1", "d//hid2", "d/.~0", "d/.~z"} {
+		s.want("", "writer", "PUT /pail/"+key, "")
+	}
+	for query, want := range map[string]string{
+		"prefix=d/.":                              "d/.a d/.~ d/.~0 d/.~z next=",
+		"prefix=d/.&max-keys=2":                   "d/.a d/.~ next=d/.~",
+		"prefix=d/.&max-keys=3":                   "d/.a d/.~ d/.~0 next=d/.~0",
+		"prefix=d/.~&max-keys=1&marker=d/.~":      "d/.~0 next=d/.~0",
+		"prefix=d/.~&max-keys=2&marker=d/.~/hid1": "d/.~0 d/.~z next=",
+		"prefix=d/.&marker=d/.~0":                 "d/.~z next=",
+		"prefix=d/.~/&max-keys=1":                 "next=",
+		"prefix=d//&max-keys=1":                   "d//hid1 next=d//hid1",
+	} {
+		var got struct {
+			Keys       []string `xml:"Contents>Key"`
+			NextMarker string
+		}
+		assert.NoError(t, xml.Unmarshal([]byte(s.want("", "writer", "GET /pail?"+query, "")), &got))
+		assert.Equal(t, want, strings.Join(append(got.Keys, "next="+got.NextMarker), " "), query)
+	}
 }

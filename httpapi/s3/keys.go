@@ -51,14 +51,18 @@ func prefixOf(bucket, prefix string) string {
 	return path
 }
 
+// hasReservedDirectory reports whether a key or a prefix has a directory with the name emptySegment.
+func hasReservedDirectory(key string) bool {
+	return strings.Contains(key, emptySegment) && strings.Contains("/"+key, "/"+emptySegment+"/")
+}
+
 // pathOf returns the path of an object.
 func pathOf(bucket, key string) (string, error) {
 	path := prefixOf(bucket, key)
 	switch {
 	case len(key) > model.MaxS3KeyBytes:
 		return "", errKeyTooLong(key)
-	case strings.HasSuffix(path, "/"+directoryFile) ||
-		strings.Contains(key, emptySegment) && strings.Contains("/"+key, "/"+emptySegment+"/"):
+	case strings.HasSuffix(path, "/"+directoryFile) || hasReservedDirectory(key):
 		return "", s3err.InvalidArgument("key", key,
 			"the names %q and %q are reserved: they store the empty segments of keys", directoryFile, emptySegment)
 	case strings.HasSuffix(path, "/"):

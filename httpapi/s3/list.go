@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
@@ -89,35 +91,75 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 		Prefix: prefixOf(r.bucket, p.prefix), Delimiter: p.delimiter, After: prefixOf(r.bucket, after),
 		Limit: uint32(p.most), Of: of, DirectoryFile: directoryFile,
 	}
-	if p.Name, p.MaxKeys = r.bucket, p.most; p.most == 0 || model.CheckStoredPrefix(req.Prefix) != nil {
+	p.Name, p.MaxKeys = r.bucket, p.most
+	if p.most == 0 || hasReservedDirectory(p.prefix) || model.CheckStoredPrefix(req.Prefix) != nil {
 		return p, nil //nolint:nilerr // no key can match
 	}
 	if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err != nil {
 		return p, err
 	}
-	reply, err := r.visibleEntries(req)
+	reply, err := r.matchingEntries(req)
 	if err != nil {
 		return p, err
 	}
 	if p.IsTruncated = reply.Next != ""; p.IsTruncated {
 		p.next = access.KeyOf(r.bucket, reply.Next)
 	}
-	// The prefix "." also finds the paths that have emptySegment.
 	for _, file := range reply.Files {
 		key := access.KeyOf(r.bucket, file.Path)
 		if key == p.next {
 			p.nextID = file.Row.VersionID()
 		}
-		if strings.HasPrefix(key, p.prefix) {
-			p.Entries = append(p.Entries, r.entryOf(p.encode(key), file, of, withOwner))
-		}
+		p.Entries = append(p.Entries, r.entryOf(p.encode(key), file, of, withOwner))
 	}
 	for _, dir := range reply.Prefixes {
-		if common := access.KeyOf(r.bucket, dir); strings.HasPrefix(common, p.prefix) {
-			p.addPrefix(common)
-		}
+		p.addPrefix(access.KeyOf(r.bucket, dir))
 	}
 	return p, nil
+}
+
+// matchingEntries is visibleEntries without the paths below emptySegment that a prefix such as "." also finds. Their
+// keys do not have the prefix, so their names must affect neither the marker nor the length of a page.
+func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, error) {
+	dir := req.Prefix[:strings.LastIndexByte(req.Prefix, '/')+1]
+	gap := dir + emptySegment + "/"
+	if req.Prefix == dir || !strings.HasPrefix(gap, req.Prefix) {
+		return r.visibleEntries(req)
+	}
+	head, rest := &messages.ListReply{}, proto.CloneOf(req)
+	if req.After < gap {
+		var err error
+		if head, err = r.visibleEntries(req); err != nil || head.Next != "" && head.Next < gap {
+			return head, err
+		}
+		head.Files = slices.DeleteFunc(head.Files, func(f *messages.ListedFile) bool { return f.Path >= gap })
+		head.Prefixes = slices.DeleteFunc(head.Prefixes, func(prefix string) bool { return prefix >= gap })
+	}
+	if rest.Limit -= uint32(len(head.Files) + len(head.Prefixes)); rest.Limit == 0 {
+		if head.Next != "" { // the catalog has skipped deleted keys
+			head.Next = lastEntry(head)
+		}
+		return head, nil
+	}
+	if end := gap + strings.Repeat(string(utf8.MaxRune), model.MaxStoredPathBytes/utf8.UTFMax); req.After < end {
+		rest.After, rest.AfterVersion = end, 0 // after all paths of the gap, and after their common prefix
+	}
+	tail, err := r.visibleEntries(rest)
+	if err == nil {
+		tail.Files, tail.Prefixes = append(head.Files, tail.Files...), append(head.Prefixes, tail.Prefixes...)
+	}
+	return tail, err
+}
+
+// lastEntry returns the highest path or common prefix of a page.
+func lastEntry(page *messages.ListReply) (last string) {
+	for _, file := range page.Files {
+		last = max(last, file.Path)
+	}
+	for _, prefix := range page.Prefixes {
+		last = max(last, prefix)
+	}
+	return last
 }
 
 // visibleEntries is entries without what the caller may not list.

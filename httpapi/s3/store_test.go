@@ -119,6 +119,12 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
 		}
 	}
+	if req.Of == messages.List_FILES && req.DirectoryFile != "" {
+		reply.Files = slices.DeleteFunc(reply.Files, func(f *messages.ListedFile) bool { return f.Path <= req.After })
+		if n := int(req.Limit); n > 0 && len(reply.Files) > n {
+			reply.Files, reply.Next = reply.Files[:n], reply.Files[n-1].Path
+		}
+	}
 	for _, key := range slices.Sorted(maps.Keys(s.buckets)) {
 		if req.Of == messages.List_BUCKETS && strings.HasPrefix(key, req.Tenant+"/"+req.Prefix) {
 			reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Name: path.Base(key), Row: s.buckets[key]})

@@ -25,11 +25,22 @@ type token struct {
 	issuerURL string
 }
 
+// maxHeaderValues limits the values in a token's header. go-jose decodes them all, recursively and several times.
+const maxHeaderValues = 32
+
+// countValues returns an upper bound of the number of values inside a JSON document.
+func countValues(text []byte) int {
+	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
+}
+
 func parseToken(text string, hash access.Hash) (*token, error) {
-	// go-jose would validate a private key in the header, at a cost that the sender chooses.
-	var header struct{ JWK json.RawMessage }
 	encoded, _, _ := strings.Cut(text, ".")
 	plain, err := base64.RawURLEncoding.DecodeString(encoded)
+	if countValues(plain) > maxHeaderValues {
+		return nil, rejected("the token's header has more than %d values", maxHeaderValues)
+	}
+	// go-jose would validate a private key in the header, at a cost that the sender chooses.
+	var header struct{ JWK json.RawMessage }
 	if err != nil || json.Unmarshal(plain, &header) != nil || header.JWK != nil {
 		return nil, rejected("the token is not a JWT, or has an embedded key")
 	}

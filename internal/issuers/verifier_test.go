@@ -141,7 +141,14 @@ func TestVerifier_RejectsInvalidTokens(t *testing.T) {
 		require.Empty(t, w.code(strings.Join(good, ".")))
 		hmac := jose.SigningKey{Algorithm: jose.HS256, Key: []byte(public("a").Key.(ed25519.PublicKey))}
 		own := jose.SigningKey{Algorithm: jose.EdDSA, Key: keyOf("b")}
+		withHeader := func(open, end string) string {
+			value := json.RawMessage("[" + strings.Repeat(open, 99) + "0" + strings.Repeat(end, 99) + "]")
+			return w.sign(own, new(jose.SignerOptions).WithHeader("x", &value), nil)
+		}
 		for _, c := range [][2]string{
+			{"header has more", withHeader("[", "]")},
+			{"header has more", withHeader(`{"":`, "}")},
+			{"header has more", withHeader("0,", "")},
 			{"signature", good[0] + "." + good[1] + "." + other[2]},
 			{"signed with RSA", "eyJhbGciOiJub25lIn0." + good[1] + "."}, // {"alg":"none"}
 			{"signed with RSA", w.sign(hmac, nil, nil)},

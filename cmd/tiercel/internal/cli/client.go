@@ -78,7 +78,8 @@ func (c *Call) connect() (err error) {
 	if err := c.findToken(&o); err != nil {
 		return err
 	}
-	if (o.Token != "" || o.TokenSource != nil) && !c.Quiet && inClear(o.Server) {
+	sendsToken := o.Token != "" || o.TokenSource != nil || c.cmd.Name() == "login"
+	if sendsToken && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +
 			" without TLS, and can be intercepted; use https:// and 'tiercel server --secure'")
 	}

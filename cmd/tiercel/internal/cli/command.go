@@ -81,7 +81,7 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 		defer c.login.Close()
 		defer c.Conn.Close()
 		c.resolveURLs()
-		return c.explainLocal(run(c))
+		return c.explainLocal(c.explainLogin(run(c)))
 	}, subcommands...)
 }
 

@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/login"
 )
 
@@ -29,6 +33,20 @@ func (c *Call) findToken(o *tiercel.Options) (err error) {
 		o.TokenSource = c.login.Token
 	} else if c.localToken != "" {
 		o.Token, o.NoSpread = c.localToken, true // other nodes must not see the token
+	}
+	return err
+}
+
+// explainLogin adds where the user is signed in to the error of a request that had no token.
+func (c *Call) explainLogin(err error) error {
+	e, ok := errors.AsType[*model.Error](err)
+	if !ok || e.Code != model.CodeUnauthenticated || c.Options.Token != "" || c.Options.TokenSource != nil {
+		return err
+	}
+	session, _ := c.Logins().Open(c.Options.Server)
+	if servers := c.Logins().Servers(); session == nil && len(servers) > 0 {
+		e.Message += fmt.Sprintf("; you are signed in only with --server %s, and a login applies to no other address",
+			strings.Join(servers, " or "))
 	}
 	return err
 }

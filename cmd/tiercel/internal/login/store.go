@@ -48,6 +48,15 @@ func (s Store) Remove(servers string) (removed []*Login, err error) {
 	return removed, err
 }
 
+// Servers returns the servers of each login. It returns nil if the file cannot be read.
+func (s Store) Servers() (servers []string) {
+	all, _ := s.read()
+	for _, l := range all {
+		servers = append(servers, strings.Join(l.Servers, ","))
+	}
+	return servers
+}
+
 func split(all []*Login, servers string) (matching, others []*Login) {
 	for _, l := range all {
 		if slices.ContainsFunc(origins(servers), l.covers) {
