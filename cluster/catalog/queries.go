@@ -39,9 +39,6 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 // AccessTotals returns the sums over the access table.
 func (c *Catalog) AccessTotals() *messages.AccessTotals { return c.state.Access().Totals() }
 
-// HasAuthority reports whether the cluster manages its certificates.
-func (c *Catalog) HasAuthority() bool { return c.state.Access().HasAuthority() }
-
 // Queries are the reads that the layers offer to users of a catalog. Each is documented in its layer.
 type Queries interface {
 	FileLookups

@@ -92,9 +92,12 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if b.cat.HasAuthority() {
-		report.note("a CA that was withdrawn after this catalog is trusted again, and so is a node that was " +
-			"removed. Block such nodes in the firewall before you start; see docs/operations/certificates.md#recovery")
+	if report.Backup {
+		if err := dir.DropCertificate(); err != nil {
+			return err
+		}
+	}
+	if len(b.authorities()) > 0 {
 		if err := dir.MarkSecure(); err != nil {
 			return err
 		}

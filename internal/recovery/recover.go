@@ -68,6 +68,7 @@ type Report struct {
 	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
 
 	NeedsSealingFile bool `json:"needs_sealing_keys,omitempty"` // after a restore
+	NewCA            bool `json:"new_ca,omitempty"`             // the other nodes need a rejoin token
 }
 
 // DirReport describes one directory after the recovery.
@@ -135,6 +136,9 @@ func (s *sources) recover(opt Options) error {
 		return err
 	}
 	if err := base.nextGeneration(report.Generation, fork, s.dirs[0].id, opt.Now); err != nil {
+		return err
+	}
+	if err := s.retireAuthorities(base, opt.Now); err != nil {
 		return err
 	}
 	s.describe(base.cat)

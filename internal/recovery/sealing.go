@@ -2,12 +2,14 @@ package recovery
 
 import (
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/catalog/table"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/kv"
 )
 
@@ -28,4 +30,45 @@ func (b *base) needsSealingFile() (needs bool) {
 		needs = needs || NeedsSealingFile(kv.Pair{Key: key, Value: value})
 	})
 	return needs
+}
+
+func (b *base) authorities() (rows []*messages.AccessRow) {
+	prefix := table.Access.Prefix + access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_Authority{}})
+	kv.Each(b.ix, prefix, func(_, value string) {
+		if row := new(messages.AccessRow); proto.Unmarshal([]byte(value), row) == nil {
+			rows = append(rows, row)
+		}
+	})
+	return rows
+}
+
+// retireAuthorities leaves the catalog of a backup without a signer, because it may lack withdrawals and removals.
+// Nodes trust no authority of such a catalog, and the first one replaces them all.
+func (s *sources) retireAuthorities(b *base, now time.Time) error {
+	rows := b.authorities()
+	if !s.report.Backup {
+		if len(rows) > 0 {
+			s.report.note("a CA that was withdrawn after the last change is trusted again, and so is a node that " +
+				"was removed. Block such nodes before you start; see docs/operations/certificates.md#recovery")
+		}
+		return nil
+	}
+	_, noCertificate := s.dirs[0].dir.FS.Stat(datadir.CertificateFile) // the backup may predate --secure
+	if s.report.NewCA = len(rows) > 0 || noCertificate == nil; s.report.NewCA {
+		s.report.note("the first start replaces the CA and the sealing key, so that removed nodes stay out")
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	for _, row := range rows {
+		row.GetAuthority().Signs = false
+	}
+	res, err := b.cat.Apply(b.cat.Applied()+1, &messages.Command{
+		ProposedUnixMs: now.UnixMilli(),
+		Kind:           &messages.Command_ChangeAccess{ChangeAccess: &messages.ChangeAccess{Put: rows}},
+	})
+	if err != nil {
+		return err
+	}
+	return res.Err(b.op)
 }

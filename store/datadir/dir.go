@@ -41,6 +41,21 @@ func (d *Dir) MarkSecure() error {
 	return files.Unavailable(files.Replace(d.FS, SecureFile, nil), "secure data directory", "SECURE cannot be written")
 }
 
+// DropCertificate removes CertificateFile, with the authorities that the node trusts. The directory stays secure.
+func (d *Dir) DropCertificate() error {
+	const op = "drop certificate"
+	if _, err := d.FS.Stat(CertificateFile); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := d.MarkSecure(); err != nil {
+		return err
+	}
+	if err := d.FS.Remove(CertificateFile); err != nil {
+		return files.Unavailable(err, op, "%s cannot be removed", CertificateFile)
+	}
+	return files.SyncDir(d.FS, op, path.Dir(CertificateFile))
+}
+
 // Dir is an opened data directory. It is locked, has a known version and its layout, and this start is counted in
 // node.yaml.
 type Dir struct {

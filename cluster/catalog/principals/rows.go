@@ -3,7 +3,6 @@ package principals
 import (
 	"cmp"
 	"encoding/hex"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -111,17 +110,6 @@ func (t Table) nextVersion(totals *messages.AccessTotals) uint64 {
 		}
 	}
 	return totals.Version
-}
-
-// HasAuthority reports whether the table has a certificate authority. It may read all rows.
-func (t Table) HasAuthority() bool {
-	isAuthority := func(row *messages.AccessRow) bool { return row.GetAuthority() != nil }
-	for page := t.Page(0); !slices.ContainsFunc(page.Rows, isAuthority); page = t.Page(page.Through) {
-		if page.Through >= page.Totals.GetVersion() {
-			return false
-		}
-	}
-	return true
 }
 
 // SuspendAll suspends all credentials and issuers, in constant time.

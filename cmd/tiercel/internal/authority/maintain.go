@@ -151,8 +151,8 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	return errors.Join(failed, n.save(s), n.writeCommand())
 }
 
-// ensureAuthority stores an authority if the cluster has none, or if a restored node lacks its key. It returns the
-// table with it.
+// ensureAuthority stores an authority in place of all others if the cluster has no signer, as after a restore, or if
+// the only voter has lost its key. It returns the table with it.
 func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *access.Table, err error) {
 	rows, a, s := authoritiesOf(table), n.provisional, *n.state.Load()
 	if signer := signerOf(rows); signer != nil {
@@ -168,7 +168,13 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 			return nil, err
 		}
 	}
-	change := &messages.ChangeAccess{}
+	if !n.resealed && len(table.Rows(messages.AccessKind_ACCESS_SEALING_KEY)) > 0 { // a removed node may have them
+		if _, err := n.cluster.Sealer.Rotate(ctx); err != nil {
+			return nil, err
+		}
+	}
+	n.resealed = true
+	change := &messages.ChangeAccess{Delete: rows}
 	row, err := n.addAuthority(ctx, change, rows, a)
 	if err != nil {
 		return nil, err
@@ -183,7 +189,7 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 	}
 	n.record(api.AuditRecord{Route: "create authority", Subject: row.Name, Detail: "sha256 " + pinOf(a.Cert).String()})
 	if len(rows) > 0 {
-		n.cfg.Log.Warn("the key of the cluster's authority is lost, so this node has created another; the other " +
+		n.cfg.Log.Warn("this node has replaced the cluster's CA, after a restore or the loss of its key; the other " +
 			"nodes need 'tiercel access join-token create --rejoin', and clients need the new ca.crt")
 	}
 	return n.cluster.Rows.Refresh(ctx)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,7 @@ type Node struct {
 	// provisional has signed the certificate of a node that has started without one. It is never stored, unless it
 	// becomes the cluster's authority.
 	provisional *certs.Authority
+	resealed    bool // the sealing key is new enough for a new authority
 }
 
 // Open returns a node with a valid certificate: the stored one, a renewed one, one for its join token, or a provisional
@@ -67,6 +69,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	unusable := n.resume(s)
 	token, noToken := access.ParseJoinToken(cfg.JoinToken)
 	outside := cfg.Identity.ClusterID == ""
+	// The only voter after a recovery has nobody to ask, but may still have a token in its configuration.
+	alone := strings.HasPrefix(cfg.Identity.Fork, datadir.ForkOfRecovery) && !cfg.Identity.Joined &&
+		len(cfg.Identity.Peers) == 0
 	switch {
 	case unusable == nil:
 		if noToken == nil && (token.Rejoin || outside) && !bytes.Equal(token.Hash(), s.Redeemed) {
@@ -78,7 +83,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 			}
 		}
 		return n, nil
-	case noToken == nil:
+	case noToken == nil && !alone:
 		return n, n.join(ctx, token)
 	case outside:
 		return nil, errors.New("this node has no valid certificate; start it with the --join and --join-token of " +

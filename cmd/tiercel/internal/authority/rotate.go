@@ -31,7 +31,7 @@ const (
 	switchTimeout = 15 * time.Second
 )
 
-// addAuthority adds to change that a becomes the signer, and returns its row.
+// addAuthority adds a to change as the signer, and returns its row. The caller retires the previous signer.
 func (n *Node) addAuthority(
 	ctx context.Context, change *messages.ChangeAccess, rows []*messages.AccessRow, a *certs.Authority,
 ) (*messages.AccessRow, error) {
@@ -43,13 +43,12 @@ func (n *Node) addAuthority(
 	if added.SealedKey, err = n.cluster.Sealer.Seal(ctx, sealing.AuthorityPurpose, key); err != nil {
 		return nil, err
 	}
-	old := proto.CloneOf(signerOf(rows))
-	if old != nil {
-		old.GetAuthority().Signs = false
-		change.Put = append(change.Put, old)
+	last := 0
+	if len(rows) > 0 {
+		last = numberOf(rows[0])
 	}
 	row := &messages.AccessRow{
-		Name: namePrefix + strconv.Itoa(numberOf(old)+1), Kind: &messages.AccessRow_Authority{Authority: added},
+		Name: namePrefix + strconv.Itoa(last+1), Kind: &messages.AccessRow_Authority{Authority: added},
 	}
 	change.Put = append(change.Put, row)
 	return row, nil
@@ -80,6 +79,12 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 	if err != nil {
 		return err
 	}
+	signer := proto.CloneOf(signerOf(rows))
+	if signer == nil { // a new one would revive the authorities of a backup
+		return errNoAuthority
+	}
+	signer.GetAuthority().Signs = false
+	change.Put = append(change.Put, signer)
 	row, err := n.addAuthority(ctx, change, rows, next)
 	if err == nil && old != nil {
 		row.GetAuthority().CrossSignedDer, err = old.CrossSign(next)

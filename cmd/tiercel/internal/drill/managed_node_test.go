@@ -3,6 +3,7 @@ package drill
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
 )
 
@@ -157,6 +160,19 @@ func (n *managedNode) offline(args ...string) {
 	n.t.Helper()
 	n.kill()
 	n.must(append(args, "--data-dir", n.dir)...)
+}
+
+// awaitJournal waits until a recovery would keep all earlier changes.
+func (n *managedNode) awaitJournal() {
+	n.t.Helper()
+	began := time.Now()
+	n.await("the journal", func() bool {
+		var status struct{ Archive api.StatusArchive }
+		passed := time.Since(began).Seconds()
+		out, _ := n.try("status", "-o", "json") // it also fails for a degraded cluster
+		return json.NewDecoder(strings.NewReader(out)).Decode(&status) == nil && status.Archive.CheckpointIndex > 0 &&
+			passed > status.Archive.LagSeconds+0.2
+	})
 }
 
 func (n *managedNode) put(path string) {

@@ -176,7 +176,6 @@ func TestManaged_ALargerClusterSwitchesOnlyDuringAnOutage(t *testing.T) {
 func TestManaged_RecoverAndTakeoverKeepTheAuthority(t *testing.T) {
 	nodes := managedCluster(t, 2)
 	first, second, ca := nodes[0], nodes[1], nodes[0].file(managedCA)
-	backup := filepath.Join(t.TempDir(), "backup")
 	first.kill()
 	second.offline("takeover", "--yes")
 	second.restart().ready().hasFile()
@@ -184,15 +183,15 @@ func TestManaged_RecoverAndTakeoverKeepTheAuthority(t *testing.T) {
 	assert.Contains(t, first.log.String(), "taken over without")
 	first.start(second.invite()...).ready().hasFile()
 
-	second.soon("backup", backup)
+	second.awaitJournal()
 	first.offline("recover", "--worker", "--discard-log", "--yes")
-	second.offline("recover", "--catalog", backup, "--discard-log", "--yes")
+	second.offline("recover", "--discard-log", "--yes")
 	second.start().ready().certificate(ca)
 	first.restart().ready().hasFile()
 }
 
-func TestManaged_ARestoreKeepsTheAuthorityOnlyWithItsKey(t *testing.T) {
-	for _, with := range []string{"keyring", "sealing.keys", "nothing"} {
+func TestManaged_ABackupRevivesNoAuthorityAndNoRemovedNode(t *testing.T) {
+	for _, with := range []string{"keyring", "sealing.keys", "nothing", "recover"} {
 		t.Run(with, func(t *testing.T) {
 			restored, backup := newManagedNode(t), filepath.Join(t.TempDir(), "backup")
 			var flags []string
@@ -200,29 +199,49 @@ func TestManaged_ARestoreKeepsTheAuthorityOnlyWithItsKey(t *testing.T) {
 				flags = []string{"--keyring", backup + ".keyring"}
 				restored.must("keyring", "create", flags[1])
 			}
-			old := managedCluster(t, 1, flags...)[0]
-			backedUp := old.must("backup", backup)
-			old.offline("recover", "--worker", "--discard-log", "--yes")
-			report := restored.must("restore", backup, "--data-dir", restored.dir)
-			assert.Contains(t, report, "is trusted again")
-			for _, out := range []string{backedUp, report} {
-				assert.Equal(t, with != "keyring", strings.Contains(out, "copy sealing.keys"), out)
+			nodes := managedCluster(t, 3, flags...)
+			old, removed, oldCA := nodes[0], nodes[2], nodes[0].file(managedCA)
+			old.must("access", "key", "create", "job", "--tenant", "acme", "--role", "read-only")
+			assert.Equal(t, with != "keyring", strings.Contains(old.must("backup", backup), "copy sealing.keys"))
+			removed.offline("recover", "--worker", "--discard-log", "--yes")
+			command, again := []string{"restore", backup}, flags
+			if with == "recover" { // without a removal, which the journal might have
+				restored, again = nodes[1], nodes[1].flags
+				command = []string{"recover", "--catalog", backup, "--discard-log", "--yes"}
+			} else {
+				old.soon("workers", "remove", removed.host, "--force")
+				old.soon("access", "ca", "rotate", "--withdraw")
 			}
+			nodes[1].kill()
+			old.offline("recover", "--worker", "--discard-log", "--yes")
+			report := restored.must(append(command, "--data-dir", restored.dir)...)
 			switch with {
 			case "keyring":
 				restored.start().exits("--keyring")
 			case "sealing.keys":
 				require.NoError(t, os.WriteFile(restored.path(with), old.file(with), 0o600))
 			}
-			restored.start(flags...).ready()
+			flags = append(flags, "--join", restored.rpc)
+			removed.start(flags...)
+			restored.start(again...).ready()
+			removed.await("it is admitted or rejected", func() bool {
+				return removed.out.String() != "" || strings.Contains(removed.log.String(), "--rejoin")
+			})
+			ca := restored.file(managedCA)
+			require.NotContains(t, string(ca), string(oldCA), "a hostile node does not verify its peer")
+			assert.Equal(t, ca, restored.restart().ready().file(managedCA))
+			assert.Contains(t, report, "create --rejoin")
+			assert.Equal(t, with == "sealing.keys" || with == "nothing", strings.Contains(report, "copy sealing.keys"))
+			assert.Regexp(t, "job .*suspended", restored.must("access", "key", "list", "--tenant", "acme"))
+			want := "key-3 encrypts 2 secrets" // the first start has created key-2
 			if with == "nothing" {
-				assert.Contains(t, restored.log.String(), "has created another")
-				flags = restored.invite("--rejoin")
-			} else {
-				restored.certificate(old.file(managedCA))
+				want = "key-3 encrypts 1 secret"
 			}
-			old.start(append(flags, "--join", restored.rpc)...).ready()
+			assert.Contains(t, restored.must("access", "rotate-sealing-key"), want)
+
+			old.start(append(flags, restored.invite("--rejoin")...)...).ready().certificate(ca)
 			restored.hasFile()
+			assert.Empty(t, removed.out.String())
 		})
 	}
 }

@@ -71,10 +71,9 @@ func TestManaged_ARemovedVoterStaysOutAndARecoveryFencesTheOthers(t *testing.T) 
 	awaitExclusion(first)
 	removed.restart().exits("permanently removed")
 
-	backup := filepath.Join(t.TempDir(), "backup")
-	first.soon("backup", backup)
+	first.awaitJournal()
 	stale.kill()
-	first.offline("recover", "--catalog", backup, "--discard-log", "--yes")
+	first.offline("recover", "--discard-log", "--yes")
 	first.restart().ready()
 	awaitExclusion(first)
 	for range 2 { // the second time, no peer tells them

@@ -55,6 +55,17 @@ func (s *serving) runManaged(failed chan<- error) <-chan struct{} {
 	return ready
 }
 
+// awaitAuthority waits for ready at the first start of a managed node. Until then, a restored node has a sealing key
+// with which a removed node could forge STS sessions.
+func (s *serving) awaitAuthority(ready <-chan struct{}) {
+	if s.secrets.managed != nil && s.secrets.managed.Ready() != nil {
+		select {
+		case <-ready:
+		case <-s.secrets.base.Done():
+		}
+	}
+}
+
 // printJoinCommand prints the first join command, unless a log collector is likely to read stdout.
 func (s *serving) printJoinCommand(stdout io.Writer) {
 	if s.secrets.managed == nil || s.secrets.managed.FirstCommand() == "" {

@@ -73,7 +73,10 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	ready := s.runManaged(failed)
 	go func() { failed <- s.http.Serve(s.listener) }()
 	if s.s3 != nil {
-		go func() { failed <- s.serveS3() }()
+		go func() {
+			s.awaitAuthority(ready)
+			failed <- s.serveS3()
+		}()
 	}
 	s.secrets.watches.Go(s.excludeRemoved)
 	select {

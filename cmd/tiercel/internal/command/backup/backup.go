@@ -56,7 +56,7 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 				made.RestorableUntil, made.ID)
 		}
 		if needsKeys {
-			pin += "\nIt lacks the key that decrypts S3 keys and a managed CA. Also copy sealing.keys from a node's\n" +
+			pin += "\nIt lacks the key that decrypts S3 keys. Also copy sealing.keys from a node's\n" +
 				"data directory, and store it separately, as a secret."
 		}
 		return c.Result(result, err, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",

@@ -51,7 +51,9 @@ Do the same for a node whose log is lost or damaged in a running cluster. It kee
 and its volumes, and votes again under a new Raft id. If its log is still readable and it has not
 met the recovered cluster, add --discard-log to confirm that the log must not be used.
 
-Nothing is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
+With --catalog, a --secure cluster gets a new CA, as after 'tiercel restore'.
+
+No data is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
 
 func recoverCommand() *cli.Command {
 	var (

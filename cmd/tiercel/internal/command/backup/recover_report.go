@@ -118,10 +118,14 @@ func recoverSteps(r *recovery.Report) []string {
 	var steps []string
 	if r.NeedsSealingFile {
 		steps = append(steps, "copy sealing.keys from an old node's data directory into "+r.Dirs[0].Name+".\n"+
-			"Without it the node cannot decrypt S3 keys, and replaces a managed CA: old nodes then need\n"+
-			"'tiercel access join-token create --rejoin', and clients the new ca.crt")
+			"Without it the node cannot decrypt S3 keys")
 	}
 	steps = append(steps, fmt.Sprintf("start %s first; it votes alone until the others are there", r.Dirs[0].Name))
+	if r.NewCA {
+		steps = append(steps, "give clients and linked clusters its new tls/ca.crt, and run on it:\n"+
+			"tiercel access join-token create --rejoin\n"+
+			"All other nodes need that --join-token. Do not give it to nodes that you had removed")
+	}
 	if others := r.Dirs[1:]; len(others) > 0 {
 		steps = append(steps,
 			fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first",
@@ -140,7 +144,9 @@ func recoverSteps(r *recovery.Report) []string {
 func workerSteps(r *recovery.Report) []string {
 	return []string{
 		"make sure that the cluster runs; after a recovery or restore, that means its first node",
-		fmt.Sprintf("start %s with --join HOST:PORT, the rpc address of a node there", dirNames(r.Dirs)),
+		fmt.Sprintf("start %s with --join HOST:PORT, the rpc address of a node there.\n"+
+			"If a --secure cluster was rebuilt from a backup, add the --join-token of\n"+
+			"'tiercel access join-token create --rejoin'", dirNames(r.Dirs)),
 	}
 }
 

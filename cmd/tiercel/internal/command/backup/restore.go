@@ -21,12 +21,13 @@ func restoreCommand() *cli.Command {
 		Short: "Create a new node from a backup of the catalog",
 		Long: `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
 backup FILE, one generation higher. Then:
-1. start that node, without --join. To keep the CA and the S3 keys, give it the cluster's
+1. start that node, without --join. To keep the S3 keys, give it the cluster's
    keyring or, if there was none, first copy an old node's sealing.keys into DIR;
 2. start the workers of the old cluster with --join and its rpc address. On a former
    voter run this first, or it exits when it joins:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
-   The workers' volumes are matched with the catalog;
+   The workers' volumes are matched with the catalog. A --secure cluster gets a new CA: its
+   nodes need 'tiercel access join-token create --rejoin', and clients the new tls/ca.crt;
 3. remove workers that will not return: 'tiercel workers remove WORKER', with --force
    to give up the data that only they hold. New, empty nodes may join at any time.
 
