@@ -93,7 +93,7 @@ func (w *uploader) completion() {
 	refuses(whole+crc, "their checksum_crc32c")
 	refuses(whole+sha, "their sha256")
 	refuses(`"path":"/a","size_bytes":4`, "their size_bytes")
-	refuses(`"path":"/b","size_bytes":5`, "begun for the path /a")
+	refuses(`"path":"/b","size_bytes":5`, "begun for another path") // the caller may have no grant on it
 	w.must("PUT", at+"?part=2", "llo")
 	var first, again api.Receipt
 	require.NoError(w.t, json.Unmarshal(w.must("POST", at+"/complete", "{"+whole+crc+sha+"}"), &first))
