@@ -35,7 +35,7 @@ func bufferBytes(cacheBytes int64) int64 { return max(64<<10, min(cacheBytes/8, 
 func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 	x = &index{
 		user: u, number: number, small: kv.NewIndex(), views: views{open: map[*view]bool{}},
-		cursors: make([]*pebble.Iterator, len(u.opt.Tables)),
+		cursors: make([]*pebble.Iterator, len(u.opt.Tables)), cache: newRowCache(u.opt.CacheBytes),
 	}
 	opt := &pebble.Options{
 		FS: patientFS{u.opt.FS, x}, Logger: logger{x}, ErrorIfNotExists: exists,

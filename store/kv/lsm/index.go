@@ -20,16 +20,18 @@ const rowSpace, stateKey = "r", "s"
 // index implements kv.Stored.
 type index struct {
 	user
-	number uint64
-	db     *pebble.DB
-	batch  *pebble.Batch // between Begin and End
-	small  kv.Stored     // the rows outside of Options.Tables
-	rows   int
-	state  func() []byte
-	gaps   gaps // with many tombstones
-	ahead  gaps // into which new rows may go
-	misses int  // of lookups on disk
-	views  views
+	number  uint64
+	db      *pebble.DB
+	batch   *pebble.Batch // between Begin and End
+	small   kv.Stored     // the rows outside of Options.Tables
+	rows    int
+	state   func() []byte
+	gaps    gaps // with many tombstones
+	ahead   gaps // into which new rows may go
+	misses  int  // of lookups on disk
+	views   views
+	cache   rowCache
+	version uint64 // batches committed since the index was opened
 	// cursors has, by table, the iterator of the open batch's last scan there. A command that scans a table mostly
 	// continues nearby, and Pebble then steps forward where it would otherwise search each level.
 	cursors []*pebble.Iterator
@@ -96,6 +98,11 @@ func (x *index) read(from pebble.Reader, key []byte) (string, bool) {
 	return copied, true
 }
 
+// readCached reads a row from a reader that shows a version.
+func (x *index) readCached(from pebble.Reader, version uint64, key string) (string, bool) {
+	return x.cache.get(key, version, func() (string, bool) { return x.read(from, []byte(rowSpace+key)) })
+}
+
 // Get implements kv.Index.
 func (x *index) Get(key string) (string, bool) {
 	if !x.onDiskOnly(key) {
@@ -133,6 +140,9 @@ func (x *index) lookup(key string) (value string, found bool) {
 
 // readRow uses the table's cursor, unless a gap follows there: a seek for a missing row could cross it again.
 func (x *index) readRow(key string) (value string, found bool) {
+	if x.batch == nil {
+		return x.readCached(x.reader(), x.version, key)
+	}
 	table := x.table(key)
 	if x.cursors[table] == nil || strings.HasPrefix(x.gaps.next(key), x.opt.Tables[table]) {
 		return x.read(x.reader(), x.encode(key))
@@ -165,6 +175,7 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 }
 
 func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
+	x.cache.invalidate(key, x.version+1)
 	x.value = append(x.value[:0], value...)
 	if x.check(batch.Set(x.encode(key), x.value, nil)); !replaces {
 		x.rows++
@@ -186,6 +197,7 @@ func (x *index) Delete(key string) (previous string, deleted bool) {
 		previous, deleted = x.small.Delete(key)
 	}
 	if deleted {
+		x.cache.invalidate(key, x.version+1)
 		x.check(x.batch.Delete(x.encode(key), nil))
 		x.rows--
 	}
@@ -239,5 +251,6 @@ func (x *index) commit(batch *pebble.Batch) {
 	written := batch.Len()
 	x.batch = nil
 	x.check(cmp.Or(batch.Commit(pebble.NoSync), batch.Close()))
+	x.version++
 	x.throttle(written)
 }

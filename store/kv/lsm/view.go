@@ -14,6 +14,7 @@ import (
 // view implements kv.View. It keeps no iterator between its reads, which would keep replaced files on disk.
 type view struct {
 	x        *index
+	version  uint64
 	mu       sync.RWMutex         // Close waits for the reads in progress
 	snapshot *pebble.Snapshot     // nil after Close
 	gaps     atomic.Pointer[gaps] // those of the index, and those that this view has found
@@ -39,7 +40,7 @@ func (x *index) Snapshot() kv.View {
 	x.views.mu.Lock()
 	defer x.views.mu.Unlock()
 	x.check(nil)
-	v := &view{x: x, snapshot: x.db.NewSnapshot()}
+	v := &view{x: x, version: x.version, snapshot: x.db.NewSnapshot()}
 	v.gaps.Store(x.gaps.freeze())
 	x.views.open[v] = true
 	return v
@@ -89,7 +90,7 @@ func (v *view) reader() pebble.Reader {
 func (v *view) Get(key string) (string, bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	return v.x.read(v.reader(), []byte(rowSpace+key))
+	return v.x.readCached(v.reader(), v.version, key)
 }
 
 // Range implements kv.Reader.
