@@ -2,11 +2,10 @@ package access
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -17,8 +16,22 @@ type caller struct {
 	hash       Hash          // of the token, or of the access key
 	generation atomic.Uint64 // of the table that last accepted it
 	model.Principal
+	grants            [8]model.Grant // holds Grants if they fit, which saves a cache miss
 	credential, owner *item
 }
+
+func newCaller(credential, owner *messages.AccessRow) *caller {
+	c := &caller{Principal: principalOf(owner)}
+	c.Credential, c.CredentialID = credential.Name, credential.Id
+	c.Expires = earlierExpiry(c.Expires, expiryOf(credential))
+	if len(c.Grants) > 0 {
+		c.Grants = slices.Clip(append(c.grants[:0], c.Grants...))
+	}
+	packStrings(&c.Principal)
+	return c
+}
+
+func (c *caller) expired(now time.Time) bool { return !c.Expires.IsZero() && !now.Before(c.Expires) }
 
 // callerCache is a two-way set-associative cache of accepted credentials, shared by successive tables. With thousands
 // of principals, the two tree searches that it saves would be 6 % of a small GET. A nil cache is always empty.
@@ -36,8 +49,7 @@ func (cache *callerCache) get(hash Hash, generation uint64, now time.Time) *call
 	set := cache.set(hash)
 	for i := range set {
 		c := set[i].Load()
-		if c != nil && c.hash == hash && c.generation.Load() == generation &&
-			(c.Expires.IsZero() || now.Before(c.Expires)) {
+		if c != nil && c.hash == hash && c.generation.Load() == generation && !c.expired(now) {
 			return c
 		}
 	}
@@ -55,16 +67,12 @@ func (cache *callerCache) put(c *caller, generation uint64) {
 	}
 }
 
-// packed returns a copy of a principal's row with its strings in one allocation and its grants in another. A decision
-// then reads adjacent memory, and the garbage collector marks fewer objects.
-func packed(row *messages.AccessRow) *messages.AccessRow {
-	row = proto.CloneOf(row)
-	p := row.GetPrincipal()
-	fields := []*string{&row.Tenant, &row.Name, &p.Role}
-	grants := make([]messages.AccessGrant, len(p.Grants))
-	for i := range grants {
-		proto.Merge(&grants[i], p.Grants[i])
-		p.Grants[i], fields = &grants[i], append(fields, &grants[i].Prefix)
+// packStrings moves the strings of a principal into one allocation. A decision then reads adjacent memory, and the
+// garbage collector marks fewer objects.
+func packStrings(p *model.Principal) {
+	fields := []*string{&p.Tenant, &p.Name, &p.Credential, (*string)(&p.Role)}
+	for i := range p.Grants {
+		fields = append(fields, &p.Grants[i].Prefix)
 	}
 	var parts []string
 	for _, field := range fields {
@@ -74,5 +82,4 @@ func packed(row *messages.AccessRow) *messages.AccessRow {
 	for _, field := range fields {
 		*field, text = text[:len(*field)], text[len(*field):]
 	}
-	return row
 }

@@ -3,7 +3,6 @@ package access
 import (
 	"time"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -72,10 +71,7 @@ func (t *Table) clone() *Table {
 
 // put adds a row, and removes those that conflict with it. If one of them still exists, a later page has it.
 func (t *Table) put(row *messages.AccessRow, digest uint64) {
-	if row.GetPrincipal() != nil {
-		row = packed(row)
-	}
-	it, key := &item{row: row, digest: digest, owner: OwnerKey(row)}, RowKey(row)
+	it, key := rowItem(row, digest), RowKey(row)
 	t.remove(t.rows.Get(key))
 	if row.Id != 0 {
 		t.remove(t.ids.Get(row.Id))
@@ -88,11 +84,6 @@ func (t *Table) put(row *messages.AccessRow, digest uint64) {
 	case *messages.AccessRow_Key:
 		t.remove(t.keys.Get(k.Key.GetAccessKey()))
 		t.keys.Set(k.Key.GetAccessKey(), it)
-	case *messages.AccessRow_Principal:
-		it.who = &model.Principal{
-			Name: row.Name, Tenant: row.Tenant, ID: row.Id, Source: model.SourceCluster, Expires: expiryOf(row),
-			Role: model.Role(k.Principal.GetRole()), Grants: GrantsOf(k.Principal.GetGrants()),
-		}
 	}
 	t.rows.Set(key, it)
 	if t.digest += digest; row.Suspended {
@@ -104,11 +95,12 @@ func (t *Table) remove(it *item, found bool) {
 	if !found {
 		return
 	}
-	t.rows.Delete(RowKey(it.row))
-	t.ids.Delete(it.row.Id)
-	t.tokens.Delete(string(it.row.GetToken().GetSha256()))
-	t.keys.Delete(it.row.GetKey().GetAccessKey())
-	if t.digest -= it.digest; it.row.Suspended {
+	row := it.peek()
+	t.rows.Delete(RowKey(row))
+	t.ids.Delete(row.Id)
+	t.tokens.Delete(string(row.GetToken().GetSha256()))
+	t.keys.Delete(row.GetKey().GetAccessKey())
+	if t.digest -= it.digest; row.Suspended {
 		t.suspended--
 	}
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"strings"
 	"sync/atomic"
@@ -33,17 +34,6 @@ type Table struct {
 
 	generation           uint64 // distinguishes the tables that share the caches
 	tokenCache, keyCache *callerCache
-}
-
-// item is a row of the cluster, or a token or key of a file.
-type item struct {
-	row    *messages.AccessRow // nil in a file
-	digest uint64
-	who    *model.Principal // of a principal's row, and in a file
-	owner  string           // the OwnerKey
-
-	caller atomic.Pointer[caller] // a cache
-	secret atomic.Pointer[string] // of a key; a cache unless it is in a file
 }
 
 // Identify returns the principal of a secret, or unauthenticated.
@@ -94,7 +84,7 @@ func (t *Table) Key(access string, now time.Time) (secret string, who *model.Pri
 	if it.secret.Load() == nil {
 		var plain []byte
 		if t.unseal != nil {
-			plain, err = t.unseal(it.row)
+			plain, err = t.unseal(it.peek())
 		}
 		if err != nil || len(plain) == 0 {
 			return "", nil, &model.Error{Code: model.CodeUnavailable, Op: "authenticate", Err: err,
@@ -122,25 +112,23 @@ func (t *Table) findKey(access string, now time.Time) (*item, *model.Principal, 
 func (t *Table) callerOf(
 	it *item, kind string, cache *callerCache, hash Hash, now time.Time,
 ) (*model.Principal, error) {
-	if it.row == nil {
-		if end := it.who.Expires; !end.IsZero() && !now.Before(end) {
-			return nil, expired(kind, it.who.Credential, end)
+	if it.inFile {
+		who := it.who.Load()
+		if end := who.Expires; !end.IsZero() && !now.Before(end) {
+			return nil, expired(kind, who.Credential, end)
 		}
-		return it.who, nil
-	}
-	owner, found := t.rows.Get(it.owner)
-	for _, row := range [...]*messages.AccessRow{it.row, rowOf(owner, found)} {
-		if err := Usable(row, now); err != nil {
-			return nil, err
-		}
+		return who, nil
 	}
 	c := it.caller.Load()
-	if c == nil || c.owner != owner {
-		c = &caller{hash: hash, Principal: *owner.who, credential: it, owner: owner}
-		c.Credential, c.CredentialID = it.row.Name, it.row.Id
-		if end := expiryOf(it.row); !end.IsZero() && (c.Expires.IsZero() || end.Before(c.Expires)) {
-			c.Expires = end
+	if c == nil || c.expired(now) || c.owner != t.principalItem(c.Tenant, c.Name) {
+		credential := it.peek()
+		owner, _ := t.rows.Get(OwnerKey(credential))
+		rights := owner.peek()
+		if err := cmp.Or(Usable(credential, now), Usable(rights, now)); err != nil {
+			return nil, err
 		}
+		c = newCaller(credential, rights)
+		c.hash, c.credential, c.owner = hash, it, owner
 		it.caller.Store(c)
 	}
 	cache.put(c, t.generation)
@@ -152,13 +140,6 @@ func expiryOf(row *messages.AccessRow) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(row.ExpiresUnixMs).UTC()
-}
-
-func rowOf(it *item, found bool) *messages.AccessRow {
-	if !found {
-		return nil
-	}
-	return it.row
 }
 
 // Row returns a row, or nil.
@@ -174,10 +155,21 @@ func (t *Table) KeyRow(access string) *messages.AccessRow { return rowOf(t.keys.
 
 // Principal returns a principal of the cluster, or nil. It may have expired.
 func (t *Table) Principal(tenant, name string) *model.Principal {
-	if it, found := t.rows.Get(rowKey(messages.AccessKind_ACCESS_PRINCIPAL, tenant, name)); found {
-		return it.who
+	it := t.principalItem(tenant, name)
+	if it == nil {
+		return nil
 	}
-	return nil
+	if it.who.Load() == nil {
+		who := principalOf(it.peek())
+		packStrings(&who)
+		it.who.CompareAndSwap(nil, &who)
+	}
+	return it.who.Load()
+}
+
+func (t *Table) principalItem(tenant, name string) *item {
+	it, _ := t.rows.Get(rowKey(messages.AccessKind_ACCESS_PRINCIPAL, tenant, name))
+	return it
 }
 
 // Rows returns all rows of a kind, by tenant and name. The slice is shared. t may be nil.
@@ -188,18 +180,25 @@ func (t *Table) Rows(kind messages.AccessKind) []*messages.AccessRow {
 	if cached := t.lists[kind].Load(); cached != nil {
 		return *cached
 	}
-	var rows []*messages.AccessRow
-	prefix := kindPrefix(kind)
+	rows := t.rowsBelow(kindPrefix(kind))
+	t.lists[kind].Store(&rows)
+	return rows
+}
+
+// TenantRows returns the rows of one tenant, by name. Unlike Rows, it caches nothing.
+func (t *Table) TenantRows(kind messages.AccessKind, tenant string) []*messages.AccessRow {
+	return t.rowsBelow(rowKey(kind, tenant, ""))
+}
+
+func (t *Table) rowsBelow(prefix string) (rows []*messages.AccessRow) {
 	t.rows.Ascend(prefix, func(key string, it *item) bool {
 		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
-		rows = append(rows, it.row)
+		rows = append(rows, it.peek())
 		return true
 	})
-	rows = rows[:len(rows):len(rows)]
-	t.lists[kind].Store(&rows)
-	return rows
+	return rows[:len(rows):len(rows)]
 }
 
 // Suspended returns the number of suspended rows.

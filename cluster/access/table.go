@@ -125,7 +125,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 			problems = append(problems, fmt.Errorf("%s: another token has the same hash", where))
 		}
 		names[e.Name] = true
-		t.tokens.Set(string(e.Hash[:]), &item{who: new(e.Principal())})
+		t.tokens.Set(string(e.Hash[:]), fileItem(e.Principal()))
 		t.digest += e.digest(e.Hash.String())
 	}
 	t.listed = make([]Key, len(keys))
@@ -142,7 +142,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 			problems = append(problems, fmt.Errorf("%s: another key has the same access_key", where))
 		}
 		names[k.Name], t.listed[i] = true, k
-		it := &item{who: new(k.Principal())}
+		it := fileItem(k.Principal())
 		it.secret.Store(&k.Secret)
 		t.keys.Set(k.Access, it)
 		t.digest += k.digest(k.unguessable())

@@ -103,11 +103,15 @@ func (v *view) items(k Kind, name string) (found []item) {
 			found = append(found, i)
 		}
 	}
-	if v.allTenants || name == "" {
-		for _, row := range v.table.Rows(messages.AccessKind(k)) {
-			add(item{tenant: row.Tenant, name: row.Name, row: row})
-		}
-	} else if row := v.table.Row(messages.AccessKind(k), v.tenant, name); row != nil {
+	var rows []*messages.AccessRow
+	if kind := messages.AccessKind(k); v.allTenants {
+		rows = v.table.Rows(kind)
+	} else if name == "" {
+		rows = v.table.TenantRows(kind, v.tenant)
+	} else if row := v.table.Row(kind, v.tenant, name); row != nil {
+		rows = append(rows, row)
+	}
+	for _, row := range rows {
 		add(item{tenant: row.Tenant, name: row.Name, row: row})
 	}
 	for _, e := range v.entries(k) {
