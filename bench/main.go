@@ -28,6 +28,7 @@ const usage = `usage: bench <command> [flags]
   network    large files on limited links, compared with plain TCP (needs root)
   encoding   erasure coding, compression and encryption, compared with MinIO (needs root)
   releases   the time to publish a release, and to load a model compared with curl
+  hub        a push by huggingface_hub, compared with 'put --release'; a dataset of 100,000 files
 
 bench <command> -h lists the flags.
 `
@@ -86,6 +87,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return encodingCommand(ctx, w, rest)
 	case "releases":
 		return releasesCommand(ctx, w, rest)
+	case "hub":
+		return hubCommand(ctx, w, rest)
 	case "echo": // the baseline's child
 		return serveBare(echo, func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
 	case "floor": // the child of compare --floor
