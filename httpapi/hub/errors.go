@@ -38,3 +38,6 @@ func headerText(text string) string {
 	quoted := strconv.QuoteToASCII(text)
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 }
+
+// isGone reports whether an error means that a release does not exist.
+func isGone(err error) bool { return model.ReasonOf(err) == model.ReasonNoRelease }

@@ -9,10 +9,10 @@ import (
 )
 
 // Hub is the endpoint of one node. It is safe for concurrent use.
-type Hub struct{ leases *leases }
+type Hub struct{}
 
-// New returns an endpoint that holds no leases yet.
-func New() *Hub { return &Hub{leases: newLeases()} }
+// New returns an endpoint.
+func New() *Hub { return &Hub{} }
 
 // Serve answers a request below Prefix.
 func (h *Hub) Serve(rc *request.Call) error {

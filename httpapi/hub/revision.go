@@ -11,9 +11,6 @@ import (
 	"tiercel/messages"
 )
 
-// maxResolves limits how often a request starts again because the release that it had resolved was deleted.
-const maxResolves = 8
-
 // call is a request for one repository.
 type call struct {
 	*request.Call
@@ -48,21 +45,8 @@ func (h *Hub) resolve(c call) (*messages.Release, error) {
 }
 
 // leasedRelease returns a release that has a lease. No release has a malformed ref.
-func (h *Hub) leasedRelease(c call, ref string) (r *messages.Release, err error) {
-	if model.CheckReleaseRef(ref) != nil {
-		return nil, model.Errorf(model.CodeNotFound, "resolve", "there is no such release").
-			With(model.DetailReason, model.ReasonNoRelease)
-	}
-	for range maxResolves {
-		if r, err = c.releases.Get(c.Context(), c.directory(), ref); err != nil {
-			return nil, err
-		}
-		if err = h.leases.hold(c.Context(), c.releases, r); !isGone(err) {
-			return r, err
-		}
-	}
-	return nil, model.Errorf(model.CodeUnavailable, "resolve",
-		"releases of %s are deleted faster than they can be read; try again", c.directory())
+func (*Hub) leasedRelease(c call, ref string) (*messages.Release, error) {
+	return c.Env.Leases.Get(c.Context(), c.releases, c.directory(), ref)
 }
 
 // explainMissing returns the error for a ref that the repository does not have.

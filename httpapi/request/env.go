@@ -45,6 +45,7 @@ type Env struct {
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
 
 	ReleaseTurns releases.Pool
+	Leases       *releases.Leases
 }
 
 // NewEnv applies the defaults of cfg and registers the metrics of requests.
@@ -58,7 +59,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
-	s.ReleaseTurns = credit.NewPool(releaseListings)
+	s.ReleaseTurns, s.Leases = credit.NewPool(releaseListings), releases.NewLeases()
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

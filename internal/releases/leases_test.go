@@ -1,4 +1,4 @@
-package hub
+package releases
 
 import (
 	"context"
@@ -9,13 +9,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
 // leaseLog records the leases that reach the log.
 type leaseLog struct {
-	releases.Store
+	Store
 	entries []uint64
 	err     error
 }
@@ -26,10 +25,10 @@ func (s *leaseLog) ChangeRelease(_ context.Context, m *messages.ChangeRelease) (
 }
 
 func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
-	now, log, l := time.Unix(1e9, 0), new(leaseLog), newLeases()
+	now, log, l := time.Unix(1e9, 0), new(leaseLog), NewLeases()
 	l.now = func() time.Time { return now }
 	hold := func(tenant string) error {
-		return l.hold(t.Context(), releases.Service{Store: log, Tenant: tenant}, &messages.Release{Id: "1"})
+		return l.Hold(t.Context(), Service{Store: log, Tenant: tenant}, &messages.Release{Id: "1"})
 	}
 	for range 10 { // minutes
 		var requests sync.WaitGroup
@@ -49,6 +48,6 @@ func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
 
 	now = now.Add(retryInterval)
 	log.err = model.Errorf(model.CodeNotFound, "lease", "gone").With(model.DetailReason, model.ReasonNoRelease)
-	assert.True(t, isGone(hold("b")))
-	assert.True(t, isGone(hold("b")))
+	assert.True(t, IsGone(hold("b")))
+	assert.True(t, IsGone(hold("b")))
 }

@@ -1,0 +1,96 @@
+package releases
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const (
+	// renewInterval is the time between a node's log entries for one release. A release therefore outlives each
+	// request by model.DefaultLeaseSeconds less this time.
+	renewInterval = 3 * time.Minute
+	retryInterval = 10 * time.Second // after a lease has failed
+	maxLeased     = 10_000           // releases whose last renewal a node remembers
+)
+
+// Leases keeps the releases that clients are reading. The hub and S3 do not tell when a download ends, so all
+// clients of a node share one lease for each release, which expires.
+type Leases struct {
+	id  string // of this process's lease, in every release
+	now func() time.Time
+
+	mu     sync.Mutex
+	leased map[leaseKey]*renewal
+}
+
+type leaseKey struct{ tenant, release string }
+
+type renewal struct {
+	mu      sync.Mutex // held while the lease is renewed, so that no response precedes the lease
+	renewAt time.Time
+}
+
+// NewLeases returns the leases of a node. They are safe for concurrent use.
+func NewLeases() *Leases {
+	return &Leases{id: fmt.Sprintf("%x", rand.Uint64()|1), now: time.Now, leased: map[leaseKey]*renewal{}}
+}
+
+// Get returns a release of exactly this directory, and holds it. No release has a malformed ref.
+func (l *Leases) Get(ctx context.Context, s Service, dir, ref string) (r *messages.Release, err error) {
+	if model.CheckReleaseRef(ref) != nil {
+		return nil, model.Errorf(model.CodeNotFound, "resolve", "there is no such release").
+			With(model.DetailReason, model.ReasonNoRelease)
+	}
+	for range readAttempts {
+		if r, err = s.Get(ctx, dir, ref); err != nil {
+			return nil, err
+		}
+		if err = l.Hold(ctx, s, r); !IsGone(err) {
+			return r, err
+		}
+	}
+	return nil, model.Errorf(model.CodeUnavailable, "resolve",
+		"releases of %s are deleted faster than they can be read; try again", dir)
+}
+
+// Hold takes or renews the lease of a release if that is due. It fails only if the release is gone: a cluster that
+// cannot write a lease still serves reads.
+func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error {
+	held := l.entry(leaseKey{s.Tenant, r.Id})
+	held.mu.Lock()
+	defer held.mu.Unlock()
+	now := l.now()
+	if now.Before(held.renewAt) {
+		return nil
+	}
+	switch _, err := s.Lease(ctx, r.Directory, r.Id, l.id, 0); {
+	case err == nil:
+		held.renewAt = now.Add(renewInterval)
+	case IsGone(err), ctx.Err() == context.Canceled:
+		return err
+	default:
+		held.renewAt = l.now().Add(retryInterval)
+	}
+	return nil
+}
+
+func (l *Leases) entry(key leaseKey) *renewal {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.leased[key] == nil {
+		if len(l.leased) >= maxLeased {
+			clear(l.leased) // costs one early renewal for each release in use
+		}
+		l.leased[key] = new(renewal)
+	}
+	return l.leased[key]
+}
+
+// IsGone reports whether an error means that a release does not exist.
+func IsGone(err error) bool { return model.ReasonOf(err) == model.ReasonNoRelease }
