@@ -127,7 +127,11 @@ func TestHub_AFileHasItsReleaseAndAnETagOfItsContent(t *testing.T) {
 	first := s.publish(w, "v1", map[string]string{"same": "0123", "a b": "old"})
 	second := s.publish(w, "v2", map[string]string{"same": "0123", "a b": "new"})
 	etag := func(id, path string) string { return w.do("HEAD", hubFiles+id+"/"+path, nil).header.Get("ETag") }
-	assert.Regexp(t, `^"[0-9a-f]{40}"$`, etag(first, "same"))
+	sum := fmt.Sprintf(`"%x"`, sha256.Sum256([]byte("0123")))
+	assert.Equal(t, sum, etag(first, "same"))
+	assert.Equal(t, sum, w.do("HEAD", hubFiles+"main/same", nil).header.Get("X-Linked-Etag"))
+	assert.Contains(t, string(w.do("GET", hubAPI+"tree/main", nil).body),
+		`"lfs":{"oid":`+sum+`,"size":4,"pointerSize":126}`)
 	assert.Equal(t, etag(first, "same"), etag(second, "same"))
 	assert.NotEqual(t, etag(first, "a%20b"), etag(second, "a%20b"))
 

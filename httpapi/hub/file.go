@@ -1,6 +1,11 @@
 package hub
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"strconv"
+
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
@@ -20,13 +25,15 @@ func (c call) sendFile(r *messages.Release) error {
 		return c.noEntry(r)
 	}
 	h := &c.HTTP.Response.Header
+	etag := `"` + cmp.Or(verifiedSHA256(row), releases.ContentID(row)) + `"`
+	h.Set("X-Linked-Etag", etag)
+	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
 	if c.HTTP.IsHead() && c.revision != r.Id {
 		// A client stores the body of its next GET under this ETag, so that GET must name the release by its id.
 		h.Set("Location", c.filesURL()+r.Id+"/"+escape(c.path))
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
 		return nil
 	}
-	etag := `"` + releases.ContentID(row) + `"`
 	c.translateConditions(etag)
 	source := &files.Source{Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row}
 	if err := files.Send(c.Call, source); err != nil {
@@ -36,6 +43,14 @@ func (c call) sendFile(r *messages.Release) error {
 	h.Set("Cache-Control", "no-store")
 	h.Del("Content-Encoding") // a client must save the stored bytes
 	return nil
+}
+
+// verifiedSHA256 returns the SHA-256 of a file in hex, or "" if the server has not verified one.
+func verifiedSHA256(row *messages.FileRow) string {
+	if row.GetSizeBytes() == 0 {
+		return hex.EncodeToString(sha256.New().Sum(nil))
+	}
+	return hex.EncodeToString(row.GetDigests().GetSha256())
 }
 
 // translateConditions restates the conditions that name etag, which package files does not know.

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"net/url"
+	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -21,14 +22,27 @@ const (
 
 // entry is a file or a directory. Its path is relative to the repository.
 type entry struct {
-	Type string `json:"type"`
-	Path string `json:"path"`
-	Size uint64 `json:"size"`
-	OID  string `json:"oid"`
+	Type string    `json:"type"`
+	Path string    `json:"path"`
+	Size uint64    `json:"size"`
+	OID  string    `json:"oid"`
+	LFS  *lfsEntry `json:"lfs,omitempty"`
+}
+
+// lfsEntry is the protocol's only place for a SHA-256, so a file of any size has one if its hash is known.
+type lfsEntry struct {
+	SHA256      string `json:"oid"`
+	Size        uint64 `json:"size"`
+	PointerSize int    `json:"pointerSize"` // of the pointer file that Git would hold
 }
 
 func fileEntry(path string, row *messages.FileRow) entry {
-	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
+	e := entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
+	if sum := verifiedSHA256(row); sum != "" {
+		const pointer = "version https://git-lfs.github.com/spec/v1\noid sha256:\nsize \n"
+		e.LFS = &lfsEntry{sum, e.Size, len(pointer) + len(sum) + len(strconv.FormatUint(e.Size, 10))}
+	}
+	return e
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
