@@ -35,20 +35,24 @@ const (
 	ChangeRelease_END_LEASE          ChangeRelease_Action = 6
 	ChangeRelease_STAGE              ChangeRelease_Action = 7 // creates a managed staging directory: the result's detail "path"
 	ChangeRelease_DISCARD            ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left
+	ChangeRelease_TAG                ChangeRelease_Action = 9
+	ChangeRelease_UNTAG              ChangeRelease_Action = 10 // does not use `name`
 )
 
 // Enum value maps for ChangeRelease_Action.
 var (
 	ChangeRelease_Action_name = map[int32]string{
-		0: "ACTION_UNSPECIFIED",
-		1: "PUBLISH",
-		2: "ACTIVATE",
-		3: "DELETE",
-		4: "SET_KEEP",
-		5: "LEASE",
-		6: "END_LEASE",
-		7: "STAGE",
-		8: "DISCARD",
+		0:  "ACTION_UNSPECIFIED",
+		1:  "PUBLISH",
+		2:  "ACTIVATE",
+		3:  "DELETE",
+		4:  "SET_KEEP",
+		5:  "LEASE",
+		6:  "END_LEASE",
+		7:  "STAGE",
+		8:  "DISCARD",
+		9:  "TAG",
+		10: "UNTAG",
 	}
 	ChangeRelease_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -60,6 +64,8 @@ var (
 		"END_LEASE":          6,
 		"STAGE":              7,
 		"DISCARD":            8,
+		"TAG":                9,
+		"UNTAG":              10,
 	}
 )
 
@@ -87,7 +93,7 @@ func (x ChangeRelease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeRelease_Action.Descriptor instead.
 func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{5, 0}
+	return file_messages_releases_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // Release describes one release.
@@ -105,6 +111,9 @@ type Release struct {
 	Staged        string                 `protobuf:"bytes,10,opt,name=staged,proto3" json:"staged,omitempty"`    // hash of the directory from which it was published; empty: none
 	Current       bool                   `protobuf:"varint,11,opt,name=current,proto3" json:"current,omitempty"` // not stored
 	Deleted       bool                   `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // not stored: it has lost its name, and leases keep it readable by its id
+	Message       string                 `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"` // name of the principal that published it
+	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`     // further names, sorted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,6 +232,117 @@ func (x *Release) GetDeleted() bool {
 	return false
 }
 
+func (x *Release) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Release) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *Release) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+// release tag row: <tenant>\0<directory>\0<tag>. It indexes Release.tags.
+type ReleaseTagRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"` // of the releases with the tag, sorted. Only a link can add a second one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseTagRow) Reset() {
+	*x = ReleaseTagRow{}
+	mi := &file_messages_releases_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseTagRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseTagRow) ProtoMessage() {}
+
+func (x *ReleaseTagRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseTagRow.ProtoReflect.Descriptor instead.
+func (*ReleaseTagRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReleaseTagRow) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// deletions row: <tenant>\0<directory>. ChangeRelease.delete of an unfinished commit. The activation row owns it.
+type CommitDeletionsRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitDeletionsRow) Reset() {
+	*x = CommitDeletionsRow{}
+	mi := &file_messages_releases_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitDeletionsRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitDeletionsRow) ProtoMessage() {}
+
+func (x *CommitDeletionsRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitDeletionsRow.ProtoReflect.Descriptor instead.
+func (*CommitDeletionsRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CommitDeletionsRow) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // release directory row: N/<tenant>\0<directory>. It owns the directory's release rows, and ends with the last one.
 type ReleaseDirectoryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -235,7 +355,7 @@ type ReleaseDirectoryRow struct {
 
 func (x *ReleaseDirectoryRow) Reset() {
 	*x = ReleaseDirectoryRow{}
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +367,7 @@ func (x *ReleaseDirectoryRow) String() string {
 func (*ReleaseDirectoryRow) ProtoMessage() {}
 
 func (x *ReleaseDirectoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +380,7 @@ func (x *ReleaseDirectoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectoryRow.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectoryRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+	return file_messages_releases_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReleaseDirectoryRow) GetCurrent() string {
@@ -297,7 +417,7 @@ type ReleaseIDRow struct {
 
 func (x *ReleaseIDRow) Reset() {
 	*x = ReleaseIDRow{}
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -309,7 +429,7 @@ func (x *ReleaseIDRow) String() string {
 func (*ReleaseIDRow) ProtoMessage() {}
 
 func (x *ReleaseIDRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -322,7 +442,7 @@ func (x *ReleaseIDRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseIDRow.ProtoReflect.Descriptor instead.
 func (*ReleaseIDRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{2}
+	return file_messages_releases_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseIDRow) GetName() string {
@@ -364,7 +484,7 @@ type ReleaseLease struct {
 
 func (x *ReleaseLease) Reset() {
 	*x = ReleaseLease{}
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +496,7 @@ func (x *ReleaseLease) String() string {
 func (*ReleaseLease) ProtoMessage() {}
 
 func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +509,7 @@ func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLease.ProtoReflect.Descriptor instead.
 func (*ReleaseLease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{3}
+	return file_messages_releases_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReleaseLease) GetId() uint64 {
@@ -418,7 +538,7 @@ type SharedChargeRow struct {
 
 func (x *SharedChargeRow) Reset() {
 	*x = SharedChargeRow{}
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +550,7 @@ func (x *SharedChargeRow) String() string {
 func (*SharedChargeRow) ProtoMessage() {}
 
 func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +563,7 @@ func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedChargeRow.ProtoReflect.Descriptor instead.
 func (*SharedChargeRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{4}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SharedChargeRow) GetRows() uint64 {
@@ -466,7 +586,7 @@ type ChangeRelease struct {
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end; not used by DISCARD
 	Action        ChangeRelease_Action   `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeRelease_Action" json:"action,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id
+	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id; except for DELETE, a tag or a short id
 	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // of PUBLISH: the staging directory; empty: the directory's present content
 	ExpectFiles   *uint64                `protobuf:"varint,6,opt,name=expect_files,json=expectFiles,proto3,oneof" json:"expect_files,omitempty"`
 	IfCurrent     *string                `protobuf:"bytes,7,opt,name=if_current,json=ifCurrent,proto3,oneof" json:"if_current,omitempty"` // name or id of the current release; empty: there must be none
@@ -474,13 +594,20 @@ type ChangeRelease struct {
 	Lease         uint64                 `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
 	LeaseSeconds  uint32                 `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
 	Continues     string                 `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
+	Message       string                 `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
+	Author        string                 `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
+	Inactive      bool                   `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
+	Commit        bool                   `protobuf:"varint,15,opt,name=commit,proto3" json:"commit,omitempty"`     // of PUBLISH: the release inherits the files of the current one that `from` lacks
+	Delete        []string               `protobuf:"bytes,16,rep,name=delete,proto3" json:"delete,omitempty"`      // of a commit's first step: sorted relative files, and folders with "/", not to inherit
+	Tag           string                 `protobuf:"bytes,17,opt,name=tag,proto3" json:"tag,omitempty"`
+	Move          bool                   `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"` // of TAG: takes the tag from another release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeRelease) Reset() {
 	*x = ChangeRelease{}
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +619,7 @@ func (x *ChangeRelease) String() string {
 func (*ChangeRelease) ProtoMessage() {}
 
 func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +632,7 @@ func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRelease.ProtoReflect.Descriptor instead.
 func (*ChangeRelease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+	return file_messages_releases_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChangeRelease) GetTenant() string {
@@ -585,6 +712,55 @@ func (x *ChangeRelease) GetContinues() string {
 	return ""
 }
 
+func (x *ChangeRelease) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetInactive() bool {
+	if x != nil {
+		return x.Inactive
+	}
+	return false
+}
+
+func (x *ChangeRelease) GetCommit() bool {
+	if x != nil {
+		return x.Commit
+	}
+	return false
+}
+
+func (x *ChangeRelease) GetDelete() []string {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
+func (x *ChangeRelease) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetMove() bool {
+	if x != nil {
+		return x.Move
+	}
+	return false
+}
+
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -595,7 +771,7 @@ type DroppedReleaseRow struct {
 
 func (x *DroppedReleaseRow) Reset() {
 	*x = DroppedReleaseRow{}
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +783,7 @@ func (x *DroppedReleaseRow) String() string {
 func (*DroppedReleaseRow) ProtoMessage() {}
 
 func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +796,7 @@ func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
 func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6}
+	return file_messages_releases_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DroppedReleaseRow) GetCursor() string {
@@ -643,7 +819,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -655,7 +831,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -668,7 +844,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{7}
+	return file_messages_releases_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -704,7 +880,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xb6\x02\n" +
+	"tiercel.v1\"\xfc\x02\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -719,7 +895,14 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06staged\x18\n" +
 	" \x01(\tR\x06staged\x12\x18\n" +
 	"\acurrent\x18\v \x01(\bR\acurrent\x12\x18\n" +
-	"\adeleted\x18\f \x01(\bR\adeleted\"m\n" +
+	"\adeleted\x18\f \x01(\bR\adeleted\x12\x18\n" +
+	"\amessage\x18\r \x01(\tR\amessage\x12\x16\n" +
+	"\x06author\x18\x0e \x01(\tR\x06author\x12\x12\n" +
+	"\x04tags\x18\x0f \x03(\tR\x04tags\"%\n" +
+	"\rReleaseTagRow\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"*\n" +
+	"\x12CommitDeletionsRow\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"m\n" +
 	"\x13ReleaseDirectoryRow\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\tR\acurrent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\"\n" +
@@ -735,7 +918,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x8a\x04\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xc2\x05\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -749,7 +932,14 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x05lease\x18\t \x01(\x06R\x05lease\x12#\n" +
 	"\rlease_seconds\x18\n" +
 	" \x01(\rR\fleaseSeconds\x12\x1c\n" +
-	"\tcontinues\x18\v \x01(\tR\tcontinues\"\x87\x01\n" +
+	"\tcontinues\x18\v \x01(\tR\tcontinues\x12\x18\n" +
+	"\amessage\x18\f \x01(\tR\amessage\x12\x16\n" +
+	"\x06author\x18\r \x01(\tR\x06author\x12\x1a\n" +
+	"\binactive\x18\x0e \x01(\bR\binactive\x12\x16\n" +
+	"\x06commit\x18\x0f \x01(\bR\x06commit\x12\x16\n" +
+	"\x06delete\x18\x10 \x03(\tR\x06delete\x12\x10\n" +
+	"\x03tag\x18\x11 \x01(\tR\x03tag\x12\x12\n" +
+	"\x04move\x18\x12 \x01(\bR\x04move\"\x9b\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +
@@ -760,7 +950,10 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x05LEASE\x10\x05\x12\r\n" +
 	"\tEND_LEASE\x10\x06\x12\t\n" +
 	"\x05STAGE\x10\a\x12\v\n" +
-	"\aDISCARD\x10\bB\x0f\n" +
+	"\aDISCARD\x10\b\x12\a\n" +
+	"\x03TAG\x10\t\x12\t\n" +
+	"\x05UNTAG\x10\n" +
+	"B\x0f\n" +
 	"\r_expect_filesB\r\n" +
 	"\v_if_current\"+\n" +
 	"\x11DroppedReleaseRow\x12\x16\n" +
@@ -784,20 +977,22 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_messages_releases_proto_goTypes = []any{
 	(ChangeRelease_Action)(0),   // 0: tiercel.v1.ChangeRelease.Action
 	(*Release)(nil),             // 1: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil), // 2: tiercel.v1.ReleaseDirectoryRow
-	(*ReleaseIDRow)(nil),        // 3: tiercel.v1.ReleaseIDRow
-	(*ReleaseLease)(nil),        // 4: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),     // 5: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),       // 6: tiercel.v1.ChangeRelease
-	(*DroppedReleaseRow)(nil),   // 7: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),       // 8: tiercel.v1.MoveDirectory
+	(*ReleaseTagRow)(nil),       // 2: tiercel.v1.ReleaseTagRow
+	(*CommitDeletionsRow)(nil),  // 3: tiercel.v1.CommitDeletionsRow
+	(*ReleaseDirectoryRow)(nil), // 4: tiercel.v1.ReleaseDirectoryRow
+	(*ReleaseIDRow)(nil),        // 5: tiercel.v1.ReleaseIDRow
+	(*ReleaseLease)(nil),        // 6: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 7: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 8: tiercel.v1.ChangeRelease
+	(*DroppedReleaseRow)(nil),   // 9: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 10: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	4, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
+	6, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
 	1, // 1: tiercel.v1.ReleaseIDRow.deleted:type_name -> tiercel.v1.Release
 	0, // 2: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
 	3, // [3:3] is the sub-list for method output_type
@@ -812,14 +1007,14 @@ func file_messages_releases_proto_init() {
 	if File_messages_releases_proto != nil {
 		return
 	}
-	file_messages_releases_proto_msgTypes[5].OneofWrappers = []any{}
+	file_messages_releases_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4776,9 +4776,10 @@ type ActivationRow struct {
 	Kind          ActivationRow_Kind     `protobuf:"varint,12,opt,name=kind,proto3,enum=tiercel.v1.ActivationRow_Kind" json:"kind,omitempty"`
 	Stamp         *LinkStamp             `protobuf:"bytes,13,opt,name=stamp,proto3" json:"stamp,omitempty"`       // for the plain files; empty: they stay as they are. LINKED has it from CLEAR on
 	Replaced      []*LinkStamp           `protobuf:"bytes,14,rep,name=replaced,proto3" json:"replaced,omitempty"` // of LINKED: the greatest stamps in the directory so far
-	Offered       *LinkStamp             `protobuf:"bytes,15,opt,name=offered,proto3" json:"offered,omitempty"`   // of RECEIVED: the stamp of the record
+	Offered       *LinkStamp             `protobuf:"bytes,15,opt,name=offered,proto3" json:"offered,omitempty"`   // of RECEIVED, and of an inactive LINKED release: the stamp of the record
 	Arrived       *Release               `protobuf:"bytes,16,opt,name=arrived,proto3" json:"arrived,omitempty"`   // of RECEIVED: totals and digest of the files that CHECK has found
 	Loser         string                 `protobuf:"bytes,17,opt,name=loser,proto3" json:"loser,omitempty"`       // of RECEIVED: id of the release of that name, if it has lost a conflict
+	Base          string                 `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`         // of a commit: id of the release whose files it inherits; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4928,6 +4929,13 @@ func (x *ActivationRow) GetArrived() *Release {
 func (x *ActivationRow) GetLoser() string {
 	if x != nil {
 		return x.Loser
+	}
+	return ""
+}
+
+func (x *ActivationRow) GetBase() string {
+	if x != nil {
+		return x.Base
 	}
 	return ""
 }
@@ -5646,7 +5654,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05ENDED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
 	"\n" +
-	"\x06SEALED\x10\x02\"\xbd\x06\n" +
+	"\x06SEALED\x10\x02\"\xd1\x06\n" +
 	"\rActivationRow\x123\n" +
 	"\arequest\x18\x01 \x01(\v2\x19.tiercel.v1.ChangeReleaseR\arequest\x12-\n" +
 	"\arelease\x18\x02 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
@@ -5665,7 +5673,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\breplaced\x18\x0e \x03(\v2\x15.tiercel.v1.LinkStampR\breplaced\x12/\n" +
 	"\aoffered\x18\x0f \x01(\v2\x15.tiercel.v1.LinkStampR\aoffered\x12-\n" +
 	"\aarrived\x18\x10 \x01(\v2\x13.tiercel.v1.ReleaseR\aarrived\x12\x14\n" +
-	"\x05loser\x18\x11 \x01(\tR\x05loser\"x\n" +
+	"\x05loser\x18\x11 \x01(\tR\x05loser\x12\x12\n" +
+	"\x04base\x18\x12 \x01(\tR\x04base\"x\n" +
 	"\x04Pass\x12\t\n" +
 	"\x05CHECK\x10\x00\x12\v\n" +
 	"\aCOMPARE\x10\x01\x12\n" +

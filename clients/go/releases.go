@@ -60,6 +60,22 @@ func (c *Client) KeepRelease(ctx context.Context, directory, name string, keep b
 		api.KeepRequest{Directory: directory, Name: name, Keep: keep})
 }
 
+// TagRelease gives a release a further name. It returns conflict if the tag means another release, unless Move is set.
+// A move is not retried if its outcome is unknown, because a late repeat could undo a newer one.
+func (c *Client) TagRelease(ctx context.Context, r api.TagRequest) (api.Release, error) {
+	return doJSON[api.Release](ctx, c, order{
+		op: "tag " + r.Directory, method: http.MethodPost, path: "/releases/tags", body: r, repeatable: !r.Move,
+	})
+}
+
+// UntagRelease removes a tag. The release stays.
+func (c *Client) UntagRelease(ctx context.Context, directory, tag string) error {
+	return c.delete(ctx, &call{
+		op: "untag " + directory, method: http.MethodDelete, path: "/releases/tags",
+		query: given("directory", directory, "tag", tag),
+	})
+}
+
 // Releases returns the releases of a directory, newest first.
 func (c *Client) Releases(ctx context.Context, directory string) (api.ReleaseList, error) {
 	return get[api.ReleaseList](ctx, c, "list releases of "+directory, "/releases", given("directory", directory))

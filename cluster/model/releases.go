@@ -16,6 +16,12 @@ const (
 	DefaultLeaseSeconds      = 600
 	MaxLeaseSeconds          = 3_600
 	MaxDeletedSeconds        = 86_400 // for which leases can keep a deleted release
+	MaxReleaseMessageBytes   = 1_024
+	MaxReleaseAuthorBytes    = 128
+	MaxReleaseTags           = 10 // of one release
+	MinShortIDDigits         = 7
+	MaxCommitDeletions       = 10_000    // files and folders that one commit names
+	MaxCommitDeletionBytes   = 400 << 10 // of their paths
 )
 
 // Values of DetailReason in errors about releases.
@@ -29,6 +35,15 @@ const (
 	ReasonExpectFiles    = "expect_files"    // precondition_failed
 	ReasonIfCurrent      = "if_current"      // precondition_failed
 	ReasonTooManyFiles   = "too_many_files"  // too_large: MaxReleaseFiles or MaxAtomicFiles
+
+	ReasonTagExists        = "tag_exists"        // conflict: a new tag or name already means another release
+	ReasonAmbiguousRef     = "ambiguous_ref"     // conflict: a short id matches several releases
+	ReasonActivationEnded  = "activation_ended"  // conflict: a later step has nothing to continue
+	ReasonNoEntry          = "no_entry"          // not_found: a commit deletes a path that the current release lacks
+	ReasonPathConflict     = "path_conflict"     // conflict: a commit makes a path both a file and a folder
+	ReasonUnpublishedFiles = "unpublished_files" // conflict: a commit would lose plain files
+	ReasonNestedReleases   = "nested_releases"   // conflict: a commit is above a directory with releases
+	ReasonEmptyRelease     = "empty_release"     // conflict: a commit leaves no file
 )
 
 const (
@@ -51,29 +66,45 @@ func AsDirectory(path string) string {
 	return path + "/"
 }
 
-// IsReleaseID reports whether s has the form of a release's id: 40 lower-case hex digits.
-func IsReleaseID(s string) bool { return len(s) == 40 && strings.Trim(s, "0123456789abcdef") == "" }
+// IsReleaseID reports whether s has the form of a release's id or of an upstream commit: 40 lower-case hex digits.
+func IsReleaseID(s string) bool { return len(s) == 40 && isHex(s) }
+
+// IsShortID reports whether s has the form of an abbreviated id or upstream commit.
+func IsShortID(s string) bool { return len(s) >= MinShortIDDigits && len(s) < 40 && isHex(s) }
+
+func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
 // CheckReleaseName returns invalid_argument unless a new release may have this name.
 func CheckReleaseName(name string) error {
 	const op = "check release name"
 	foreign := func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') &&
+			!strings.ContainsRune("._-=+,", r)
 	}
 	switch {
 	case name == "" || len(name) > MaxReleaseNameBytes || strings.ContainsFunc(name, foreign):
 		return Errorf(CodeInvalidArgument, op,
-			`the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`, MaxReleaseNameBytes)
-	case name == LatestRelease || name == "main" || name == "." || name == ".." || IsReleaseID(strings.ToLower(name)):
+			`the name of a release must be 1 to %d of A-Z, a-z, 0-9 and "._-=+,"`, MaxReleaseNameBytes)
+	case name == LatestRelease || name == "main" || name == "." || name == "..":
 		return Errorf(CodeInvalidArgument, op,
-			`%q cannot be the name of a release: "latest", "main", ".", ".." and 40 hex digits are reserved`, name)
+			`%q cannot be the name of a release: "latest", "main", "." and ".." are reserved`, name)
+	case IsReleaseID(strings.ToLower(name)) && !IsReleaseID(name):
+		return Errorf(CodeInvalidArgument, op, "a name of 40 hex digits is a commit; write it in lower case")
 	}
 	return nil
 }
 
-// CheckReleaseRef returns invalid_argument unless ref is the name of a release, an id, or LatestRelease.
+// CheckReleaseTag returns invalid_argument unless a release may have this tag.
+func CheckReleaseTag(tag string) error {
+	if IsReleaseID(strings.ToLower(tag)) {
+		return Errorf(CodeInvalidArgument, "check tag", "40 hex digits are an id or a commit; choose another tag")
+	}
+	return CheckReleaseName(tag)
+}
+
+// CheckReleaseRef returns invalid_argument unless ref is a name, a tag, a full or short id, or LatestRelease.
 func CheckReleaseRef(ref string) error {
-	if ref == LatestRelease || IsReleaseID(ref) {
+	if ref == LatestRelease {
 		return nil
 	}
 	if ref == "main" {

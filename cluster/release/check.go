@@ -19,7 +19,12 @@ func CheckChange(m *messages.ChangeRelease) error {
 	}
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH:
-		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From))
+		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
+			checkDescription(m.Message, m.Author), checkCommit(m))
+	case messages.ChangeRelease_TAG:
+		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), model.CheckReleaseTag(m.Tag))
+	case messages.ChangeRelease_UNTAG:
+		return cmp.Or(inDirectory, model.CheckReleaseTag(m.Tag))
 	case messages.ChangeRelease_LEASE:
 		if m.LeaseSeconds == 0 || m.LeaseSeconds > model.MaxLeaseSeconds {
 			return invalid("a lease lasts 1 to %d seconds; renew it to keep it longer", model.MaxLeaseSeconds)
@@ -40,6 +45,25 @@ func CheckChange(m *messages.ChangeRelease) error {
 		return model.CheckDirectory(m.From)
 	}
 	return invalid("the action is not known")
+}
+
+func checkDescription(message, author string) error {
+	if len(message) > model.MaxReleaseMessageBytes || len(author) > model.MaxReleaseAuthorBytes {
+		return invalid("the message of a release has at most %d bytes, and its author %d",
+			model.MaxReleaseMessageBytes, model.MaxReleaseAuthorBytes)
+	}
+	return nil
+}
+
+// ValidRecord reports whether a record from another cluster can be stored.
+func ValidRecord(r *messages.Release) bool {
+	for i, tag := range r.Tags {
+		if i == model.MaxReleaseTags || model.CheckReleaseTag(tag) != nil || i > 0 && tag <= r.Tags[i-1] {
+			return false
+		}
+	}
+	return model.IsReleaseID(r.Id) && (r.Staged == "" || model.IsReleaseID(r.Staged)) &&
+		checkDescription(r.Message, r.Author) == nil
 }
 
 // checkFrom checks the staging directory of a release, which may be empty.
@@ -71,7 +95,8 @@ func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "release", format, args...)
 }
 
-// Continued returns a PUBLISH or an ACTIVATE with only the fields that it uses, and with `continues`.
+// Continued returns a PUBLISH or an ACTIVATE with only the fields that it uses, and with `continues`. It omits the
+// deletions of a commit, which the first step has stored.
 func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRelease {
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
@@ -79,6 +104,7 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
 		next.From, next.ExpectFiles, next.Keep = m.From, m.ExpectFiles, m.Keep
+		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
 	}
 	return next
 }

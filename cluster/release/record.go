@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -16,6 +17,7 @@ func Record(r *messages.Release) *messages.Release {
 	return &messages.Release{
 		Name: r.Name, Id: r.Id, CreatedUnixMs: r.CreatedUnixMs, Files: r.Files, SizeBytes: r.SizeBytes,
 		Digest: r.Digest, Keep: r.Keep, Order: r.Order, Staged: r.Staged,
+		Message: r.Message, Author: r.Author, Tags: slices.Clone(r.Tags),
 	}
 }
 
@@ -37,6 +39,19 @@ func Hash(texts ...string) string {
 	return hex.EncodeToString(sum[:20])
 }
 
+// uniqueDigits of an id identify the release. The other 12 are check digits.
+const uniqueDigits = 28
+
+// NewID returns an id that begins like a Hash, and that IssuedBy recognizes even after its release is gone.
+func NewID(hash, cluster, tenant, dir string) string {
+	return hash[:uniqueDigits] + Hash(hash[:uniqueDigits], cluster, tenant, dir)[uniqueDigits:]
+}
+
+// IssuedBy reports whether ref is one of the ids that a cluster gives to the releases of a directory.
+func IssuedBy(ref, cluster, tenant, dir string) bool {
+	return model.IsReleaseID(ref) && ref == NewID(ref, cluster, tenant, dir)
+}
+
 // Sort orders the releases of a directory, newest first.
 func Sort(releases []*messages.Release) {
 	slices.SortFunc(releases, func(a, b *messages.Release) int {
@@ -56,7 +71,7 @@ func Surplus(releases []*messages.Release, limit uint32) *messages.Release {
 // AllSurplus returns all of the sorted releases that keep_releases deletes, oldest first.
 func AllSurplus(releases []*messages.Release, limit uint32) (all []*messages.Release) {
 	for i := len(releases) - 1; limit != 0 && i >= int(limit); i-- {
-		if r := releases[i]; !r.Current && !r.Keep {
+		if r := releases[i]; !r.Current && !r.Keep && len(r.Tags) == 0 {
 			all = append(all, r)
 		}
 	}

@@ -15,13 +15,16 @@ const (
 type Release struct {
 	Directory string     `json:"directory"` // ends in "/"
 	Name      string     `json:"name"`
-	ID        string     `json:"id"` // 40 hex digits, derived from directory, name and digest
+	ID        string     `json:"id"` // 40 hex digits, unique to the publish
 	CreatedAt *Timestamp `json:"created_at"`
 	Files     int64      `json:"files"`
 	SizeBytes int64      `json:"size_bytes"`
 	Digest    string     `json:"digest"`  // "sha256:…" over the relative paths, sizes and checksums of the files
 	Current   bool       `json:"current"` // it was published or activated last
 	Keep      bool       `json:"keep"`    // lifecycle rules do not delete it
+	Message   string     `json:"message,omitempty"`
+	Author    string     `json:"author,omitempty"` // the principal that published it
+	Tags      []string   `json:"tags,omitempty"`   // further names; lifecycle rules do not delete a tagged release
 }
 
 // ReleaseList has the releases of one directory, newest first.
@@ -40,6 +43,16 @@ type PublishRequest struct {
 	// IfCurrent is the name of the release that must be current. An empty name requires that none is.
 	IfCurrent *string `json:"if_current,omitempty"`
 	Keep      bool    `json:"keep,omitempty"`
+	Message   string  `json:"message,omitempty"`  // truncated to 1,024 bytes
+	Inactive  bool    `json:"inactive,omitempty"` // the current release and the plain files stay as they are
+}
+
+// TagRequest gives a release a further name.
+type TagRequest struct {
+	Directory string `json:"directory"`
+	Name      string `json:"name"`
+	Tag       string `json:"tag"`
+	Move      bool   `json:"move,omitempty"` // take the tag from another release
 }
 
 // ActivateRequest asks for an existing release to become the current one.

@@ -28,6 +28,7 @@ func describeRelease(r *messages.Release) api.Release {
 		Directory: r.GetDirectory(), Name: r.GetName(), ID: r.GetId(),
 		CreatedAt: render.OptionalTimestamp(r.GetCreatedUnixMs()), Files: int64(r.GetFiles()),
 		SizeBytes: int64(r.GetSizeBytes()), Digest: r.GetDigest(), Current: r.GetCurrent(), Keep: r.GetKeep(),
+		Message: r.GetMessage(), Author: r.GetAuthor(), Tags: r.GetTags(),
 	}
 }
 
@@ -39,6 +40,7 @@ func answerRelease(c *request.Call, status int, r *messages.Release, err error) 
 	shown := describeRelease(r)
 	if !c.May(access.Inspect, access.Tree, shown.Directory) {
 		shown.Digest = "" // it would confirm a guess of the content
+		shown.Message, shown.Author, shown.Tags = "", "", nil
 	}
 	return c.AnswerValueAs(status, shown)
 }
@@ -69,10 +71,11 @@ func ifCurrent(f *parse.Fields) *string {
 
 // Publish answers POST /releases: 201 with the release, also for a repeat.
 func Publish(c *request.Call) error {
-	f := c.ReadObject("directory", "name", "from", "expect_files", "if_current", "keep")
+	f := c.ReadObject("directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive")
 	p := releases.Publication{
 		Directory: requiredText(f, "directory"), Name: requiredText(f, "name"), From: f.Text("from"),
-		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"),
+		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"), Inactive: f.Flag("inactive"),
+		Message: f.Text("message"), Author: c.Who.Name,
 	}
 	f.Require(p.From != "" || !f.Has("from"), `the field "from" is empty; omit it to publish the present content`)
 	if f.Has("expect_files") {
@@ -130,6 +133,40 @@ func KeepRelease(c *request.Call) error {
 	}
 	r, err := Releases(c).SetKeep(c.Context(), dir, name, keep)
 	return answerRelease(c, fasthttp.StatusOK, r, err)
+}
+
+// AuthorizeTag checks a change of a directory's tags. removes says that a release may lose one, after which a rule may
+// delete that release.
+func AuthorizeTag(c *request.Call, dir string, removes bool) error {
+	if err := c.Authorize(access.Publish, access.Tree, model.AsDirectory(dir)); err != nil || !removes {
+		return err
+	}
+	return c.Authorize(access.Destroy, access.Tree, model.AsDirectory(dir))
+}
+
+// TagRelease answers POST /releases/tags with the release.
+func TagRelease(c *request.Call) error {
+	f := c.ReadObject("directory", "name", "tag", "move")
+	dir, ref, tag, move := requiredText(f, "directory"), requiredText(f, "name"), requiredText(f, "tag"), f.Flag("move")
+	if f.Err != nil {
+		return f.Err
+	}
+	if err := AuthorizeTag(c, dir, move); err != nil {
+		return err
+	}
+	r, err := Releases(c).Tag(c.Context(), dir, ref, tag, move)
+	return answerRelease(c, fasthttp.StatusOK, r, err)
+}
+
+// UntagRelease answers DELETE /releases/tags?directory=&tag=: 204.
+func UntagRelease(c *request.Call) error {
+	if err := requireParams(c, "directory", "tag"); err != nil {
+		return err
+	}
+	if err := AuthorizeTag(c, c.Params["directory"], true); err != nil {
+		return err
+	}
+	return c.AnswerEmpty(Releases(c).Untag(c.Context(), c.Params["directory"], c.Params["tag"]))
 }
 
 // ListReleases answers GET /releases?directory=, newest first.
@@ -264,6 +301,7 @@ func Lease(c *request.Call) error {
 	r := describeRelease(lease.Release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
 		r.Files, r.SizeBytes, r.Digest = 0, 0, ""
+		r.Message, r.Author, r.Tags = "", "", nil
 	}
 	return c.AnswerValue(api.Lease{Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: r})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"tiercel/cluster/model"
@@ -27,6 +28,8 @@ type Service struct {
 	Turns Pool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
+	// Sleep waits between the attempts of a commit. nil: it uses the real clock.
+	Sleep func(context.Context, time.Duration) error
 }
 
 // Publication is a request to publish a release.
@@ -36,6 +39,8 @@ type Publication struct {
 	ExpectFiles     *uint64 // nil: any number
 	IfCurrent       *string // name or id of the current release; empty: there must be none; nil: no condition
 	Keep            bool
+	Message, Author string // truncated to model.MaxReleaseMessageBytes and model.MaxReleaseAuthorBytes
+	Inactive        bool   // the current release and the plain files stay as they are
 }
 
 func (s Service) change(
@@ -72,8 +77,14 @@ func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{
 		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
+		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive,
+		Author: truncate(p.Author, model.MaxReleaseAuthorBytes),
 	})
 	return res.GetRelease(), err
+}
+
+func truncate(text string, bytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
 }
 
 // Activate makes a release current, and the directory equal to it. ifCurrent is as in Publication; it also holds if the
@@ -84,7 +95,8 @@ func (s Service) Activate(ctx context.Context, dir, ref string, ifCurrent *strin
 	return res.GetRelease(), err
 }
 
-// Delete removes a release, and leaves the directory's plain files. Leases keep it readable by its id.
+// Delete removes a release, and leaves the directory's plain files. Leases keep it readable by its id. ref cannot be a
+// tag or a short id.
 func (s Service) Delete(ctx context.Context, dir, ref string) error {
 	_, err := s.change(ctx, messages.ChangeRelease_DELETE, dir, &messages.ChangeRelease{Name: ref})
 	return err
@@ -94,6 +106,21 @@ func (s Service) Delete(ctx context.Context, dir, ref string) error {
 func (s Service) SetKeep(ctx context.Context, dir, ref string, keep bool) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_SET_KEEP, dir, &messages.ChangeRelease{Name: ref, Keep: keep})
 	return res.GetRelease(), err
+}
+
+// Tag gives a release a further name, which exempts it from keep_releases. It succeeds if the release has the tag. With
+// move, it takes the tag from another release.
+//
+// Errors: conflict (tag_exists, tags_full, name_taken_above), overloaded (directory_busy).
+func (s Service) Tag(ctx context.Context, dir, ref, tag string, move bool) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_TAG, dir, &messages.ChangeRelease{Name: ref, Tag: tag, Move: move})
+	return res.GetRelease(), err
+}
+
+// Untag removes a tag. If no release has it, the error has model.ReasonNoRelease.
+func (s Service) Untag(ctx context.Context, dir, tag string) error {
+	_, err := s.change(ctx, messages.ChangeRelease_UNTAG, dir, &messages.ChangeRelease{Tag: tag})
+	return err
 }
 
 // Lease keeps a release readable by its id for some seconds, even if it is deleted.

@@ -23,12 +23,22 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 		return nil, err
 	}
 	var all []*messages.Release
-	page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASES, Prefix: dir})
-	for _, r := range page.GetReleases() {
-		r.Directory = dir // left out, so that all releases fit into one message
-		all = append(all, r)
+	var current *messages.Release
+	for after, more := "", true; more; more = after != "" {
+		page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASES, Prefix: dir, After: after})
+		if err != nil {
+			return nil, err
+		}
+		all, after = append(all, page.Releases...), page.Next
 	}
-	return all, err
+	for _, r := range slices.Backward(all) {
+		if r.Current && current == nil { // an earlier page may show an earlier one
+			current = r
+		}
+		r.Directory, r.Current = dir, r == current
+	}
+	release.Sort(all)
+	return all, nil
 }
 
 // Directories returns up to model.MaxListLimit directories below dir that have releases. dir may be "/". A directory
