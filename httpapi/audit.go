@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/hub"
 	"tiercel/httpapi/request"
 )
 
@@ -32,7 +31,7 @@ var auditKinds = map[string]string{
 // auditKind returns the kind of record that each call of a route gets, or "". A mutating route that is not classified
 // counts as a change, and fails a test.
 func auditKind(method, pattern string, needs request.Need) (kind string, classified bool) {
-	reads := method == "GET" || method == "HEAD" || strings.HasPrefix(pattern, hub.Prefix+"/")
+	reads := method == "GET" || method == "HEAD"
 	switch listed := auditKinds[method+" "+strings.TrimPrefix(pattern, request.BasePath)]; {
 	case listed == api.AuditData:
 		return "", true

@@ -35,6 +35,8 @@ func (s *credentialStore) Refresh(context.Context) (*access.Table, error) {
 	return s.Table(time.Time{})
 }
 
+func (*credentialStore) Open(string, []byte) ([]byte, error) { return nil, assert.AnError }
+
 func (*credentialStore) Seal(context.Context, string, []byte) ([]byte, error) {
 	return []byte("sealed"), nil
 }

@@ -214,7 +214,7 @@ func TestGrants_EveryRouteForFilesIsInTheModel(t *testing.T) {
 		path, _, _ := strings.Cut(target, "?")
 		listed[s.routeOf(method, []byte(path))] = true
 	}
-	for _, rt := range slices.Concat(s.routes, s.hubRoutes) {
+	for _, rt := range s.routes {
 		assert.Equal(t, rt.Needs.Paths(), listed[rt], "add %s %s to fileOperations", rt.Method, rt.Pattern)
 	}
 }

@@ -201,16 +201,31 @@ func (s *Server) otherRoutes() []declaration {
 	}
 }
 
-// newHubRoutes returns the routes of the Hugging Face protocol, which the OpenAPI document does not describe. They
-// include the methods of writes, so that the hub can reject them in the form that its clients show.
-func (s *Server) newHubRoutes() (routes []*request.Route) {
+// hubMethods includes methods without a handler, so that the hub can reject them in the form that its clients show.
+var hubMethods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}
+
+type hubRouteKey struct {
+	method string
+	class  hub.Class
+}
+
+// addHubRoutes registers the routes of the Hugging Face protocol, which the OpenAPI document does not describe.
+func (s *Server) addHubRoutes(r *router.Router) {
+	const pattern = hub.Prefix + "/{path:*}"
 	serve := hub.New().Serve
-	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
-		rt := s.newRoute(hub.Prefix, declaration{method, "/{path:*}", request.NeedRead, serve, hub.Expect})
-		rt.AppendError = hub.AppendError
-		routes = append(routes, rt)
+	s.hubRoutes = map[hubRouteKey]*request.Route{}
+	for _, method := range hubMethods {
+		metrics := s.env.Meters.Route(request.PlainPattern(pattern), method)
+		for _, class := range hub.Classes {
+			s.hubRoutes[hubRouteKey{method, class}] = &request.Route{
+				Method: method, Pattern: pattern, Needs: class.Needs, Audit: class.Audit, Metrics: metrics,
+				Serve: serve, Expect: hub.Expect, AppendError: hub.AppendError, Credentials: class.Credentials,
+			}
+		}
+		r.Handle(method, pattern, s.env.Traced(request.PlainPattern(pattern), func(ctx *fasthttp.RequestCtx) {
+			s.env.Serve(ctx, s.routeOf(method, ctx.URI().PathOriginal()))
+		}))
 	}
-	return routes
 }
 
 // newRoute makes the route of a declaration. Without needs, only admins of the cluster may call it.
@@ -260,9 +275,7 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		}
 		r.Handle(rt.Method, rt.Pattern, handler)
 	}
-	for _, rt := range s.hubRoutes {
-		r.Handle(rt.Method, rt.Pattern, s.env.Traced(request.PlainPattern(rt.Pattern), s.env.Handler(rt)))
-	}
+	s.addHubRoutes(r)
 	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
 	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
 	return r.Handler
@@ -276,10 +289,13 @@ func (s *Server) stray(serve func(*request.Call) error) *request.Route {
 	}
 }
 
-// routeOf returns the route of a request that waits for 100 Continue. A request without a route is let through to its
-// 404.
+// routeOf returns the route of a request of the hub, or of one that waits for 100 Continue. A request without a route
+// is let through to its 404.
 func (s *Server) routeOf(method string, path []byte) *request.Route {
-	for _, rt := range slices.Concat(s.routes, s.hubRoutes) {
+	if strings.HasPrefix(string(path), hub.Prefix+"/") && slices.Contains(hubMethods, method) {
+		return s.hubRoutes[hubRouteKey{method, hub.ClassOf([]byte(method), path)}]
+	}
+	for _, rt := range s.routes {
 		if rt.Method == method && rt.Matches(path) {
 			return rt
 		}

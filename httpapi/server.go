@@ -33,7 +33,7 @@ type Server struct {
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
 	routes    []*request.Route
-	hubRoutes []*request.Route
+	hubRoutes map[hubRouteKey]*request.Route
 	malformed *meters.Route // requests that never reached a route
 
 	cancel context.CancelFunc // ends the context of every request
@@ -53,7 +53,6 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
 	s.pacer.PeerBytes = s.env.Config.PeerBytes
-	s.hubRoutes = s.newHubRoutes()
 	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
 	return s
 }

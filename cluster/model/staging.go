@@ -63,3 +63,26 @@ func Destination(path string) string {
 	}
 	return area[:len(area)-len(stagingMark)-stagingSumEnd] + path[len(area):]
 }
+
+// privateStagingBits are set in the id of a private staging area. The server derives the rest of the id from an owner,
+// so that every node finds the area. Clients can discard it, but can neither read nor write its files.
+const privateStagingBits = 0xffff << 48
+
+// PrivateStaging returns the address of an owner's private staging area.
+func PrivateStaging(dir string, owner uint64) string {
+	return StagingAddress(dir, owner|privateStagingBits)
+}
+
+// OrdinaryStaging returns the address of a new staging area that is not private.
+func OrdinaryStaging(dir string, id uint64) string {
+	if id >= privateStagingBits {
+		id >>= 1
+	}
+	return StagingAddress(dir, id)
+}
+
+// InPrivateStaging reports whether a path or a prefix begins with the address of a private staging area.
+func InPrivateStaging(path string) bool {
+	area := StagingOf(path)
+	return area != "" && strings.HasPrefix(area[len(area)-1-stagingSumEnd:], "ffff")
+}

@@ -37,6 +37,10 @@ func CheckChange(m *messages.ChangeRelease) error {
 		if inDirectory == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
 			return invalid("%s cannot have staging areas", m.Directory)
 		}
+		if m.From != "" && (!model.InPrivateStaging(m.From) || model.StagingOf(m.From) != m.From ||
+			model.Destination(m.From) != m.Directory) {
+			return invalid("only a private staging area of the directory can be requested by its address")
+		}
 		return inDirectory
 	case messages.ChangeRelease_DISCARD:
 		if model.StagingOf(m.From) != m.From {

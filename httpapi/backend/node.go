@@ -22,6 +22,7 @@ type Access interface {
 	Refresh(ctx context.Context) (*access.Table, error)
 	Change(ctx context.Context, change *messages.ChangeAccess) error
 	Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error)
+	Open(purpose string, sealed []byte) ([]byte, error)
 }
 
 // Issuers is what httpapi needs for OpenID Connect. Package internal/issuers describes the methods.

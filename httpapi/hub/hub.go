@@ -2,9 +2,6 @@ package hub
 
 import (
 	"tiercel/cluster/access"
-	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
-	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -14,26 +11,20 @@ type Hub struct{}
 // New returns an endpoint.
 func New() *Hub { return &Hub{} }
 
-// Serve answers a request below Prefix.
-func (h *Hub) Serve(rc *request.Call) error {
-	t, err := readTarget(rc)
-	if err != nil {
-		return err
-	}
-	c := call{Call: rc, target: t, releases: files.Releases(rc)}
-	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
+// read answers a request for a release.
+func (c call) read() error {
 	if err := c.authorize(); err != nil {
 		return err
 	}
-	if t.resource == "refs" {
+	if c.resource == "refs" {
 		return c.sendRefs()
 	}
-	r, err := h.resolve(c)
+	r, err := c.hub.resolve(c)
 	if err != nil {
 		return err
 	}
 	if err = c.send(r); isGone(err) { // only if the release has no lease
-		return notFound(rc, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
+		return notFound(c.Call, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
 	}
 	return err
 }
@@ -71,21 +62,4 @@ func (c call) answer(v any) error {
 		return err
 	}
 	return c.ChargeResponse()
-}
-
-// Expect rejects a write before its body is sent.
-func Expect(c *request.Call) error {
-	_, err := readTarget(c)
-	return err
-}
-
-// readTarget returns what a request reads. It rejects all writes.
-func readTarget(c *request.Call) (target, error) {
-	t, err := parseTarget(string(c.Path))
-	if c.HTTP.IsGet() || c.HTTP.IsHead() || c.HTTP.IsPost() && t.resource == "paths-info" {
-		return t, err
-	}
-	c.HTTP.Response.Header.Set("Allow", "GET, HEAD")
-	return t, model.Errorf(model.CodeMethodNotAllowed, "route request",
-		"%s is read-only; publish with: tiercel put DIR /models/ORG/NAME --release NAME", Prefix)
 }

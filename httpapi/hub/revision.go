@@ -15,6 +15,7 @@ import (
 type call struct {
 	*request.Call
 	target
+	hub      *Hub
 	releases releases.Service
 }
 

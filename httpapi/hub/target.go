@@ -2,7 +2,6 @@ package hub
 
 import (
 	"net/url"
-	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -18,9 +17,10 @@ const mainRevision = "main"
 // target is what the path of a request names:
 //
 //	/hub[/datasets]/REPO/resolve/REVISION/PATH
+//	/hub[/datasets]/REPO.git/info/lfs/objects/batch
 //	/hub/api/(models|datasets)/REPO[/RESOURCE[/REVISION[/PATH]]]
 //
-// REPO is "name" or "org/name".
+// REPO is "name" or "org/name". The target of any other route has only a resource.
 type target struct {
 	kind     string // "models" or "datasets"
 	repo     string
@@ -29,19 +29,23 @@ type target struct {
 	path     string // relative to the repository; empty for its root
 }
 
-// apiResources are the segments that may follow a repository below /hub/api.
-var apiResources = []string{"revision", "tree", "paths-info", "refs", "commits", "auth-check"}
+// batchResource follows the name of a repository directly.
+const batchResource = ".git/info/lfs/objects/batch"
 
 // parseTarget reads a path as it is on the wire. A revision may hold an escaped slash, so the path is split first.
 func parseTarget(raw string) (t target, err error) {
+	if whole := strings.TrimPrefix(raw, Prefix); isResource(whole) {
+		return target{resource: whole}, nil
+	}
 	unknown := model.Errorf(model.CodeNotFound, "route request",
-		"%q is not served: this endpoint only reads the files of models and datasets", parse.Clip(raw))
+		"%q is not served: Tiercel has only the files, commits and tags of models and datasets", parse.Clip(raw))
 	rest, isAPI := strings.CutPrefix(strings.TrimPrefix(raw, Prefix), "/api/")
+	rest, isBatch := strings.CutSuffix(rest, batchResource)
 	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
-	resources := []string{"resolve"}
+	follows := func(segment string) bool { return !isBatch && isResource(segment) && isAPI != (segment == "resolve") }
 	t.kind, t.resource, t.revision = "models", "revision", mainRevision
-	if isAPI {
-		resources = apiResources
+	if isBatch {
+		t.resource = batchResource
 	}
 	if segments[0] == "datasets" || isAPI && segments[0] == "models" {
 		t.kind, segments = segments[0], segments[1:]
@@ -50,11 +54,11 @@ func parseTarget(raw string) (t target, err error) {
 	}
 	var n int // segments of the repository
 	switch {
-	case len(segments) > 2 && slices.Contains(resources, segments[2]):
+	case len(segments) > 2 && follows(segments[2]):
 		n = 2
-	case len(segments) > 1 && slices.Contains(resources, segments[1]):
+	case len(segments) > 1 && follows(segments[1]):
 		n = 1
-	case isAPI && (len(segments) == 1 || len(segments) == 2):
+	case isAPI != isBatch && (len(segments) == 1 || len(segments) == 2):
 		n = len(segments)
 	default:
 		return t, unknown

@@ -51,6 +51,11 @@ func (c *Call) authorize() error {
 			return err
 		}
 	}
+	if c.Route.Credentials != nil {
+		if err := c.Route.Credentials(c); err != nil {
+			return c.Refuse(err, "unauthenticated")
+		}
+	}
 	c.Who = &model.Anonymous
 	if tokens := c.Env.Config.Tokens; tokens != nil {
 		if c.Route.Needs.Open {

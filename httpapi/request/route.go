@@ -37,6 +37,8 @@ type Route struct {
 	Metrics         *meters.Route
 	// AppendError appends the body of an error response, and may set headers. nil: the form of the REST API.
 	AppendError func(c *Call, dst []byte, e *model.Error) []byte
+	// Credentials sets Headers.Authorization and Headers.Tenant from another part of the request. It may be nil.
+	Credentials func(*Call) error
 	protocol    pipeline.Protocol // nil for the REST API
 }
 

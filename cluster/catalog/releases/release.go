@@ -17,9 +17,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE:
 		return c.activate(e, m)
 	case messages.ChangeRelease_STAGE:
-		return c.beginStaging(e, m.Tenant, m.Directory)
+		return c.beginStaging(e, m.Tenant, m.Directory, m.From)
 	case messages.ChangeRelease_DISCARD:
-		return c.discardStaging(e, m.Tenant, m.From)
+		return c.discardStaging(e, m.Tenant, m.From, m.ExpectFiles != nil)
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
 		return c.changeLease(e, m)
 	}

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"strconv"
 
 	"tiercel/cluster/catalog/core"
@@ -15,8 +16,13 @@ import (
 // A staging area is open, sealed or ended (docs/design.md "Staging areas"). Its files are read like those of any
 // directory, by its address. SealStaging, ReopenStaging and EndStaging do nothing for any other directory.
 
-// beginStaging creates a staging area for dir.
-func (c *State) beginStaging(e core.Entry, tenant, dir string) *messages.CommandResult {
+// beginStaging creates a staging area for dir. private is empty, or the address of an area that may exist already.
+func (c *State) beginStaging(e core.Entry, tenant, dir, private string) *messages.CommandResult {
+	area := cmp.Or(private, model.OrdinaryStaging(dir, e.UniqueID()))
+	res := &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
+	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
+		return cmp.Or(c.CheckStagingOpen(tenant, area), res)
+	}
 	areas := len(c.KeysBelow(table.Stagings.Prefix + namespace.StagingName(tenant, "")))
 	if areas >= model.MaxStagings {
 		return refusal.New("stagings_full", "limit", strconv.Itoa(model.MaxStagings))
@@ -24,9 +30,8 @@ func (c *State) beginStaging(e core.Entry, tenant, dir string) *messages.Command
 	if refused := c.CheckQuota(tenant, quota.Usage{Files: 1}); refused != nil {
 		return refused
 	}
-	area := model.StagingAddress(dir, e.UniqueID())
 	c.setStaging(tenant, area, messages.StagingRow_OPEN)
-	return &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
+	return res
 }
 
 func (c *State) setStaging(tenant, area string, state messages.StagingRow_State) {
@@ -85,12 +90,14 @@ func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 const filesPerStep = 20
 
 // discardStaging ends an area, unless it is being published. The result's id is 1 while files or uploads are left.
-func (c *State) discardStaging(e core.Entry, tenant, area string) *messages.CommandResult {
+func (c *State) discardStaging(e core.Entry, tenant, area string, onlyIfEmpty bool) *messages.CommandResult {
 	if c.Staging(tenant, area).GetState() == messages.StagingRow_SEALED {
 		return c.CheckStagingOpen(tenant, area)
 	}
 	res := &messages.CommandResult{Version: e.Index}
-	c.EndStaging(e, tenant, area)
+	if !onlyIfEmpty || !c.Has(namespace.FileKey(tenant, area)) && !c.HasStagedUploads(tenant, area) {
+		c.EndStaging(e, tenant, area)
+	}
 	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
 		res.Id = 1
 	}

@@ -151,6 +151,11 @@ func StagedKey(name string, row *messages.MultipartRow) string {
 
 func stagedPrefix(area string) string { return table.PrefixStagedUpload + area + "\x00" }
 
+// HasStagedUploads reports whether a staging area is the target of an upload.
+func (c *State) HasStagedUploads(tenant, area string) bool {
+	return c.Has(stagedPrefix(area) + owned(tenant, ""))
+}
+
 // EndStagedUploads ends the uploads into a staging area within the budget, and reports whether none is left.
 func (c *State) EndStagedUploads(tenant, area string) bool {
 	return c.drain(stagedPrefix(area)+owned(tenant, ""), func(rest string) {

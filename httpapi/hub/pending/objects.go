@@ -1,0 +1,140 @@
+package pending
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"hash"
+	"io"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// OID is the SHA-256 of an object.
+type OID [sha256.Size]byte
+
+// ParseOID reads 64 hexadecimal digits.
+func ParseOID(text string) (OID, error) {
+	sum, err := hex.DecodeString(text)
+	if err != nil || len(sum) != sha256.Size {
+		return OID{}, model.Errorf(model.CodeInvalidArgument, "read oid", "%q is not a SHA-256", parse.Clip(text))
+	}
+	return OID(sum), nil
+}
+
+func (id OID) String() string { return hex.EncodeToString(id[:]) }
+
+// Describes reports whether the server has verified that a file has this hash. row may be nil.
+func (id OID) Describes(row *messages.FileRow) bool {
+	return bytes.Equal(row.GetDigests().GetSha256(), id[:])
+}
+
+// Objects are the pending objects of one principal in one repository.
+type Objects struct {
+	Gateway backend.Gateway
+	Tenant  string
+	Area    string // the address of the staging area, which may not exist
+}
+
+// Of returns the objects of a principal in the repository with a directory.
+func Of(gw backend.Gateway, tenant, dir string, who *model.Principal) Objects {
+	owner := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", who.Tenant, who.Name, who.ID))
+	return Objects{gw, tenant, model.PrivateStaging(dir, binary.BigEndian.Uint64(owner[:]))}
+}
+
+// Path returns where an object is stored.
+func (o Objects) Path(id OID) string { return o.Area + id.String() }
+
+// Open creates the area unless it exists.
+func (o Objects) Open(ctx context.Context) error {
+	page, err := o.list(ctx, &messages.List{Of: messages.List_STAGINGS, Prefix: o.Area})
+	if err != nil || len(page.Prefixes) > 0 {
+		return err
+	}
+	return o.change(ctx, &messages.ChangeRelease{Action: messages.ChangeRelease_STAGE})
+}
+
+// CloseIfEmpty ends the area unless it has files or multipart uploads.
+func (o Objects) CloseIfEmpty(ctx context.Context) error {
+	return o.change(ctx, &messages.ChangeRelease{Action: messages.ChangeRelease_DISCARD, ExpectFiles: new(uint64)})
+}
+
+func (o Objects) change(ctx context.Context, m *messages.ChangeRelease) error {
+	m.Tenant, m.Directory, m.From = o.Tenant, model.Destination(o.Area), o.Area
+	_, err := o.Gateway.ChangeRelease(ctx, m)
+	return retryIfEnded(err)
+}
+
+func (o Objects) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, o.Tenant
+	return o.Gateway.List(ctx, req)
+}
+
+// retryIfEnded makes a client repeat a request whose area a concurrent commit has ended.
+func retryIfEnded(err error) error {
+	if model.ReasonOf(err) == model.ReasonStagingEnded {
+		return model.Errorf(model.CodeUnavailable, "upload", "earlier uploads are being removed; try again")
+	}
+	return err
+}
+
+// Find returns the row of an object, without extents, or nil.
+func (o Objects) Find(ctx context.Context, id OID) (*messages.FileRow, error) {
+	page, err := o.list(ctx, &messages.List{Prefix: o.Path(id), Limit: 1})
+	if found := page.GetFiles(); len(found) > 0 && found[0].Path == o.Path(id) && id.Describes(found[0].Row) {
+		return found[0].Row, nil
+	}
+	return nil, err
+}
+
+// Put stores an object of size bytes. It stores nothing if the content has another hash.
+func (o Objects) Put(ctx context.Context, id OID, size int64, content io.Reader) error {
+	return o.PutFile(ctx, id.String(), &model.PutRequest{
+		Size: size, Body: &verifier{content, sha256.New(), id}, Digests: model.Digests{SHA256: id[:]},
+	})
+}
+
+// PutFile stores a file at Area+name, and creates the area if necessary. It sets the tenant, the path and Late of req.
+func (o Objects) PutFile(ctx context.Context, name string, req *model.PutRequest) error {
+	if err := o.Open(ctx); err != nil {
+		return err
+	}
+	req.Tenant, req.Path = o.Tenant, o.Area+name
+	req.Late = func() model.Digests {
+		_ = o.Open(ctx) // a commit may have ended the area during the transfer; the write reports a failure
+		return req.Digests
+	}
+	return retryIfEnded(files.PutError(o.Gateway.Put(ctx, req)))
+}
+
+// verifier fails at the end of content that has another hash.
+type verifier struct {
+	content io.Reader
+	sum     hash.Hash
+	want    OID
+}
+
+func (v *verifier) Read(p []byte) (int, error) {
+	n, err := v.content.Read(p)
+	v.sum.Write(p[:n])
+	if err == io.EOF {
+		err = cmp.Or(v.want.verify(v.sum), err)
+	}
+	return n, err
+}
+
+func (id OID) verify(sum hash.Hash) error {
+	if got := OID(sum.Sum(nil)); got != id {
+		return model.Errorf(model.CodeInvalidArgument, "upload",
+			"the content has the SHA-256 %s, not %s; if the file has changed during the push, push again", got, id)
+	}
+	return nil
+}

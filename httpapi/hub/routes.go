@@ -1,0 +1,96 @@
+package hub
+
+import (
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+)
+
+// Class says what a request needs before its handler runs, and how it is audited.
+type Class struct {
+	Needs  request.Need
+	Audit  string // as in request.Route
+	signed bool   // a ticket can take the place of the token
+}
+
+var (
+	identifies = Class{Needs: request.NeedIdentity}
+	reads      = Class{Needs: request.NeedRead}
+	uploads    = Class{Needs: request.NeedWrite}
+	transfers  = Class{Needs: request.NeedWrite, signed: true}
+	changes    = Class{Needs: request.NeedWrite, Audit: api.AuditChange}
+	rejected   = Class{Needs: request.NeedToken}
+
+	// Classes lists all results of ClassOf.
+	Classes = []Class{identifies, reads, uploads, transfers, changes, rejected}
+)
+
+// route is one method of a resource. GET includes HEAD. The handler authorizes the paths that it touches.
+type route struct {
+	method string
+	// resource is the segment that follows a repository. If it begins with "/", it is a whole path below Prefix.
+	resource string
+	class    Class
+	serve    func(call) error
+}
+
+var routes []route
+
+// init breaks the initialization cycle between the table and the handlers that parse targets.
+func init() {
+	routes = []route{
+		{"GET", "resolve", reads, call.read},
+		{"GET", "revision", reads, call.read},
+		{"GET", "tree", reads, call.read},
+		{"GET", "refs", reads, call.read},
+		{"GET", "commits", reads, call.read},
+		{"GET", "auth-check", reads, call.read},
+		{"POST", "paths-info", reads, call.read},
+	}
+}
+
+// isResource reports whether some route has a resource.
+func isResource(name string) bool {
+	return slices.ContainsFunc(routes, func(r route) bool { return r.resource == name })
+}
+
+// findRoute returns the route and the target of a request. With an error, the route has only a class.
+func findRoute(method, path []byte) (route, target, error) {
+	t, err := parseTarget(string(path))
+	if err != nil {
+		return route{class: rejected}, t, err
+	}
+	for _, r := range routes {
+		if r.resource == t.resource && (r.method == string(method) || r.method == "GET" && string(method) == "HEAD") {
+			return r, t, nil
+		}
+	}
+	return route{class: rejected}, t, model.Errorf(model.CodeMethodNotAllowed, "route request",
+		"Tiercel does not support %s of %q", method, parse.Clip(string(path)))
+}
+
+// ClassOf returns the class of a request. path is as on the wire.
+func ClassOf(method, path []byte) Class {
+	r, _, _ := findRoute(method, path) // Serve reports the error
+	return r.class
+}
+
+// Serve answers a request below Prefix.
+func (h *Hub) Serve(rc *request.Call) error {
+	r, t, err := findRoute(rc.HTTP.Method(), rc.Path)
+	if err != nil {
+		return err
+	}
+	rc.HTTP.Response.Header.Set("Cache-Control", "no-store")
+	return r.serve(call{Call: rc, target: t, hub: h, releases: files.Releases(rc)})
+}
+
+// Expect rejects a request without a route before its body is sent.
+func Expect(c *request.Call) error {
+	_, _, err := findRoute(c.HTTP.Method(), c.Path)
+	return err
+}
