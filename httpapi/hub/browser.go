@@ -1,0 +1,51 @@
+package hub
+
+import (
+	"bytes"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/httpapi/request"
+)
+
+// pagePath matches the web pages of the public hub, whose URLs clients print. The groups are the kind, the repository,
+// the view, the revision and the path.
+var pagePath = regexp.MustCompile(`^` + Prefix + `/(datasets/)?([^/]+(?:/[^/]+)?)` +
+	`(?:/(commits?|tree|blob)/([^/]+)(?:/(.*))?)?/?$`)
+
+// WantsPage reports whether a browser asks for the page of a repository.
+func WantsPage(ctx *fasthttp.RequestCtx) bool {
+	return ctx.IsGet() && bytes.HasPrefix(ctx.Request.Header.Peek("Accept"), []byte("text/html")) &&
+		pageOf(string(ctx.URI().PathOriginal())) != ""
+}
+
+// Redirect sends a browser to the dashboard. It needs no token, because the response depends only on the URL.
+func Redirect(c *request.Call) error {
+	h := &c.HTTP.Response.Header
+	h.Set("Location", pageOf(string(c.Path)))
+	h.Set("Cache-Control", "no-store")
+	h.SetStatusCode(fasthttp.StatusFound)
+	return nil
+}
+
+// pageOf returns the dashboard's URL for the path of a page, or "". It is relative, because a proxy may add a prefix.
+func pageOf(raw string) string {
+	m := pagePath.FindStringSubmatch(raw)
+	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || m[3] != "" && strings.HasSuffix(m[2], "/resolve") {
+		return ""
+	}
+	path := m[5]
+	if m[3] == "blob" { // the page shows the file in its directory
+		path = path[:strings.LastIndexByte(path, '/')+1]
+	}
+	query := url.Values{}
+	for key, escaped := range map[string]string{"kind": m[1], "repo": m[2], "revision": m[4], "folder": path} {
+		if value, _ := url.PathUnescape(strings.TrimSuffix(escaped, "/")); value != "" {
+			query.Set(key, value)
+		}
+	}
+	return strings.Repeat("../", strings.Count(raw, "/")-1) + "#/models?" + query.Encode()
+}

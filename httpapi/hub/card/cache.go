@@ -1,0 +1,140 @@
+package card
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tiercel/internal/credit"
+)
+
+const (
+	// maxWait is how long after the start of a read requests wait for it. Clients give up after 10 seconds.
+	maxWait       = 3 * time.Second
+	retryInterval = 5 * time.Second // after a file could not be read
+	maxReading    = 8               // releases; each holds one file or header at a time
+	maxQueued     = 1024
+	maxCacheBytes = 32 << 20
+)
+
+// Key identifies a release.
+type Key struct {
+	Tenant, Directory, ID string
+	Dataset               bool
+}
+
+// Cache reads the metadata of each release once, in the background. It is safe for concurrent use.
+type Cache struct {
+	queued, reading *credit.Pool // shared between tenants
+
+	mu      sync.Mutex // also guards the entries
+	entries map[Key]*Entry
+	bytes   int
+}
+
+// Entry is the metadata of one release, as far as it has been read.
+type Entry struct {
+	cache    *Cache
+	deadline time.Time // until which requests wait
+	done     chan struct{}
+
+	parts   []part
+	bytes   int       // 0 until all steps have run
+	retryAt time.Time // zero unless a step has failed to read
+}
+
+// NewCache returns an empty cache.
+func NewCache() *Cache {
+	return &Cache{queued: credit.NewPool(maxQueued), reading: credit.NewPool(maxReading), entries: map[Key]*Entry{}}
+}
+
+// Start returns the entry of a release without waiting, and begins to read it if necessary. ctx and files must outlive
+// the request.
+func (c *Cache) Start(ctx context.Context, key Key, files Files) *Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[key]; e != nil {
+		if e.retryAt.IsZero() || time.Now().Before(e.retryAt) {
+			return e
+		}
+		c.remove(key)
+	}
+	if !c.queued.Try(key.Tenant, 1) {
+		return &Entry{cache: c}
+	}
+	e := &Entry{cache: c, deadline: time.Now().Add(maxWait), done: make(chan struct{})}
+	c.entries[key] = e
+	go c.fill(ctx, key, e, files)
+	return e
+}
+
+func (c *Cache) fill(ctx context.Context, key Key, e *Entry, files Files) {
+	defer close(e.done)
+	defer c.queued.Release(key.Tenant, 1)
+	if c.reading.Wait(ctx, key.Tenant, 1) != nil {
+		return // the node is stopping
+	}
+	defer c.reading.Release(key.Tenant, 1)
+	steps := modelSteps
+	if key.Dataset {
+		steps = datasetSteps
+	}
+	for _, step := range steps {
+		p := read(ctx, files, step)
+		c.mu.Lock()
+		e.parts = append(e.parts, p)
+		c.mu.Unlock()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.bytes = len(key.Directory)
+	for _, p := range e.parts {
+		e.bytes += p.size()
+		if p.Incomplete {
+			e.retryAt = time.Now().Add(retryInterval)
+		}
+	}
+	c.bytes += e.bytes
+	// Eviction is random, because a repeated listing that exceeds an LRU cache would never hit it.
+	for other, old := range c.entries {
+		if c.bytes <= maxCacheBytes {
+			break
+		}
+		if old != e && old.bytes > 0 {
+			c.remove(other)
+		}
+	}
+}
+
+func (c *Cache) remove(key Key) {
+	c.bytes -= c.entries[key].bytes
+	delete(c.entries, key)
+}
+
+// size estimates the memory of a part.
+func (p *part) size() int {
+	bytes := 400 + len(p.Card) + len(p.Task) + len(p.Library)
+	for _, value := range p.Config {
+		bytes += 64 + len(value)
+	}
+	for _, texts := range [][]string{p.Tags, p.Sources, p.Problems} {
+		for _, text := range texts {
+			bytes += 32 + len(text)
+		}
+	}
+	return bytes
+}
+
+// Wait returns the metadata from the files that a caller may read. If reading is slow, the result is Incomplete.
+func (e *Entry) Wait(mayRead func(name string) bool) Metadata {
+	select {
+	case <-e.done:
+	case <-time.After(time.Until(e.deadline)):
+	}
+	e.cache.mu.Lock()
+	parts, running := e.parts, e.bytes == 0
+	e.cache.mu.Unlock()
+	m := merge(parts, mayRead)
+	m.Incomplete = m.Incomplete || running
+	return m
+}

@@ -1,0 +1,147 @@
+package hub
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/card"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// A page of repositories ends at any of these limits, so it can be short or empty and still have a successor.
+const (
+	maxScanned   = 50_000 // directories with releases
+	maxListTime  = 2 * time.Second
+	maxListBytes = 1 << 20
+)
+
+// readAhead is the number of releases whose metadata a listing reads at a time.
+const readAhead = 4
+
+// listedKind returns "models" or "datasets" if a path is that of a listing, and otherwise "".
+func listedKind(path []byte) string {
+	if kind := strings.TrimPrefix(string(path), Prefix+"/api/"); kind == "models" || kind == "datasets" {
+		return kind
+	}
+	return ""
+}
+
+// sendList answers with one page of the repositories that match a search and that the caller may list.
+func (c call) sendList() error {
+	s, err := parseSearch(c.kind, string(c.Query))
+	if err != nil {
+		return err
+	}
+	found, next, err := c.findRepos(s)
+	if err != nil {
+		return err
+	}
+	page, examined, err := c.describeRepos(s, found)
+	if err != nil {
+		return err
+	}
+	if examined < len(found) {
+		next = found[examined-1].position
+	}
+	h := &c.HTTP.Response.Header
+	if next != "" {
+		s.query.Set("cursor", parse.EncodeCursor("", s.prefix, s.query.Get("sort"), next))
+		h.Set("Link", "<"+c.origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
+	}
+	h.Set("Cache-Control", "no-store")
+	return c.answer(page)
+}
+
+// foundRepo is a repository with its current release, as from releases.Service.Current.
+type foundRepo struct {
+	position string
+	release  *messages.Release
+}
+
+// findRepos returns the first repositories after the cursor whose names match, in order. next is the position after
+// which there may be more, or "".
+func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
+	if err := c.DecideEach(); err != nil {
+		return nil, "", err
+	}
+	parts := []string{s.prefix}
+	if !c.May(access.Inspect, access.Tree, s.prefix) {
+		parts = slices.DeleteFunc(access.Readable(c.Who, s.prefix), func(part string) bool {
+			return !strings.HasSuffix(part, "/") || !c.May(access.Inspect, access.Tree, part)
+		})
+	}
+	ctx, scanned, start := c.Context(), 0, s.after
+	if s.newestFirst {
+		start = ""
+	}
+	for _, part := range parts {
+		c.AuditAccess(access.List.Actions, part, true, true)
+		for after, more := start, true; more; more = after != "" {
+			page, err := c.releases.Current(ctx, part, after)
+			if err != nil {
+				return nil, "", err
+			}
+			for _, r := range page.Releases {
+				if at := s.position(r); at > s.after && s.matchesName(r) && c.May(access.List, access.Tree, r.Directory) {
+					found = append(found, foundRepo{at, r})
+				}
+			}
+			slices.SortFunc(found, func(a, b foundRepo) int { return strings.Compare(a.position, b.position) })
+			if n := model.MaxListLimit; len(found) > n {
+				found, next = found[:n], found[n-1].position
+			}
+			after, scanned = page.Next, scanned+len(page.Releases)
+			switch {
+			case !s.newestFirst && next != "":
+				return found, next, nil
+			case scanned < maxScanned || after == "":
+			case s.newestFirst:
+				return nil, "", model.Errorf(model.CodeTooLarge, "list repositories",
+					"more than %d repositories cannot be sorted by time; name an author, or omit sort", maxScanned)
+			default:
+				return found, after, nil
+			}
+		}
+	}
+	return found, next, nil
+}
+
+// describeRepos returns a page of the repositories whose metadata matches. It examines at least one, if there is one.
+func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage, examined int, _ error) {
+	page = []json.RawMessage{}
+	var started []func() card.Metadata
+	for bytes, began := 0, time.Now(); examined < len(found); examined++ {
+		if examined > 0 && (len(page) == s.limit || bytes > maxListBytes || time.Since(began) > maxListTime) {
+			break
+		}
+		for _, f := range found[examined+len(started) : min(examined+readAhead, len(found))] {
+			started = append(started, startMetadata(c.Call, c.cards, f.release))
+		}
+		r, m := found[examined].release, started[0]()
+		started = slices.Delete(started, 0, 1)
+		if !s.matches(m) {
+			if m.Incomplete {
+				c.HTTP.Response.Header.Set("X-HF-Warning", "listing; the metadata of some repositories could not "+
+					"be read in time, so the result may lack them. Try again")
+			}
+			continue
+		}
+		if !s.wants("cardData") {
+			m.Card = nil
+		}
+		if !s.wants("config") {
+			m.Config = nil
+		}
+		encoded, err := json.Marshal(describeRepo(s.repoOf(r), r, m))
+		if err != nil {
+			return nil, 0, err
+		}
+		page, bytes = append(page, encoded), bytes+len(encoded)
+	}
+	return page, examined, nil
+}

@@ -1,0 +1,102 @@
+package hub
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/access"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub/card"
+	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// metadataReadBytes is the most that must arrive within one request timeout.
+const metadataReadBytes = 256 << 10
+
+// startMetadata begins to read the metadata of a release. The result waits for the part that the caller may see.
+func startMetadata(c *request.Call, cards *card.Cache, r *messages.Release) func() card.Metadata {
+	if r.Id == "" {
+		return func() card.Metadata { return card.Metadata{Tags: []string{}} }
+	}
+	key := card.Key{
+		Tenant: c.Tenant(), Directory: r.Directory, ID: r.Id, Dataset: strings.HasPrefix(r.Directory, "/datasets/"),
+	}
+	started := cards.Start(c.Env.Base, key, &releaseFiles{env: c.Env, service: files.Releases(c), release: r})
+	return func() card.Metadata {
+		return started.Wait(func(name string) bool { return c.May(access.Read, access.File, r.Directory+name) })
+	}
+}
+
+// releaseFiles implements card.Files. It outlives its request.
+type releaseFiles struct {
+	env     *request.Env
+	service releases.Service
+	release *messages.Release
+	root    *messages.ListReply // the first page; it answers most lookups
+}
+
+func (f *releaseFiles) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.env.Config.RequestTimeout)
+	defer cancel()
+	return f.service.ListFiles(ctx, f.release, req)
+}
+
+// Root implements card.Files.
+func (f *releaseFiles) Root(ctx context.Context) (names []string, _ error) {
+	if f.root == nil {
+		page, err := f.list(ctx, &messages.List{Delimiter: "/"})
+		if err != nil {
+			return nil, err
+		}
+		f.root = page
+	}
+	for _, file := range f.root.Files {
+		names = append(names, file.Path[len(f.release.Directory):])
+	}
+	return names, nil
+}
+
+// Open implements card.Files.
+func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionReader, err error) {
+	path, page := f.release.Directory+name, f.root
+	if page == nil || page.Next != "" || strings.Contains(name, "/") {
+		if page, err = f.list(ctx, &messages.List{Prefix: path, Limit: 1}); err != nil {
+			return nil, err
+		}
+	}
+	i := slices.IndexFunc(page.Files, func(file *messages.ListedFile) bool { return file.Path == path })
+	if i < 0 {
+		return nil, nil
+	}
+	stored := releases.StoredPath(f.release, path)
+	statCtx, cancel := context.WithTimeout(ctx, f.env.Config.RequestTimeout)
+	defer cancel()
+	stat, err := files.Stat(statCtx, f.env.Gateway, f.service.Tenant, stored, false) // a listing has no extents
+	if err != nil {
+		return nil, err
+	}
+	source := &files.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: stat.Row}
+	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(stat.Row.SizeBytes)), nil
+}
+
+type sourceReader struct {
+	ctx    context.Context
+	env    *request.Env
+	source *files.Source
+}
+
+// ReadAt implements io.ReaderAt for a range within the file.
+func (s sourceReader) ReadAt(p []byte, offset int64) (n int, err error) {
+	for n < len(p) && err == nil {
+		ctx, cancel := context.WithTimeout(s.ctx, s.env.Config.RequestTimeout)
+		var piece []byte
+		piece, err = s.source.Read(ctx, offset+int64(n), offset+int64(len(p)), metadataReadBytes, nil)
+		cancel()
+		n += copy(p[n:], piece)
+	}
+	return n, err
+}

@@ -1,0 +1,102 @@
+package hub
+
+import (
+	"fmt"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/card"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// maxTerms limits the words and the tags of a search.
+const maxTerms = 32
+
+// search is the query of a listing of repositories.
+type search struct {
+	query       url.Values
+	root        string   // "/models/" or "/datasets/"
+	prefix      string   // root, or the directory of an organization
+	words       []string // in lower case; a name must contain all
+	newestFirst bool
+	limit       int
+	after       string // the position at which the previous page ended
+}
+
+// parseSearch rejects unknown parameters, because ignoring a filter would give wrong results.
+func parseSearch(kind, raw string) (s search, err error) {
+	if s.query, err = url.ParseQuery(raw); err != nil {
+		return s, parse.BadQuery("the query is malformed")
+	}
+	s.root, s.prefix, s.limit = "/"+kind+"/", "/"+kind+"/", model.MaxListLimit
+	for key, values := range s.query {
+		value, valid := values[0], true
+		switch key {
+		case "search":
+			s.words = strings.Fields(strings.ToLower(strings.Join(values, " ")))
+		case "author":
+			s.prefix += value + "/"
+			valid = !strings.Contains(value, "/") && model.CheckPath(s.root+value) == nil
+		case "sort": // no downloads or likes are counted, so these sort by name
+			s.newestFirst = value == "lastModified" || value == "createdAt"
+			valid = s.newestFirst || slices.Contains([]string{"id", "downloads", "likes", "trendingScore"}, value)
+		case "direction":
+			valid = value == "-1"
+		case "gated":
+			valid = strings.EqualFold(value, "false")
+		case "limit":
+			n, _ := strconv.Atoi(value)
+			s.limit, valid = min(n, s.limit), n > 0
+		case "filter", "pipeline_tag", "cursor", "full", "config", "cardData", "expand":
+		default:
+			valid = false
+		}
+		if !valid {
+			return s, parse.BadQuery("a listing does not support %q; use search, author, filter, pipeline_tag, "+
+				"limit or sort=lastModified", parse.Clip(key+"="+value))
+		}
+	}
+	if len(s.words)+len(s.query["filter"]) > maxTerms {
+		return s, parse.BadQuery("a search can have at most %d words and tags", maxTerms)
+	}
+	if cursor := s.query.Get("cursor"); cursor != "" {
+		s.after, err = parse.DecodeCursor(cursor, "", s.prefix, s.query.Get("sort"))
+		s.after = strings.ToValidUTF8(s.after, "")
+	}
+	return s, err
+}
+
+// position returns the key by which a repository is sorted.
+func (s search) position(r *messages.Release) string {
+	if s.newestFirst {
+		return fmt.Sprintf("%016x%s", math.MaxInt64-r.CreatedUnixMs, r.Directory)
+	}
+	return r.Directory
+}
+
+func (s search) repoOf(r *messages.Release) string {
+	return strings.TrimSuffix(r.Directory[len(s.root):], "/")
+}
+
+// matchesName reports whether the directory of a release is a repository whose name has all words.
+func (s search) matchesName(r *messages.Release) bool {
+	name := strings.ToLower(s.repoOf(r))
+	return r.Directory != s.prefix && strings.Count(name, "/") < 2 &&
+		!slices.ContainsFunc(s.words, func(word string) bool { return !strings.Contains(name, word) })
+}
+
+func (s search) matches(m card.Metadata) bool {
+	task := s.query.Get("pipeline_tag")
+	return (task == "" || task == m.Task) &&
+		!slices.ContainsFunc(s.query["filter"], func(tag string) bool { return !slices.Contains(m.Tags, tag) })
+}
+
+// wants reports whether the client has asked for a large field.
+func (s search) wants(field string) bool {
+	return s.query.Has("full") || s.query.Has(field) || slices.Contains(s.query["expand"], field)
+}
