@@ -222,7 +222,14 @@ func (s *Server) addHubRoutes(r *router.Router) {
 				Serve: serve, Expect: hub.Expect, AppendError: hub.AppendError, Credentials: class.Credentials,
 			}
 		}
+		page := &request.Route{
+			Method: method, Pattern: pattern, Needs: request.NeedNothing, Metrics: metrics, Serve: hub.Redirect,
+		}
 		r.Handle(method, pattern, s.env.Traced(request.PlainPattern(pattern), func(ctx *fasthttp.RequestCtx) {
+			if hub.WantsPage(ctx) {
+				s.env.Serve(ctx, page)
+				return
+			}
 			s.env.Serve(ctx, s.routeOf(method, ctx.URI().PathOriginal()))
 		}))
 	}

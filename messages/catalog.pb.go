@@ -96,6 +96,7 @@ const (
 	List_RELEASE_FILES       List_Of = 9   // the files of `release` of release_directory, with the paths that users see
 	List_RELEASE_DIRECTORIES List_Of = 10  // no files, but as prefixes the first directories with releases at and below the prefix
 	List_RELEASE_ROWS        List_Of = 11  // no files, but the release rows of all directories
+	List_CURRENT_RELEASES    List_Of = 12  // no files, but in brief the current release of each directory with the prefix
 	List_ENCODING            List_Of = 230 // no files, but all encoding rules; with `encoding`, as they would be after it
 	List_ACCESS              List_Of = 260 // no files, but the changes of the access table after after_version
 )
@@ -120,6 +121,7 @@ var (
 		9:   "RELEASE_FILES",
 		10:  "RELEASE_DIRECTORIES",
 		11:  "RELEASE_ROWS",
+		12:  "CURRENT_RELEASES",
 		230: "ENCODING",
 		260: "ACCESS",
 	}
@@ -141,6 +143,7 @@ var (
 		"RELEASE_FILES":       9,
 		"RELEASE_DIRECTORIES": 10,
 		"RELEASE_ROWS":        11,
+		"CURRENT_RELEASES":    12,
 		"ENCODING":            230,
 		"ACCESS":              260,
 	}
@@ -5218,7 +5221,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xd4\x06\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xea\x06\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -5237,7 +5240,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x124\n" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingR\bencoding\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x94\x02\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xaa\x02\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -5258,7 +5261,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\rRELEASE_FILES\x10\t\x12\x17\n" +
 	"\x13RELEASE_DIRECTORIES\x10\n" +
 	"\x12\x10\n" +
-	"\fRELEASE_ROWS\x10\v\x12\r\n" +
+	"\fRELEASE_ROWS\x10\v\x12\x14\n" +
+	"\x10CURRENT_RELEASES\x10\f\x12\r\n" +
 	"\bENCODING\x10\xe6\x01\x12\v\n" +
 	"\x06ACCESS\x10\x84\x02\"\xda\x06\n" +
 	"\tListReply\x12*\n" +

@@ -2,14 +2,15 @@ package hub
 
 import (
 	"tiercel/cluster/access"
+	"tiercel/httpapi/hub/card"
 	"tiercel/messages"
 )
 
 // Hub is the endpoint of one node. It is safe for concurrent use.
-type Hub struct{}
+type Hub struct{ cards *card.Cache }
 
 // New returns an endpoint.
-func New() *Hub { return &Hub{} }
+func New() *Hub { return &Hub{cards: card.NewCache()} }
 
 // read answers a request for a release.
 func (c call) read() error {

@@ -23,17 +23,9 @@ const (
 // readAhead is the number of releases whose metadata a listing reads at a time.
 const readAhead = 4
 
-// listedKind returns "models" or "datasets" if a path is that of a listing, and otherwise "".
-func listedKind(path []byte) string {
-	if kind := strings.TrimPrefix(string(path), Prefix+"/api/"); kind == "models" || kind == "datasets" {
-		return kind
-	}
-	return ""
-}
-
 // sendList answers with one page of the repositories that match a search and that the caller may list.
 func (c call) sendList() error {
-	s, err := parseSearch(c.kind, string(c.Query))
+	s, err := parseSearch(strings.TrimPrefix(c.resource, "/api/"), string(c.Query))
 	if err != nil {
 		return err
 	}
@@ -48,12 +40,10 @@ func (c call) sendList() error {
 	if examined < len(found) {
 		next = found[examined-1].position
 	}
-	h := &c.HTTP.Response.Header
 	if next != "" {
 		s.query.Set("cursor", parse.EncodeCursor("", s.prefix, s.query.Get("sort"), next))
-		h.Set("Link", "<"+c.origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
+		c.HTTP.Response.Header.Set("Link", "<"+c.origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
 	}
-	h.Set("Cache-Control", "no-store")
 	return c.answer(page)
 }
 
@@ -87,7 +77,8 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 				return nil, "", err
 			}
 			for _, r := range page.Releases {
-				if at := s.position(r); at > s.after && s.matchesName(r) && c.May(access.List, access.Tree, r.Directory) {
+				at := s.position(r)
+				if at > s.after && s.matchesName(r) && c.May(access.List, access.Tree, r.Directory) {
 					found = append(found, foundRepo{at, r})
 				}
 			}
@@ -120,7 +111,7 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 			break
 		}
 		for _, f := range found[examined+len(started) : min(examined+readAhead, len(found))] {
-			started = append(started, startMetadata(c.Call, c.cards, f.release))
+			started = append(started, c.startMetadata(f.release))
 		}
 		r, m := found[examined].release, started[0]()
 		started = slices.Delete(started, 0, 1)

@@ -18,14 +18,14 @@ import (
 const metadataReadBytes = 256 << 10
 
 // startMetadata begins to read the metadata of a release. The result waits for the part that the caller may see.
-func startMetadata(c *request.Call, cards *card.Cache, r *messages.Release) func() card.Metadata {
+func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 	if r.Id == "" {
 		return func() card.Metadata { return card.Metadata{Tags: []string{}} }
 	}
 	key := card.Key{
 		Tenant: c.Tenant(), Directory: r.Directory, ID: r.Id, Dataset: strings.HasPrefix(r.Directory, "/datasets/"),
 	}
-	started := cards.Start(c.Env.Base, key, &releaseFiles{env: c.Env, service: files.Releases(c), release: r})
+	started := c.hub.cards.Start(c.Env.Base, key, &releaseFiles{env: c.Env, service: c.releases, release: r})
 	return func() card.Metadata {
 		return started.Wait(func(name string) bool { return c.May(access.Read, access.File, r.Directory+name) })
 	}
@@ -68,8 +68,7 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 			return nil, err
 		}
 	}
-	i := slices.IndexFunc(page.Files, func(file *messages.ListedFile) bool { return file.Path == path })
-	if i < 0 {
+	if !slices.ContainsFunc(page.Files, func(file *messages.ListedFile) bool { return file.Path == path }) {
 		return nil, nil
 	}
 	stored := releases.StoredPath(f.release, path)

@@ -1,9 +1,13 @@
 package hub
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 
+	"tiercel/cluster/access"
+	"tiercel/httpapi/hub/card"
 	"tiercel/internal/releases"
 	"tiercel/messages"
 )
@@ -16,24 +20,65 @@ const (
 )
 
 type sibling struct {
-	Path string `json:"rfilename"`
-	Size uint64 `json:"size"`
+	Path   string      `json:"rfilename"`
+	Size   uint64      `json:"size"`
+	BlobID string      `json:"blobId,omitempty"`
+	LFS    *siblingLFS `json:"lfs,omitempty"`
+}
+
+// siblingLFS is lfsEntry with other names.
+type siblingLFS struct {
+	SHA256      string `json:"sha256"`
+	Size        uint64 `json:"size"`
+	PointerSize int    `json:"pointerSize"`
+}
+
+// repoInfo describes a repository at one release.
+type repoInfo struct {
+	ID        string `json:"id"`
+	Author    string `json:"author,omitempty"`
+	Commit    string `json:"sha,omitempty"`
+	Modified  string `json:"lastModified,omitempty"`
+	SizeBytes uint64 `json:"mainSize,omitempty"`
+	Private   bool   `json:"private"`
+	Gated     bool   `json:"gated"`
+	Disabled  bool   `json:"disabled"`
+	Downloads int    `json:"downloads"`
+	Likes     int    `json:"likes"`
+	card.Metadata
+	Siblings []sibling `json:"siblings"`
+}
+
+func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
+	info := repoInfo{ID: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Private: true, Metadata: m}
+	if org, _, found := strings.Cut(repo, "/"); found {
+		info.Author = org
+	}
+	if r.Id != "" {
+		info.Modified = createdAt(r)
+	}
+	return info
 }
 
 // sendInfo answers with the description of a repository at one release.
 func (c call) sendInfo(r *messages.Release) error {
-	siblings, err := siblingsOf(c.Context(), c.releases, r)
+	metadata := c.startMetadata(r)
+	blobs := strings.EqualFold(string(c.HTTP.QueryArgs().Peek("blobs")), "true")
+	siblings, err := siblingsOf(c.Context(), c.releases, r, func(path string) bool {
+		return blobs && c.May(access.Read, access.File, path)
+	})
 	if err != nil {
 		return err
 	}
-	return c.answer(map[string]any{
-		"id": c.repo, "sha": r.Id, "lastModified": createdAt(r), "siblings": siblings, "tags": []string{},
-		"private": true,
-	})
+	info := describeRepo(c.repo, r, metadata())
+	info.Siblings = siblings
+	return c.answer(info)
 }
 
 // siblingsOf returns all files of a release, or nil if they exceed the limits.
-func siblingsOf(ctx context.Context, s releases.Service, r *messages.Release) (all []sibling, _ error) {
+func siblingsOf(
+	ctx context.Context, s releases.Service, r *messages.Release, withHashes func(path string) bool,
+) (all []sibling, _ error) {
 	bytes := 0
 	for after, more := "", r.Files <= maxSiblings; more; more = after != "" {
 		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
@@ -41,7 +86,12 @@ func siblingsOf(ctx context.Context, s releases.Service, r *messages.Release) (a
 			return nil, err
 		}
 		for _, f := range page.Files {
-			all = append(all, sibling{f.Path[len(r.Directory):], f.Row.GetSizeBytes()})
+			file := sibling{Path: f.Path[len(r.Directory):], Size: f.Row.GetSizeBytes()}
+			if withHashes(f.Path) {
+				e := fileEntry(file.Path, f.Row)
+				file.BlobID, file.LFS = e.OID, (*siblingLFS)(e.LFS)
+			}
+			all = append(all, file)
 			bytes += len(f.Path)
 		}
 		if bytes > maxSiblingPathBytes {
@@ -52,7 +102,7 @@ func siblingsOf(ctx context.Context, s releases.Service, r *messages.Release) (a
 	return all, nil
 }
 
-// sendRefs answers with the releases as tags, and the current one as the branch "main".
+// sendRefs answers with the tags and the chosen names of releases, and the current release as the branch "main".
 func (c call) sendRefs() error {
 	type ref struct {
 		Name   string `json:"name"`
@@ -65,9 +115,15 @@ func (c call) sendRefs() error {
 	}
 	refs := map[string][]ref{"branches": {}, "tags": {}, "converts": {}, "pullRequests": {}}
 	for _, r := range all {
-		refs["tags"] = append(refs["tags"], ref{r.Name, "refs/tags/" + r.Name, r.Id})
+		names := r.Tags
+		if releases.HasOwnName(r) {
+			names = append([]string{r.Name}, names...)
+		}
+		for _, name := range names {
+			refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, releases.CommitID(r)})
+		}
 		if r.Current {
-			refs["branches"] = []ref{{mainRevision, "refs/heads/" + mainRevision, r.Id}}
+			refs["branches"] = []ref{{mainRevision, "refs/heads/" + mainRevision, releases.CommitID(r)}}
 		}
 	}
 	return c.answer(refs)
@@ -80,7 +136,15 @@ func (c call) sendCommits(newest *messages.Release) error {
 		return err
 	}
 	commit := func(r *messages.Release) map[string]any {
-		return map[string]any{"id": r.Id, "title": r.Name, "message": "", "date": createdAt(r), "authors": []string{}}
+		title, message, _ := strings.Cut(cmp.Or(r.Message, r.Name), "\n")
+		authors := []map[string]string{}
+		if r.Author != "" {
+			authors = append(authors, map[string]string{"user": r.Author})
+		}
+		return map[string]any{
+			"id": releases.CommitID(r), "title": title, "message": strings.TrimSpace(message), "date": createdAt(r),
+			"authors": authors,
+		}
 	}
 	commits := []map[string]any{commit(newest)}
 	for _, r := range all {

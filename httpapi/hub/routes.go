@@ -43,6 +43,8 @@ var routes []route
 // init breaks the initialization cycle between the table and the handlers that parse targets.
 func init() {
 	routes = []route{
+		{"GET", "/api/models", reads, call.sendList},
+		{"GET", "/api/datasets", reads, call.sendList},
 		{"GET", "resolve", reads, call.read},
 		{"GET", "revision", reads, call.read},
 		{"GET", "tree", reads, call.read},

@@ -48,7 +48,7 @@ func TestTree_DeepPathsComeInSmallPagesWithEachEntryOnce(t *testing.T) {
 func TestSiblings_AreCompleteOrAbsent(t *testing.T) {
 	for files, want := range map[int]int{1000: 1000, 2000: 0, 1_000_000: 0} {
 		all, err := siblingsOf(t.Context(), releases.Service{Store: deepFiles{files: files}},
-			&messages.Release{Directory: "/m/", Files: uint64(files)})
+			&messages.Release{Directory: "/m/", Files: uint64(files)}, func(string) bool { return false })
 		require.NoError(t, err)
 		assert.Len(t, all, want)
 	}

@@ -49,6 +49,12 @@ func (s Service) Directories(ctx context.Context, dir string) ([]string, error) 
 	return slices.DeleteFunc(slices.Clone(page.GetPrefixes()), func(d string) bool { return d == dir }), err
 }
 
+// Current returns a page with the current release of each directory that has releases, begins with prefix and sorts
+// after a cursor. Each has only its directory, name, id, time and size; if none is current, only the directory.
+func (s Service) Current(ctx context.Context, prefix, after string) (*messages.ListReply, error) {
+	return s.list(ctx, &messages.List{Of: messages.List_CURRENT_RELEASES, Prefix: prefix, After: after})
+}
+
 // Get returns a release of exactly this directory.
 func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, error) {
 	dir = model.AsDirectory(dir)

@@ -96,6 +96,8 @@ func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
 	switch m.Of {
 	case messages.List_RELEASE_DIRECTORIES:
 		return &messages.ListReply{Prefixes: c.directories(m)}
+	case messages.List_CURRENT_RELEASES:
+		return c.currentPage(m)
 	case messages.List_RELEASE_ROWS:
 		return c.rowPage(m)
 	case messages.List_RELEASES:

@@ -81,7 +81,8 @@ func (r *reader) config() error {
 		r.Tags = append(r.Tags, "custom_code")
 	}
 	for _, architecture := range words(fields["architectures"]) {
-		if i := slices.IndexFunc(heads, func(h head) bool { return strings.HasSuffix(architecture, h.suffix) }); i >= 0 {
+		i := slices.IndexFunc(heads, func(h head) bool { return strings.HasSuffix(architecture, h.suffix) })
+		if i >= 0 {
 			r.Task, r.Transformers = heads[i].task, &Transformers{"AutoModel" + heads[i].class, heads[i].task}
 			break
 		}

@@ -65,7 +65,7 @@ func (r *reader) shards() ([]string, error) {
 	}
 	candidates := []string{"model" + single, "model" + index}
 	for _, suffix := range []string{index, single} {
-		names := slices.DeleteFunc(slices.Clone(root), func(name string) bool { return !strings.HasSuffix(name, suffix) })
+		names := slices.DeleteFunc(slices.Clone(root), func(n string) bool { return !strings.HasSuffix(n, suffix) })
 		if len(names) == 1 {
 			candidates = append(candidates, names[0])
 		}
