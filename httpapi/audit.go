@@ -15,6 +15,7 @@ var auditKinds = map[string]string{
 	"PUT /encoding": api.AuditChange, "DELETE /encoding": api.AuditChange,
 	"POST /releases": api.AuditChange, "DELETE /releases": api.AuditChange,
 	"POST /releases/activate": api.AuditChange, "POST /releases/keep": api.AuditChange,
+	"POST /releases/tags": api.AuditChange, "DELETE /releases/tags": api.AuditChange,
 	"GET /cluster/backup": api.AuditChange,
 
 	"PUT /files/{path:*}": api.AuditData, "DELETE /files/{path:*}": api.AuditData, "POST /download": api.AuditData,

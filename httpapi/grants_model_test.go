@@ -74,6 +74,10 @@ var fileOperations = map[string]string{
 	`POST /releases/keep {$R,"keep":false}`: "$D* publish PutObject copies; $X",
 	`DELETE /releases?directory=$D&name=v1`: "$X",
 
+	`POST /releases/tags {$R,"tag":"t"}`:             "$D* publish PutObject copies",
+	`POST /releases/tags {$R,"tag":"t","move":true}`: "$D* publish PutObject copies; $X",
+	`DELETE /releases/tags?directory=$D&tag=t`:       "$D* publish PutObject copies; $X",
+
 	`GET /releases?directory=$D`:                        "$D* read",
 	`GET /releases?directory=/`:                         "$D? read",
 	`GET /releases/diff?directory=$D&from=a&to=b`:       "$D* read ListBucket",

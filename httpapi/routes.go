@@ -56,6 +56,8 @@ func storageRoutes() []declaration {
 		{"DELETE", "/releases?directory&name", request.NeedWrite, files.DeleteRelease, nil},
 		{"POST", "/releases/activate", request.NeedWrite, files.Activate, json},
 		{"POST", "/releases/keep", request.NeedWrite, files.KeepRelease, json},
+		{"POST", "/releases/tags", request.NeedWrite, files.TagRelease, json},
+		{"DELETE", "/releases/tags?directory&tag", request.NeedWrite, files.UntagRelease, nil},
 		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
 		{"GET", "/releases/staging", request.NeedWrite, files.ListStagings, nil},
 		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},

@@ -253,7 +253,7 @@ func (x *Release) GetTags() []string {
 	return nil
 }
 
-// release tag row: <tenant>\0<directory>\0<tag>. It indexes Release.tags.
+// release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags.
 type ReleaseTagRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"` // of the releases with the tag, sorted. Only a link can add a second one
@@ -298,7 +298,7 @@ func (x *ReleaseTagRow) GetNames() []string {
 	return nil
 }
 
-// deletions row: <tenant>\0<directory>. ChangeRelease.delete of an unfinished commit. The activation row owns it.
+// deletions row: W/<tenant>\0<directory>. ChangeRelease.delete of an unfinished commit. The activation row owns it.
 type CommitDeletionsRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`

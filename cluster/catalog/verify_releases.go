@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 
 	"tiercel/cluster/catalog/expiry"
@@ -30,6 +31,29 @@ func (a *audit) releaseRow(key, name, value string) {
 		id.GetName() != place.Key || id.GetDeleted() != nil || c.DirRow(tenant, place.Directory) == nil {
 		a.problem("release %q has another name, no id row, or no directory row", key)
 	}
+	for _, tag := range row.Release.GetTags() {
+		if !slices.Contains(c.Tagged(tenant, place.Directory, tag), place.Key) {
+			a.problem("release %q is missing from the row of its tag %q", key, tag)
+		}
+	}
+}
+
+func (a *audit) releaseTagRow(key, value string) {
+	row := &messages.ReleaseTagRow{}
+	a.decode(key, value, row)
+	tenant, dir, tag := releases.SplitKey(key)
+	if len(row.Names) == 0 || slices.ContainsFunc(row.Names, func(name string) bool {
+		return !slices.Contains(a.c.state.NamedRelease(tenant, dir, name).GetTags(), tag)
+	}) {
+		a.problem("row %q names no release, or one without that tag", key)
+	}
+}
+
+func (a *audit) deletionsRow(key, value string) {
+	a.decode(key, value, &messages.CommitDeletionsRow{})
+	if tenant, dir, _ := releases.SplitKey(key); !a.c.state.Activation(tenant, dir).GetRequest().GetCommit() {
+		a.problem("row %q belongs to no commit", key)
+	}
 }
 
 // releaseIDRow checks that a release has a name or a lease, and exactly the files of its digest.
@@ -56,7 +80,7 @@ func (a *audit) releaseDirRow(key, value string) {
 	a.chargedRow(key, value, row)
 	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
 	if tenant, dir, _ := releases.SplitKey(key); c.CountReleases(tenant, dir) == 0 ||
-		row.Current != "" && c.FindRelease(tenant, dir, row.Current) == nil {
+		row.Current != "" && c.NamedRelease(tenant, dir, row.Current) == nil {
 		a.problem("row %q names the release %q, which is missing", key, row.Current)
 	}
 }

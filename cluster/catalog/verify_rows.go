@@ -49,6 +49,10 @@ func (a *audit) row(key, value string) {
 		a.releaseIDRow(key, value)
 	case table.ReleaseDirs.Prefix:
 		a.releaseDirRow(key, value)
+	case table.ReleaseTags.Prefix:
+		a.releaseTagRow(key, value)
+	case table.CommitDeletions.Prefix:
+		a.deletionsRow(key, value)
 	case table.PrefixEvent:
 		a.eventRow(key, value)
 	case table.PrefixGarbage:

@@ -43,13 +43,13 @@ func Hash(texts ...string) string {
 const uniqueDigits = 28
 
 // NewID returns an id that begins like a Hash, and that IssuedBy recognizes even after its release is gone.
-func NewID(hash, cluster, tenant, dir string) string {
-	return hash[:uniqueDigits] + Hash(hash[:uniqueDigits], cluster, tenant, dir)[uniqueDigits:]
+func NewID(hash, cluster, tenant string) string {
+	return hash[:uniqueDigits] + Hash(hash[:uniqueDigits], cluster, tenant)[uniqueDigits:]
 }
 
-// IssuedBy reports whether ref is one of the ids that a cluster gives to the releases of a directory.
-func IssuedBy(ref, cluster, tenant, dir string) bool {
-	return model.IsReleaseID(ref) && ref == NewID(ref, cluster, tenant, dir)
+// IssuedBy reports whether ref is one of the ids that a cluster gives to the releases of a tenant.
+func IssuedBy(ref, cluster, tenant string) bool {
+	return model.IsReleaseID(ref) && ref == NewID(ref, cluster, tenant)
 }
 
 // Sort orders the releases of a directory, newest first.

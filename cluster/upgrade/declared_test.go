@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "19 3009f87a2f4203b5"
+const recordedSchema = "20 8ccb4461b8cbea4e"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool
@@ -48,6 +48,8 @@ func TestFormat_ChangesWithTheCommandsAndRows(t *testing.T) {
 	s.add((&messages.EventRow{}).ProtoReflect().Descriptor())
 	s.add((&messages.ActivationRow{}).ProtoReflect().Descriptor())
 	s.add((&messages.DroppedReleaseRow{}).ProtoReflect().Descriptor())
+	s.add((&messages.ReleaseTagRow{}).ProtoReflect().Descriptor())
+	s.add((&messages.CommitDeletionsRow{}).ProtoReflect().Descriptor())
 	for i := range rows.Len() {
 		s.add(rows.Get(i))
 	}

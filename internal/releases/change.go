@@ -28,8 +28,8 @@ type Service struct {
 	Turns Pool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
-	// Sleep waits between the attempts of a commit. nil: it uses the real clock.
-	Sleep func(context.Context, time.Duration) error
+	// Sleep waits between the attempts of a commit, and reports false if the context ends. nil: the real clock.
+	Sleep func(context.Context, time.Duration) bool
 }
 
 // Publication is a request to publish a release.

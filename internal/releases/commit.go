@@ -100,7 +100,7 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 			return res.Release, nil
 		case code == model.CodeOutcomeUnknown || reason == model.ReasonActivationEnded:
 			interruptions, mayHaveApplied = interruptions+1, true
-		case code == model.CodeUnavailable:
+		case code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded:
 			interruptions++
 		case code == model.CodeOverloaded:
 		case reason == "" || reason == model.ReasonNoStaging: // these say nothing about an earlier attempt
@@ -108,7 +108,7 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 		default:
 			return nil, err
 		}
-		if retry && interruptions < maxInterruptions && waited < maxCommitWait && s.sleep(ctx, pause) == nil {
+		if retry && interruptions < maxInterruptions && waited < maxCommitWait && s.sleep(ctx, pause) {
 			continue
 		}
 		if mayHaveApplied {
@@ -119,7 +119,7 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 	}
 }
 
-func (s Service) sleep(ctx context.Context, d time.Duration) error {
+func (s Service) sleep(ctx context.Context, d time.Duration) bool {
 	if s.Sleep != nil {
 		return s.Sleep(ctx, d)
 	}
@@ -127,5 +127,5 @@ func (s Service) sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 	case <-time.After(d):
 	}
-	return ctx.Err()
+	return ctx.Err() == nil
 }

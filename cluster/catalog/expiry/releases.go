@@ -57,7 +57,7 @@ func (c *State) expireRelease(e core.Entry, key string) int {
 	c.DispatchLinked(core.Entry{Index: e.Index, ByRule: true, Cmd: &messages.Command{
 		ProposedUnixMs: e.Cmd.ProposedUnixMs,
 		Kind: &messages.Command_ChangeRelease{ChangeRelease: &messages.ChangeRelease{
-			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_DELETE, Name: r.Name,
+			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_DELETE, Name: r.Id,
 		}},
 	}})
 	return int(r.Files) + model.MaxReleases/10 // each turn reads all records of the directory

@@ -127,9 +127,14 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 	}
 	if a.Kind == messages.ActivationRow_LINKED {
 		path := recordOf(a)
-		floor, _ := c.floorOver(l, dir)
-		a.Replaced = append(a.Replaced, floor, c.linkEntry(l, path).Stamp)
-		a.Stamp, a.Replaced = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs), nil
+		if a.Request.Inactive {
+			c.noteDisplaced(e, l, a.Release)
+			a.Offered = link.Next(l.Row, c.linkEntry(l, path).Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+		} else {
+			floor, _ := c.floorOver(l, dir)
+			a.Replaced = append(a.Replaced, floor, c.linkEntry(l, path).Stamp)
+			a.Stamp, a.Replaced = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs), nil
+		}
 		c.enqueueAfter(l, path, c.newPending(e, l, a.Release.SizeBytes), []*messages.LinkPending{c.dequeue(l, path)})
 	}
 	if a.Stamp != nil {
@@ -155,7 +160,7 @@ func (c *State) unfinishedRecord(l *End, path string) bool {
 		return false
 	}
 	a := c.Activation(l.Row.Scope.Tenant, place.Directory)
-	return a.GetKind() == messages.ActivationRow_LINKED && a.Stamp != nil && recordOf(a) == path
+	return a.GetKind() == messages.ActivationRow_LINKED && (a.Stamp != nil || a.Offered != nil) && recordOf(a) == path
 }
 
 // comingStamp returns the stamp of a committed activation that has not reached a path yet, or nil.
@@ -242,6 +247,8 @@ func (c *State) FinishActivation(e core.Entry, a *activation) {
 		c.applyDeletedRelease(e, l, &messages.LinkEntry{Path: path, Stamp: a.Offered})
 	case a.Kind == messages.ActivationRow_RECEIVED:
 		c.applyRecord(e, l, a)
+	case a.Request.Inactive:
+		c.stampRecord(l, path, a.Offered)
 	case a.Stamp != nil:
 		stamp, found := link.Plain(a.Stamp), a.Kind == messages.ActivationRow_FOUND
 		if old := c.linkEntry(l, path).Stamp; found && old != nil {

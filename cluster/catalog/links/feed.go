@@ -92,7 +92,8 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		return k.MoveDirectory.GetTenant(), c.renamedPaths(k.MoveDirectory)
 	case *messages.Command_ChangeRelease: // activations call the Linker, and leases belong to one cluster
 		if m := k.ChangeRelease; release.CheckChange(m) == nil && (m.Action == messages.ChangeRelease_DELETE ||
-			m.Action == messages.ChangeRelease_SET_KEEP || m.Action == messages.ChangeRelease_STAGE) {
+			m.Action == messages.ChangeRelease_SET_KEEP || m.Action == messages.ChangeRelease_STAGE ||
+			m.Action == messages.ChangeRelease_TAG || m.Action == messages.ChangeRelease_UNTAG) {
 			return m.Tenant, []string{m.Directory}
 		}
 		return "", nil

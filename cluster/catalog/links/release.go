@@ -68,7 +68,7 @@ func (c *State) deleteLinkedRelease(e core.Entry, l *End, m *messages.ChangeRele
 	return res
 }
 
-// NoteEditedRecord implements releases.Linker. As with tags, the change must not undo an activation.
+// NoteEditedRecord implements releases.Linker. As with the tags of a file, it must not undo an activation.
 func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Release) {
 	l := c.LinkOver(tenant, r.Directory)
 	if l == nil {
@@ -79,6 +79,13 @@ func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Releas
 		stamp.Epoch, stamp.TimeUs, stamp.Activation = old.Stamp.Epoch, old.Stamp.TimeUs+1, old.Stamp.Activation
 		c.queueRecord(e, l, old.Path, stamp)
 	}
+}
+
+// IssuedByPeer implements releases.Linker.
+func (c *State) IssuedByPeer(tenant, ref string) bool {
+	return slices.ContainsFunc(c.Links, func(l *End) bool {
+		return l.Row.Scope.Tenant == tenant && release.IssuedBy(ref, l.Row.Peer, tenant)
+	})
 }
 
 // nameContent stamps a file of a release with a name for its content. Rows that share their records get the same name,
@@ -107,6 +114,22 @@ func (c *State) noteDeletedRelease(e core.Entry, l *End, path string, replaced *
 	c.queueRecord(e, l, path, stamp)
 	if current {
 		c.requestWalk(l)
+	}
+}
+
+// endsCurrent reports whether the address of a release has the directory's newest activation: as the current release r,
+// or as the tombstone of one. r and the stamp may be nil.
+func endsCurrent(r *messages.Release, stamp, floor *messages.LinkStamp) bool {
+	return floor != nil && (r.GetCurrent() || stamp.GetWasCurrent() && link.Compare(stamp.Activation, floor) == 0)
+}
+
+// noteDisplaced is called before an inactive release takes its address. If the current release or its tombstone is
+// there, the other cluster must still learn that none is current. That tombstone is named after the id of r.
+func (c *State) noteDisplaced(e core.Entry, l *End, r *messages.Release) {
+	old := c.NamedRelease(l.Row.Scope.Tenant, r.Directory, r.Name)
+	stamp := c.linkEntry(l, release.NamePath(r.Directory, r.Name)).Stamp
+	if endsCurrent(old, stamp, c.floorAt(l, r.Directory)) {
+		c.noteDeletedRelease(e, l, release.NamePath(r.Directory, r.Id), stamp, true)
 	}
 }
 

@@ -13,7 +13,7 @@ func validRecord(in *messages.LinkEntry, place release.Place) bool {
 	r := in.Release
 	return model.CheckReleaseDirectory(place.Directory) == nil && model.CheckReleaseName(place.Key) == nil &&
 		in.Path == release.NamePath(place.Directory, place.Key) && in.Row == nil &&
-		(r == nil || r.Name == place.Key && model.IsReleaseID(r.Id) && (r.Staged == "" || model.IsReleaseID(r.Staged)))
+		(r == nil || r.Name == place.Key && release.ValidRecord(r))
 }
 
 // receiveRecord applies the record of a release if all its files are there. It activates the release unless the
@@ -29,7 +29,7 @@ func (c *State) receiveRecord(
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
-	owner, old := c.FindRelease(tenant, dir, r.Id), c.FindRelease(tenant, dir, r.Name)
+	owner, old := c.ReleaseWithID(tenant, dir, r.Id), c.NamedRelease(tenant, dir, r.Name)
 	if !alone || owner != nil && owner.Name != r.Name || c.Dropping(tenant, dir, r.Id) {
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
@@ -78,7 +78,11 @@ func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished 
 // applyRecord stores a received record in place of the release of its name.
 func (c *State) applyRecord(e core.Entry, l *End, a *activation) {
 	tenant, r := l.Row.Scope.Tenant, a.Release
-	if old := c.FindRelease(tenant, r.Directory, r.Name); old != nil && old.Id != r.Id {
+	old := c.NamedRelease(tenant, r.Directory, r.Name)
+	if a.Offered.Activation == nil && old.GetId() != r.Id {
+		c.noteDisplaced(e, l, r)
+	}
+	if old != nil && old.Id != r.Id {
 		if old.Current && a.Stamp == nil {
 			c.requestWalk(l)
 		}
@@ -102,7 +106,7 @@ func (c *State) receiveDeletedRelease(
 	if a := c.receiving(l, dir, in); a != nil {
 		return verdictOf(c.ContinueActivation(e, a))
 	}
-	switch r := c.FindRelease(tenant, dir, place.Key); {
+	switch r := c.NamedRelease(tenant, dir, place.Key); {
 	case c.CheckIdle(tenant, dir) != nil:
 		return messages.LinkVerdict_LINK_BUSY, ""
 	case r == nil || !link.Replaces(in.Stamp, local):
@@ -122,9 +126,9 @@ func (c *State) receiveDeletedRelease(
 func (c *State) applyDeletedRelease(e core.Entry, l *End, in *messages.LinkEntry) {
 	place, _ := release.Parse(in.Path)
 	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
-	r, floor := c.FindRelease(tenant, dir, place.Key), c.floorAt(l, dir)
+	r, floor := c.NamedRelease(tenant, dir, place.Key), c.floorAt(l, dir)
 	newer, order := link.Replaces(in.Stamp, local), link.Compare(in.Stamp.Activation, floor)
-	endsCurrent := r.GetCurrent() || local.Stamp.GetWasCurrent() && link.Compare(local.Stamp.Activation, floor) == 0
+	wasCurrent := endsCurrent(r, local.Stamp, floor)
 	if newer && r != nil {
 		c.DeleteRelease(e, tenant, r)
 		c.NoteRemoval(e, tenant)
@@ -140,7 +144,7 @@ func (c *State) applyDeletedRelease(e core.Entry, l *End, in *messages.LinkEntry
 		if order > 0 { // an older release may have arrived since the sender's walk
 			c.requestWalk(l)
 		}
-	case newer && endsCurrent && floor != nil: // the other cluster did not know that it was current
+	case newer && wasCurrent: // the other cluster did not know that it was current
 		c.noteDeletedRelease(e, l, in.Path, in.Stamp, true)
 	}
 }

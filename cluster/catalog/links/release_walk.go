@@ -41,7 +41,7 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 		len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir)) {
 		return ""
 	}
-	id := c.FindRelease(tenant, dir, place.Key).Id
+	id := c.NamedRelease(tenant, dir, place.Key).Id
 	for more := true; more; more = p.Cursor != "" {
 		files, next := c.Page(tenant, release.FilesDir(dir, id), p.Cursor)
 		for _, f := range files {
@@ -123,8 +123,8 @@ func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.C
 			return res
 		}
 	}
-	if ref != "" && c.FindRelease(tenant, path, ref) != nil {
-		a := foundRelease(l, c.FindRelease(tenant, path, ref))
+	if ref != "" && c.NamedRelease(tenant, path, ref) != nil {
+		a := foundRelease(l, c.NamedRelease(tenant, path, ref))
 		if res := c.StartActivation(e, a); waits(a, res) {
 			return res
 		}

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -31,9 +32,12 @@ type activation = messages.ActivationRow
 func rowName(tenant, dir string) string { return tenant + "\x00" + dir }
 
 // StepDone reports whether an entry has done its share of a long series.
-func (c *State) StepDone() bool {
+func (c *State) StepDone() bool { return c.stepDoneBeyond(0) }
+
+// stepDoneBeyond is StepDone for an entry that had to read some bytes before it could make progress.
+func (c *State) stepDoneBeyond(bytes int) bool {
 	w := c.Work()
-	return w.Rows >= table.BudgetRows/stepsPerBudget || w.Bytes >= table.BudgetBytes/stepsPerBudget
+	return w.Rows >= table.BudgetRows/stepsPerBudget || w.Bytes-bytes >= table.BudgetBytes/stepsPerBudget
 }
 
 // Activation returns the unfinished activation of a directory, or nil.
@@ -99,19 +103,23 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 	if a := c.Activation(m.Tenant, m.Directory); proto.Equal(a.GetRequest(), request) {
 		return c.ContinueActivation(e, a)
 	}
-	known := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	known := c.NamedRelease(m.Tenant, m.Directory, m.Name)
+	var unknown *messages.CommandResult
+	if !publishes {
+		known, unknown = c.lookUp(m.Tenant, m.Directory, m.Name)
+	}
 	switch {
 	case m.Continues == "":
 	case m.Continues == known.GetId() && (publishes || known.Current): // another entry has finished it
 		return &messages.CommandResult{Version: e.Index, Release: known}
-	case !publishes: // beginning again could undo a newer release
-		return refusal.New("activation_ended", "release", m.Name)
+	case !publishes || m.Commit: // beginning again could undo a newer release, or would lack the deletions
+		return refusal.New(model.ReasonActivationEnded, "release", m.Name)
 	}
 	a := &activation{Request: request, Release: known}
-	if refused := c.Linker.AdmitActivation(a); refused != nil {
+	if refused := cmp.Or(c.Linker.AdmitActivation(a), unknown); refused != nil {
 		return refused
 	}
-	if res := c.begin(e, a); res != nil {
+	if res := c.begin(e, a, m.Delete); res != nil {
 		return res
 	}
 	return c.StartActivation(e, a)
@@ -119,6 +127,15 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 
 // StartActivation runs a new activation as far as the budget allows.
 func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandResult {
+	if refused := c.checkCanStart(a); refused != nil {
+		return refused
+	}
+	a.Began, a.DueMs = e.Index, c.Clock.RunningMs+abandonedAfterMs
+	return c.save(e, a, c.run(e, a, c.deletionsOf(a), c.Exhausted))
+}
+
+// checkCanStart rejects an activation that must wait for another one.
+func (c *State) checkCanStart(a *activation) *messages.CommandResult {
 	m := a.Request
 	if refused := c.CheckIdle(m.Tenant, m.Directory, sourceOf(a)); refused != nil {
 		return refused
@@ -126,8 +143,7 @@ func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandRe
 	if all := c.activationsOf(m.Tenant); len(all) >= maxActivations {
 		return busy(all[0])
 	}
-	a.Began, a.DueMs = e.Index, c.Clock.RunningMs+abandonedAfterMs
-	return c.save(e, a, c.run(e, a, c.Exhausted))
+	return nil
 }
 
 // ContinueActivation makes one step for the command that waits for the result.
@@ -142,14 +158,17 @@ func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
 		return c.save(e, a, refusal.New("no_room"))
 	}
-	return c.save(e, a, c.run(e, a, c.StepDone))
+	before := c.Work().Bytes
+	deleted := c.deletionsOf(a)
+	read := c.Work().Bytes - before
+	return c.save(e, a, c.run(e, a, deleted, func() bool { return c.stepDoneBeyond(read) }))
 }
 
 // run advances an activation until it has a result, or until pause reports true. In that case it returns nil.
-func (c *State) run(e core.Entry, a *activation, pause func() bool) *messages.CommandResult {
+func (c *State) run(e core.Entry, a *activation, deleted release.Deletions, pause func() bool) *messages.CommandResult {
 	for !pause() && c.Halted == nil {
-		p := c.passOf(e, a, pause)
-		files, next := c.pageOf(a, p)
+		p := c.passOf(e, a, deleted, pause)
+		files, next := c.pageOf(a, p, deleted)
 		for _, f := range files {
 			if release.IsMarker(p.Dir+f.Path) && a.Pass != messages.ActivationRow_CLEAR {
 				continue
@@ -191,6 +210,9 @@ func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *
 }
 
 func (c *State) removeActivation(a *activation) {
+	if a.Request.Commit {
+		table.CommitDeletions.Delete(c, rowName(a.Request.Tenant, a.Request.Directory))
+	}
 	if tenant, dir := a.Request.Tenant, a.Request.Directory; table.Activations.Delete(c, rowName(tenant, dir)) {
 		c.ReopenStaging(tenant, a.Request.From) // unless it has ended
 		c.Planner.Schedule(DirKey(tenant, dir)) // keep_releases has waited

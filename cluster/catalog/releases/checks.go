@@ -7,7 +7,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/catalog/core"
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -22,13 +21,15 @@ func (c *State) checkFile(
 	a *activation, f *messages.ListedFile, want model.Tier, pause func() bool,
 ) *messages.CommandResult {
 	m, path := a.Request, cmp.Or(a.Request.From, a.Request.Directory)+f.Path
-	publishes := m.Action == messages.ChangeRelease_PUBLISH
+	publishes, inherited := m.Action == messages.ChangeRelease_PUBLISH, c.inherited(a, f)
 	switch {
 	case !publishes:
 	case f.Row.Version > a.Began:
 		return sourceChanged(a)
 	case a.Release.Files == model.MaxReleaseFiles:
 		return tooLarge(sourceOf(a), model.MaxReleaseFiles)
+	case inherited: // it keeps its tier, and the client may lack the right to know its path
+		path = "a file that the commit keeps"
 	case len(storeOf(a))+len(f.Path) > model.MaxStoredPathBytes:
 		return refusal.New("long_path", "path", path)
 	case model.StagingOf(m.Directory+f.Path) != "":
@@ -47,7 +48,7 @@ func (c *State) checkFile(
 	if a.Chunk > 0 {
 		return nil
 	}
-	if p := c.planFile(a, f); c.Linker.PlanPath(a, &p) {
+	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {
 		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))
 	}
 	if a.Arrived != nil {
@@ -58,7 +59,7 @@ func (c *State) checkFile(
 		a.Uncopied += versionHash(f)
 		AddNeeded(a, quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1})
 	}
-	if m.From != "" {
+	if m.From != "" && !inherited {
 		a.NeededFiles += c.RowsToRemove(m.Tenant, path, f.Row)
 	}
 	return nil
@@ -115,6 +116,9 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 	if m.Action != messages.ChangeRelease_PUBLISH {
 		return nil
 	}
+	if a.Release.Files == 0 && m.Commit {
+		return refusal.New(model.ReasonEmptyRelease, "directory", m.Directory)
+	}
 	if a.Release.Files == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", sourceOf(a))
 	}
@@ -138,10 +142,9 @@ func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.Comman
 
 // countFile accounts for a plain file that will be deleted.
 func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
-	if m := a.Request; !c.Exists(namespace.FileKey(m.Tenant, sourceOf(a)+f.Path)) &&
-		c.Linker.PlanPath(a, &PlannedFile{Path: f.Path, Plain: f.Row}) {
+	if m := a.Request; !c.inSource(a, f.Path) && c.Linker.PlanPath(a, &PlannedFile{Path: f.Path, Plain: f.Row}) {
 		rows := c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
-		if a.Kind == messages.ActivationRow_RECEIVED && c.mayPause(e, a) {
+		if (a.Kind == messages.ActivationRow_RECEIVED || m.Commit) && c.mayPause(e, a) {
 			rows = max(rows, 0) // they are freed after the new ones were added
 		}
 		a.NeededFiles += rows
@@ -158,7 +161,7 @@ func (c *State) endCount(e core.Entry, a *activation) *messages.CommandResult {
 		return refused
 	}
 	if a.Request.Action != messages.ChangeRelease_PUBLISH {
-		return c.commit(e, a)
+		return c.endChecks(e, a)
 	}
 	a.Pass = messages.ActivationRow_COPY
 	return nil
@@ -202,7 +205,7 @@ func (c *State) compareFile(a *activation, f *messages.ListedFile, pause func() 
 // endCompare accepts a repeat whose source has all files of the release, or was consumed by it.
 func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult {
 	m, found := a.Request, a.Release
-	known := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	known := c.NamedRelease(m.Tenant, m.Directory, m.Name)
 	consumed := found.Files == 0 && m.From != "" && known.Staged == found.Staged
 	if !consumed && found.Files != known.Files {
 		return refusal.New(model.ReasonReleaseExists, "release", m.Name)

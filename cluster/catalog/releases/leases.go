@@ -11,11 +11,12 @@ import (
 
 // changeLease takes, renews or ends a lease. Leases are in the id row of their release, so they add no rows.
 func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
-	r, ending := c.FindRelease(m.Tenant, m.Directory, m.Name), m.Action == messages.ChangeRelease_END_LEASE
+	r, refused := c.lookUp(m.Tenant, m.Directory, m.Name)
+	ending := m.Action == messages.ChangeRelease_END_LEASE
 	if r == nil && ending {
 		return &messages.CommandResult{}
 	} else if r == nil {
-		return noRelease(m.Directory, m.Name)
+		return refused
 	}
 	row, res := c.IDRow(m.Tenant, r.Directory, r.Id), &messages.CommandResult{}
 	id := cmp.Or(m.Lease, e.UniqueID())

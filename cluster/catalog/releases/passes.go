@@ -17,7 +17,8 @@ import (
 
 // This file has the order of the passes, and their changes. checks.go has the passes that only read.
 //
-//	publish           CHECK  COUNT  COPY  CLEAR  WRITE  PRUNE
+//	publish, commit   CHECK  COUNT  COPY  CLEAR  WRITE  PRUNE
+//	publish inactive  CHECK         COPY  CLEAR
 //	publish in place  CHECK         COPY
 //	activate          CHECK  COUNT               WRITE  PRUNE
 //	repeat            COMPARE             CLEAR
@@ -25,7 +26,7 @@ import (
 //	found by a walk                              WRITE  PRUNE
 //
 // A link adds SURVEY, RESCUE and FORGET. In a publish in place, it also uses COUNT to search for evicted files, and
-// WRITE and PRUNE to stamp the files.
+// WRITE and PRUNE to stamp the files. An inactive release needs WRITE for the same reason.
 //
 // Only a staging area is sealed. If CHECK and COPY find the same versions, the source had exactly these files between
 // the two. Otherwise the activation fails. From CLEAR on it cannot fail.
@@ -38,10 +39,12 @@ type Pass struct {
 	Visit func(*messages.ListedFile) *messages.CommandResult
 }
 
-func (c *State) pageOf(a *activation, p Pass) (files []*messages.ListedFile, next string) {
+func (c *State) pageOf(a *activation, p Pass, deleted release.Deletions) (files []*messages.ListedFile, next string) {
 	switch {
 	case p.Dir == "":
 		return nil, ""
+	case a.Base != "" && (a.Pass == messages.ActivationRow_CHECK || a.Pass == messages.ActivationRow_COPY):
+		return c.commitPage(a, deleted)
 	case p.Keys == "":
 		return c.Page(a.Request.Tenant, p.Dir, a.Cursor)
 	}
@@ -63,16 +66,16 @@ func skipsPass(a *activation) bool {
 	recordOnly := a.Kind == messages.ActivationRow_RECEIVED && a.Stamp == nil
 	switch a.Pass {
 	case messages.ActivationRow_COUNT:
-		return recordOnly || InPlace(a) && a.Kind != messages.ActivationRow_LINKED
+		return recordOnly || a.Request.Inactive || InPlace(a) && a.Kind != messages.ActivationRow_LINKED
 	case messages.ActivationRow_WRITE:
-		return recordOnly
+		return recordOnly || a.Request.Inactive && a.Kind == messages.ActivationRow_UNLINKED
 	case messages.ActivationRow_PRUNE:
-		return a.Kind != messages.ActivationRow_UNLINKED && a.Stamp == nil
+		return a.Request.Inactive || a.Kind != messages.ActivationRow_UNLINKED && a.Stamp == nil
 	}
 	return false
 }
 
-func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
+func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, pause func() bool) Pass {
 	over := func(dir string, visit func(core.Entry, *activation, *messages.ListedFile)) Pass {
 		return Pass{Dir: dir, Visit: func(f *messages.ListedFile) *messages.CommandResult {
 			visit(e, a, f)
@@ -86,6 +89,9 @@ func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
 	case messages.ActivationRow_CHECK:
 		tiers := tier.NewTable(c.ClusterRow.Tiers)
 		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
+			if refused := c.checkFolders(a, f, deleted); refused != nil {
+				return refused
+			}
 			return c.checkFile(a, f, tiers.For(a.Request.Directory+f.Path), pause)
 		}}
 	case messages.ActivationRow_COMPARE:
@@ -94,7 +100,13 @@ func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
 		}}
 	case messages.ActivationRow_COUNT:
 		if !InPlace(a) {
-			return over(a.Request.Directory, c.countFile)
+			return Pass{Dir: a.Request.Directory, Visit: func(f *messages.ListedFile) *messages.CommandResult {
+				if a.Request.Commit && !deleted.Cover(f.Path) {
+					return c.checkPublished(a, f)
+				}
+				c.countFile(e, a, f)
+				return nil
+			}}
 		}
 	case messages.ActivationRow_COPY:
 		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
@@ -112,39 +124,47 @@ func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
 
 // begin prepares a new activation, whose release is the stored one of its name, or nil. It returns a result if no pass
 // is needed.
-func (c *State) begin(e core.Entry, a *activation) *messages.CommandResult {
+func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m, known := a.Request, a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
 		switch {
-		case known == nil || known.Deleted:
+		case known.Deleted:
 			return noRelease(m.Directory, m.Name)
 		case known.Current:
 			return nil
 		}
 		return c.checkCurrent(m)
 	}
-	a.Release = &messages.Release{Directory: m.Directory, Name: m.Name, Keep: m.Keep}
+	a.Release = &messages.Release{
+		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author,
+	}
 	if m.From != "" {
 		a.Release.Staged = release.Hash(m.From)
 	}
 	// A link may have stored files under an id that its peer has guessed.
 	for a.Release.Id == "" || c.Has(namespace.FileKey(m.Tenant, storeOf(a))) {
-		a.Release.Id = release.Hash(a.Release.Id, m.Directory, m.Name, c.ClusterRow.ClusterId,
+		hash := release.Hash(a.Release.Id, m.Directory, m.Name, c.ClusterRow.ClusterId,
 			fmt.Sprint(c.ClusterRow.Generation, e.Index, e.Cmd.ProposedUnixMs))
+		a.Release.Id = release.NewID(hash, c.ClusterRow.ClusterId, m.Tenant)
 	}
 	ended := c.CheckStaging(m.Tenant, sourceOf(a))
 	if known != nil {
 		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Id
-		if ended != nil {
+		if ended != nil || m.Commit { // only the staging area identifies a commit
 			return c.endCompare(e, a)
 		}
 		return nil
 	}
-	if outer := c.releaseAbove(m.Tenant, m.Directory, m.Name); outer != nil {
-		return refusal.New("name_taken_above", "release", m.Name, "outer", outer.Directory)
+	never := func(*messages.Release) bool { return false }
+	if refused := c.checkUnused(m.Tenant, m.Directory, m.Name, never); refused != nil {
+		return refused
 	}
 	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
-		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases))
+		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases),
+			"directory", m.Directory)
+	}
+	if ended == nil && m.Commit {
+		return c.beginCommit(a, deleted)
 	}
 	return ended
 }
@@ -163,11 +183,11 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 		if area := model.StagingOf(m.From); a.Uncopied != 0 || area != "" && c.Staging(m.Tenant, area) == nil {
 			return sourceChanged(a)
 		}
-		return c.commit(e, a)
+		return c.endChecks(e, a)
 	case messages.ActivationRow_CLEAR:
 		c.EndStaging(e, m.Tenant, m.From)
 		if a.Repeats != "" {
-			return &messages.CommandResult{Version: e.Index, Release: c.FindRelease(m.Tenant, m.Directory, m.Name)}
+			return &messages.CommandResult{Version: e.Index, Release: c.NamedRelease(m.Tenant, m.Directory, m.Name)}
 		}
 		a.Pass = messages.ActivationRow_WRITE
 	case messages.ActivationRow_FORGET:
@@ -178,8 +198,8 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 	return nil
 }
 
-// commit ends the passes that can fail.
-func (c *State) commit(e core.Entry, a *activation) *messages.CommandResult {
+// endChecks ends the passes that can fail.
+func (c *State) endChecks(e core.Entry, a *activation) *messages.CommandResult {
 	if refused := c.Linker.CommitActivation(e, a); refused != nil {
 		return refused
 	}
@@ -205,6 +225,9 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	}
 	a.Uncopied -= versionHash(f)
 	m, dir, row := a.Request, sourceOf(a), f.Row
+	if c.inherited(a, f) {
+		dir = baseOf(a)
+	}
 	if m.From == "" {
 		row.AgesFromMs = c.Clock.RunningMs
 	} else if plain := c.fileIn(a, m.Directory, f); SameFile(plain, row) {
@@ -268,11 +291,13 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		}
 		c.StoreRecord(e, tenant, r)
 	}
-	c.SetCurrent(e, tenant, r.Directory, r.Name)
+	if !a.Request.Inactive {
+		c.SetCurrent(e, tenant, r.Directory, r.Name)
+	}
 	c.NoteRemoval(e, tenant)
 	if a.Kind == messages.ActivationRow_LINKED {
 		c.Linker.FinishActivation(e, a)
 	}
-	r = c.FindRelease(tenant, r.Directory, r.Name)
+	r = c.NamedRelease(tenant, r.Directory, r.Name)
 	return &messages.CommandResult{Version: e.Index, Created: created, Release: r}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -27,65 +29,6 @@ func (c *State) Releases(tenant, dir string) (all []*messages.Release) {
 // CurrentName returns the name of a directory's current release, or "".
 func (c *State) CurrentName(tenant, dir string) string { return c.DirRow(tenant, dir).GetCurrent() }
 
-// FindRelease returns the release of a directory with a name or an id, or the current one, or nil. Only its id finds a
-// deleted release.
-func (c *State) FindRelease(tenant, dir, ref string) *messages.Release {
-	name, current := ref, c.CurrentName(tenant, dir)
-	if ref == model.LatestRelease {
-		name = current
-	} else if model.IsReleaseID(ref) {
-		row := c.IDRow(tenant, dir, ref)
-		if r := row.GetDeleted(); r != nil {
-			r.Directory, r.Deleted = dir, true
-			return r
-		}
-		name = row.GetName()
-	}
-	r := c.RecordRow(tenant, release.NamePath(dir, name)).GetRelease()
-	if r != nil {
-		r.Directory, r.Current = dir, name == current
-	}
-	return r
-}
-
-// resolveRelease returns the release that ref means for a path. Nested directories can have different publishers, so it
-// rejects a name that two of them have, unless the path is exactly the inner directory.
-func (c *State) resolveRelease(tenant, path, ref string) (*messages.Release, *messages.CommandResult) {
-	r := c.deepestRelease(tenant, path, ref)
-	if r == nil {
-		return nil, noRelease(path, ref)
-	}
-	if ref == r.Name && path != r.Directory {
-		if outer := c.releaseAbove(tenant, r.Directory, ref); outer != nil {
-			return nil, refusal.New("ambiguous_release", "release", ref, "inner", r.Directory, "outer", outer.Directory)
-		}
-	}
-	return r, nil
-}
-
-// releaseAbove returns a release with this name of a directory that contains dir, or nil.
-func (c *State) releaseAbove(tenant, dir, name string) *messages.Release {
-	return c.deepestRelease(tenant, strings.TrimSuffix(dir, "/"), name)
-}
-
-// deepestRelease returns the release of the deepest directory of a path that has it, or nil. A directory that has
-// releases but no current one ends the search for the latest.
-func (c *State) deepestRelease(tenant, path, ref string) *messages.Release {
-	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
-		dir := path[:end+1]
-		if model.CheckReleaseDirectory(dir) != nil {
-			continue
-		}
-		if r := c.FindRelease(tenant, dir, ref); r != nil {
-			return r
-		}
-		if ref == model.LatestRelease && c.Exists(DirKey(tenant, dir)) {
-			break
-		}
-	}
-	return nil
-}
-
 func noRelease(path, ref string) *messages.CommandResult {
 	return refusal.New(model.ReasonNoRelease, "path", path, "release", ref)
 }
@@ -101,25 +44,43 @@ func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
 	case messages.List_RELEASE_ROWS:
 		return c.rowPage(m)
 	case messages.List_RELEASES:
-		reply.Releases = c.Releases(m.Tenant, m.Prefix)
-		for _, r := range reply.Releases {
-			r.Directory = "" // or the reply could exceed the size of a message
-		}
-		return reply
+		return c.recordPage(m)
 	}
 	var r *messages.Release
-	refused := noRelease(m.ReleaseDirectory, m.Release)
+	var refused *messages.CommandResult
 	if m.ReleaseDirectory == "" {
 		r, refused = c.resolveRelease(m.Tenant, m.Prefix, m.Release)
 	} else {
-		r = c.FindRelease(m.Tenant, m.ReleaseDirectory, m.Release)
+		r, refused = c.lookUp(m.Tenant, m.ReleaseDirectory, m.Release)
 	}
 	if r == nil {
 		reply.Error = messages.FromError(refused.Err("find release"))
 		return reply
 	}
+	c.hideLostTags(m.Tenant, r.Directory, r)
 	if reply.Releases = []*messages.Release{r}; m.Of == messages.List_RELEASE_FILES {
 		c.listRelease(m, r, reply)
+	}
+	return reply
+}
+
+// recordPageBytes fit into one message. They hold all releases of a directory, unless most have long messages or tags.
+const recordPageBytes = 768 << 10
+
+// recordPage returns the releases of a directory in the order of their names. They lack the directory, to save space.
+func (c *State) recordPage(m *messages.List) *messages.ListReply {
+	reply, size := &messages.ListReply{}, 0
+	prefix, current := rowName(m.Tenant, release.NamePath(m.Prefix, "")), c.CurrentName(m.Tenant, m.Prefix)
+	table.Releases.Scan(c, prefix, prefix+m.After+"\x00", func(_ string, row *messages.ReleaseRow) bool {
+		reply.Releases = append(reply.Releases, row.Release)
+		if size += proto.Size(row.Release); size > recordPageBytes {
+			reply.Next = row.Release.Name
+		}
+		return reply.Next == ""
+	})
+	for _, r := range reply.Releases {
+		r.Current = r.Name == current
+		c.hideLostTags(m.Tenant, m.Prefix, r)
 	}
 	return reply
 }

@@ -22,8 +22,16 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		return c.discardStaging(e, m.Tenant, m.From, m.ExpectFiles != nil)
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
 		return c.changeLease(e, m)
+	case messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG:
+		return c.changeTag(e, m)
 	}
 	r := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	if m.Action == messages.ChangeRelease_SET_KEEP {
+		var refused *messages.CommandResult
+		if r, refused = c.lookUp(m.Tenant, m.Directory, m.Name); refused != nil {
+			return refused
+		}
+	}
 	if r == nil || r.Deleted {
 		return noRelease(m.Directory, m.Name)
 	}
@@ -44,7 +52,10 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 // checkCurrent checks the condition if_current.
 func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult {
 	current := c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)
-	if m.IfCurrent == nil || *m.IfCurrent == current.GetName() || *m.IfCurrent == current.GetId() {
+	if m.IfCurrent == nil || *m.IfCurrent == "" && current == nil {
+		return nil
+	}
+	if r, _ := c.lookUp(m.Tenant, m.Directory, *m.IfCurrent); r.GetCurrent() && *m.IfCurrent != model.LatestRelease {
 		return nil
 	}
 	return refusal.New(model.ReasonIfCurrent, "current", current.GetName())
@@ -53,8 +64,10 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 // StoreRecord stores the record and the id row of a release whose files are stored.
 func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
 	address := release.NamePath(r.Directory, r.Name)
+	old := c.RecordRow(tenant, address)
+	c.indexTags(tenant, r, old.GetRelease().GetTags())
 	c.putCounted(tenant, RecordKey(tenant, address), &messages.ReleaseRow{
-		Release: release.Record(r), Version: e.Index, LinkStamp: c.RecordRow(tenant, address).GetLinkStamp(),
+		Release: release.Record(r), Version: e.Index, LinkStamp: old.GetLinkStamp(),
 	})
 	c.putCounted(tenant, IDKey(tenant, r.Directory, r.Id),
 		&messages.ReleaseIDRow{Name: r.Name, Leases: c.IDRow(tenant, r.Directory, r.Id).GetLeases()})
@@ -75,7 +88,7 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 	}
 }
 
-// DeleteRelease removes the name of a release, and its files unless a lease holds them.
+// DeleteRelease removes the name and the tags of a release, and its files unless a lease holds them.
 func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) {
 	current := c.CurrentName(tenant, r.Directory)
 	if current == r.Name {
@@ -83,7 +96,9 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 	}
 	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
 	c.SetCurrent(e, tenant, r.Directory, current)
-	r.Current, r.Deleted = false, true
+	tags := r.Tags
+	r.Current, r.Deleted, r.Tags = false, true, nil
+	c.indexTags(tenant, r, tags)
 	row := c.IDRow(tenant, r.Directory, r.Id)
 	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs
 	c.SetRow(IDKey(tenant, r.Directory, r.Id), row)

@@ -39,6 +39,8 @@ var (
 	ReleaseDirs     = declare[messages.ReleaseDirectoryRow]("N/", large)
 	Activations     = declare[messages.ActivationRow]("Q/", small)
 	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
+	ReleaseTags     = declare[messages.ReleaseTagRow]("K/", large)
+	CommitDeletions = declare[messages.CommitDeletionsRow]("W/", large)
 
 	Access       = declare[messages.AccessRow]("A/", large)
 	AccessTotals = declare[messages.AccessTotals]("H/", large)

@@ -78,8 +78,8 @@ var prepare = map[string]func(*contract) []string{
 	},
 	"publishRelease": (*contract).release, "listReleases": (*contract).release, "deleteRelease": (*contract).release,
 	"activateRelease": (*contract).release, "keepRelease": (*contract).release, "diffReleases": (*contract).release,
-	"leaseRelease": (*contract).release,
-	"listBackups":  (*contract).backup, "releaseBackup": (*contract).backup,
+	"leaseRelease": (*contract).release, "tagRelease": (*contract).release, "untagRelease": (*contract).release,
+	"listBackups": (*contract).backup, "releaseBackup": (*contract).backup,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
 	"endMaintenance": func(w *contract) []string {
@@ -310,6 +310,7 @@ func (w *contract) release() []string {
 		w.must("PUT", weights, "hello")
 	}
 	w.must("POST", "/releases", `{"directory":"/models/llm","name":"step-900"}`)
+	w.must("POST", "/releases/tags", `{"directory":"/models/llm","name":"step-900","tag":"best"}`)
 	w.must("POST", "/releases/activate", `{"directory":"/models/llm","name":"step-900"}`)
 	return nil
 }

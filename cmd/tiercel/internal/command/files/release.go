@@ -26,7 +26,7 @@ read a release with --release. 'tiercel lifecycle set --keep-releases' deletes o
   tiercel release ls /models/llm
   tiercel release activate /models/llm step-800`,
 	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(),
-		cli.Writes(removeReleaseCommand()))
+		tagCommand(), untagCommand(), cli.Writes(removeReleaseCommand()))
 }
 
 func publishCommand() *cli.Command {
@@ -38,7 +38,7 @@ func publishCommand() *cli.Command {
 		Long: `Publishes the present content of the directory PATH as the release NAME. With --from, the files
 of that staging directory replace the content of PATH, and no bytes are copied.
 
-A name has letters, digits, ".", "_" and "-". Repeating the command changes nothing.`,
+A name has letters, digits and the characters "._-=+,". Repeating the command changes nothing.`,
 		Example: `  tiercel release publish /models/llm v1
   tiercel release publish /models/llm step-900 --from /models/incoming --expect-files 9`,
 	}, func(c *cli.Call) error {
@@ -51,12 +51,17 @@ A name has letters, digits, ".", "_" and "-". Repeating the command changes noth
 			request.ExpectFiles = &files
 		}
 		release, err := c.Conn.Publish(c.Context(), request)
+		if request.Inactive && !release.Current {
+			return c.Result(release, err, "published %s, which is not current\n", releaseText(release))
+		}
 		return c.Result(release, err, "%s\n", publishedText(release))
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&request.From, "from", "", "staging `PATH` on the server whose files become the release")
 	flags.Int64Var(&files, "expect-files", 0, "fail unless the release has exactly `N` files")
 	flags.BoolVar(&request.Keep, "keep", false, "exempt the release from lifecycle rules")
+	flags.StringVarP(&request.Message, "message", "m", "", "`TEXT` that describes the release")
+	flags.BoolVar(&request.Inactive, "inactive", false, "keep the current release and the plain files")
 	addIfCurrent(cmd)
 	cli.CompletePathFlag(cmd, "from")
 	return cmd
@@ -102,7 +107,8 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 		if err != nil || c.JSON || len(list.Releases) == 0 {
 			return c.Result(list, err, "%s has no releases; see 'tiercel release --help'.\n", c.Args[0])
 		}
-		for row, r := range cli.Table(c, "NAME\tCREATED (UTC)\tFILES\tSIZE\tSTATE", list.Releases) {
+		const header = "NAME\tCREATED (UTC)\tFILES\tSIZE\tSTATE\tTAGS\tAUTHOR\tMESSAGE"
+		for row, r := range cli.Table(c, header, list.Releases) {
 			var state []string
 			if r.Current {
 				state = append(state, "current")
@@ -110,8 +116,10 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 			if r.Keep {
 				state = append(state, "keep")
 			}
+			title, _, _ := strings.Cut(r.Message, "\n")
 			row(r.Name, r.CreatedAt.Time().UTC().Format(time.DateTime), r.Files, cli.Bytes(r.SizeBytes),
-				cmp.Or(strings.Join(state, ", "), "-"))
+				cmp.Or(strings.Join(state, ", "), "-"), cmp.Or(strings.Join(r.Tags, " "), "-"), cmp.Or(r.Author, "-"),
+				fmt.Sprintf("%.72s", cmp.Or(strings.Join(strings.Fields(title), " "), "-")))
 		}
 		return nil
 	})
@@ -176,6 +184,35 @@ it. 'tiercel release rm' still does.`,
 	return cmd
 }
 
+func tagCommand() *cli.Command {
+	var move bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "tag PATH RELEASE TAG",
+		Short: "Give a release a further name",
+		Long: `Adds a tag to a release of the directory PATH. Readers can use the tag like its name, and
+--keep-releases of a lifecycle rule does not delete a tagged release.`,
+		Example: "  tiercel release tag /models/llm latest v1.0\n  tiercel release tag /models/llm v2 best --move",
+	}, func(c *cli.Call) error {
+		release, err := c.Conn.TagRelease(c.Context(),
+			api.TagRequest{Directory: c.Args[0], Name: c.Args[1], Tag: c.Args[2], Move: move})
+		return c.Result(release, err, "tagged %s as %s\n", releaseText(release), c.Args[2])
+	})
+	cmd.Flags().BoolVar(&move, "move", false, "take the tag from the release that has it")
+	return cmd
+}
+
+func untagCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:     "untag PATH TAG",
+		Short:   "Remove a tag",
+		Long:    "Removes a tag from a release of the directory PATH. A lifecycle rule may then delete the release.",
+		Example: "  tiercel release untag /models/llm best",
+	}, func(c *cli.Call) error {
+		err := c.Conn.UntagRelease(c.Context(), c.Args[0], c.Args[1])
+		return c.Result(map[string]string{"tag": c.Args[1]}, err, "removed the tag %s\n", c.Args[1])
+	})
+}
+
 func removeReleaseCommand() *cli.Command {
 	return cli.Tenant(&cli.Command{
 		Use:   "rm PATH RELEASE",
@@ -193,7 +230,7 @@ or an id.`,
 			if r.Name != c.Args[1] && r.ID != c.Args[1] {
 				continue
 			}
-			err := c.Conn.DeleteRelease(c.Context(), r.Directory, r.Name)
+			err := c.Conn.DeleteRelease(c.Context(), r.Directory, r.ID)
 			if err == nil && r.Current && len(list.Releases) > 1 && !c.JSON && !c.Quiet {
 				defer c.Notef("no release is current now; 'tiercel release activate %s NAME' chooses one", r.Directory)
 			}

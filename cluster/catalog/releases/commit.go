@@ -1,0 +1,110 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// A commit is a publish whose source is a staging area on top of a base: the release that is current when it begins
+// (decision 77). Until it ends, no other release of the directory can become current or be deleted.
+
+func baseOf(a *activation) string { return release.FilesDir(a.Request.Directory, a.Base) }
+
+// beginCommit chooses the base of a commit, and stores its deletions. The activation must start if it returns nil.
+func (c *State) beginCommit(a *activation, deleted release.Deletions) *messages.CommandResult {
+	m := a.Request
+	if refused := cmp.Or(c.checkCanStart(a), c.checkCurrent(m)); refused != nil {
+		return refused
+	}
+	own := DirKey(m.Tenant, m.Directory)
+	if next, _ := c.Seek(own + "\x00"); strings.HasPrefix(next, own) {
+		return refusal.New(model.ReasonNestedReleases, "directory", m.Directory)
+	}
+	a.Base = c.FindRelease(m.Tenant, m.Directory, model.LatestRelease).GetId()
+	for _, path := range deleted {
+		exists := c.Exists
+		if strings.HasSuffix(path, "/") {
+			exists = c.Has
+		}
+		if !exists(namespace.FileKey(m.Tenant, baseOf(a)+path)) {
+			return refusal.New(model.ReasonNoEntry, "path", path)
+		}
+		if c.Work().Bytes > 2*table.BudgetBytes {
+			return refusal.New("too_many_deletions")
+		}
+	}
+	if len(deleted) > 0 {
+		table.CommitDeletions.Put(c, rowName(m.Tenant, m.Directory), &messages.CommitDeletionsRow{Paths: deleted})
+	}
+	return nil
+}
+
+// deletionsOf returns the deletions of a commit whose passes still need them.
+func (c *State) deletionsOf(a *activation) release.Deletions {
+	if !a.Request.Commit || Committed(a) {
+		return nil
+	}
+	return table.CommitDeletions.Get(c, rowName(a.Request.Tenant, a.Request.Directory)).GetPaths()
+}
+
+// commitPage is Page for the files that the release of a commit will have.
+func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*messages.ListedFile, next string) {
+	files, next = c.Page(a.Request.Tenant, a.Request.From, a.Cursor)
+	base, baseNext := c.Page(a.Request.Tenant, baseOf(a), a.Cursor)
+	if next == "" || baseNext != "" && baseNext < next {
+		next = baseNext
+	}
+	base = slices.DeleteFunc(base, func(f *messages.ListedFile) bool { return deleted.Cover(f.Path) })
+	files = slices.DeleteFunc(append(files, base...), func(f *messages.ListedFile) bool {
+		return next != "" && f.Path >= next
+	})
+	slices.SortStableFunc(files, func(x, y *messages.ListedFile) int { return strings.Compare(x.Path, y.Path) })
+	return slices.CompactFunc(files, func(x, y *messages.ListedFile) bool { return x.Path == y.Path }), next
+}
+
+func (c *State) inSource(a *activation, path string) bool {
+	return c.Exists(namespace.FileKey(a.Request.Tenant, sourceOf(a)+path))
+}
+
+// inherited reports whether a file of the new release comes from the base of a commit.
+func (c *State) inherited(a *activation, f *messages.ListedFile) bool {
+	return a.Base != "" && !c.inSource(a, f.Path)
+}
+
+// checkFolders rejects a file of a commit if one of its folders is a file, too. It accepts conflicts within the base.
+func (c *State) checkFolders(a *activation, f *messages.ListedFile, deleted release.Deletions) *messages.CommandResult {
+	if !a.Request.Commit {
+		return nil
+	}
+	for end := strings.LastIndexByte(f.Path, '/'); end > 0; end = strings.LastIndexByte(f.Path[:end], '/') {
+		folder := f.Path[:end]
+		inBase := c.Exists(namespace.FileKey(a.Request.Tenant, baseOf(a)+folder)) && !deleted.Cover(folder)
+		if c.inSource(a, folder) || inBase && !c.inherited(a, f) {
+			return refusal.New(model.ReasonPathConflict, "path", folder)
+		}
+	}
+	return nil
+}
+
+// checkPublished rejects a plain file that a commit would delete or revert although it does not name it. The refusal
+// omits the path, because the client may lack the right to list the directory.
+func (c *State) checkPublished(a *activation, f *messages.ListedFile) *messages.CommandResult {
+	if c.inSource(a, f.Path) || f.Row.VersionID() > a.Began {
+		return nil
+	}
+	base := c.fileIn(a, baseOf(a), f)
+	// A change of tier stores the content again, so only its checksum can be compared.
+	if !messages.Differ(base, f.Row) && (sameRecords(base, f.Row) || messages.EqualContent(base, f.Row) ||
+		base.Tier != f.Row.Tier) {
+		return nil
+	}
+	return refusal.New(model.ReasonUnpublishedFiles, "directory", a.Request.Directory)
+}
