@@ -35,6 +35,8 @@ func (s *credentialStore) Refresh(context.Context) (*access.Table, error) {
 	return s.Table(time.Time{})
 }
 
+func (s *credentialStore) TableSince(at time.Time) (*access.Table, error) { return s.Table(at) }
+
 func (*credentialStore) Open(string, []byte) ([]byte, error) { return nil, assert.AnError }
 
 func (*credentialStore) Seal(context.Context, string, []byte) ([]byte, error) {

@@ -94,6 +94,7 @@ const (
 	byBucketPolicy
 	bySessionPolicy
 	byACL
+	byPrivateStaging
 )
 
 // Decide allows a request if its principal reaches the tenant, no bucket policy denies it, the policy of its session
@@ -101,6 +102,9 @@ const (
 func Decide(r *Request) Decision {
 	if !r.reachesTenant() {
 		return Decision{Explicit: true, cause: byTenant}
+	}
+	if model.InPrivateStaging(r.Path) && r.Like != &Stage.Like {
+		return Decision{Explicit: true, cause: byPrivateStaging}
 	}
 	effect, bucket, action := r.bucketEffect()
 	switch {
@@ -132,6 +136,8 @@ func (d Decision) Reason(r *Request) string {
 	switch {
 	case d.cause == byBucketPolicy && d.Allowed:
 		return "the policy of the bucket allows it"
+	case d.cause == byPrivateStaging:
+		return "this staging area has the uploads of an unfinished push, and can only be discarded"
 	case d.cause == byACL:
 		return "the ACL public-read allows it"
 	case r.Who == nil:

@@ -19,6 +19,7 @@ type Tokens interface {
 type Access interface {
 	File() *access.Table
 	Table(now time.Time) (*access.Table, error)
+	TableSince(moment time.Time) (*access.Table, error)
 	Refresh(ctx context.Context) (*access.Table, error)
 	Change(ctx context.Context, change *messages.ChangeAccess) error
 	Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error)

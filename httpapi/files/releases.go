@@ -96,7 +96,8 @@ func authorizePublish(c *request.Call, dir, from string) error {
 	if from == "" {
 		return c.Authorize(access.Publish, access.Tree, dir)
 	}
-	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil || model.Destination(from) == dir {
+	own := model.Destination(from) == dir && !model.InPrivateStaging(from)
+	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil || own {
 		return err
 	}
 	return c.Authorize(access.MoveFrom, access.Tree, from)

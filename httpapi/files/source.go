@@ -188,3 +188,14 @@ func (f *Source) readAll(ctx context.Context, dst []byte) ([]byte, error) {
 	}
 	return dst, nil
 }
+
+// CopyTo writes the whole content to w, through a buffer of up to AlignBytes.
+func (f *Source) CopyTo(ctx context.Context, w io.Writer) (err error) {
+	var buf []byte
+	for at, size := int64(0), int64(f.Row.SizeBytes); at < size && err == nil; at += int64(len(buf)) {
+		if buf, err = f.Read(ctx, at, size, AlignBytes, buf[:0]); err == nil {
+			_, err = w.Write(buf)
+		}
+	}
+	return err
+}

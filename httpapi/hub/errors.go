@@ -16,6 +16,9 @@ const (
 	entryNotFound    = "EntryNotFound"
 )
 
+// detailURL is the detail of an error with the URL of a repository that exists already.
+const detailURL = "repository_url"
+
 // notFound sets X-Error-Code, and returns the error.
 func notFound(c *request.Call, code, format string, args ...any) *model.Error {
 	c.HTTP.Response.Header.Set("X-Error-Code", code)
@@ -30,7 +33,11 @@ func AppendError(c *request.Call, dst []byte, e *model.Error) []byte {
 	}
 	message = headerText(message)
 	c.HTTP.Response.Header.Set("X-Error-Message", message)
-	return append(render.AppendJSONString(append(dst, `{"error":`...), message), "}\n"...)
+	dst = render.AppendJSONString(append(dst, `{"error":`...), message)
+	if url := e.Details[detailURL]; url != "" {
+		dst = render.AppendJSONString(append(dst, `,"url":`...), url)
+	}
+	return append(dst, "}\n"...)
 }
 
 // headerText escapes all but printable ASCII.

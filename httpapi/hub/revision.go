@@ -17,6 +17,7 @@ type call struct {
 	target
 	hub      *Hub
 	releases releases.Service
+	memory   *request.Share // held until the handler returns
 }
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.

@@ -8,6 +8,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/credit"
 )
 
 // Class says what a request needs before its handler runs, and how it is audited.
@@ -52,6 +53,26 @@ func init() {
 		{"GET", "commits", reads, call.read},
 		{"GET", "auth-check", reads, call.read},
 		{"POST", "paths-info", reads, call.read},
+
+		{"GET", "/api/whoami-v2", identifies, call.whoami},
+		{"POST", "/api/validate-yaml", identifies, call.validateCard},
+		{"POST", "/api/repos/create", changes, call.createRepo},
+		{"DELETE", "/api/repos/delete", changes, call.deleteRepo},
+		{"POST", "preupload", uploads, call.preupload},
+		{"POST", batchResource, uploads, call.lfsBatch},
+		{"PUT", lfsResource, transfers, call.putPart},
+		{"POST", lfsResource, transfers, call.completeObject},
+		{"POST", "commit", changes, call.commit},
+		{"POST", "tag", changes, call.createTag},
+		{"DELETE", "tag", changes, call.deleteTag},
+		{"POST", "branch", uploads, call.createBranch},
+
+		{"DELETE", "branch", rejected, unsupported("branches other than main", "use tags")},
+		{"GET", "discussions", rejected, unsupported("pull requests or discussions", "push to main")},
+		{"POST", "discussions", rejected, unsupported("pull requests or discussions", "push to main")},
+		{"PUT", "settings", rejected, unsupported("settings of repositories", "see 'tiercel access'")},
+		{"POST", "super-squash", rejected, unsupported("squashing", "delete commits with 'tiercel release rm'")},
+		{"POST", "/api/repos/move", rejected, unsupported("renaming of repositories", "push under the new name")},
 	}
 }
 
@@ -88,7 +109,9 @@ func (h *Hub) Serve(rc *request.Call) error {
 		return err
 	}
 	rc.HTTP.Response.Header.Set("Cache-Control", "no-store")
-	return r.serve(call{Call: rc, target: t, hub: h, releases: files.Releases(rc)})
+	memory := rc.Share(credit.Shared)
+	defer memory.Close()
+	return r.serve(call{Call: rc, memory: &memory, target: t, hub: h, releases: files.Releases(rc)})
 }
 
 // Expect rejects a request without a route before its body is sent.

@@ -14,6 +14,9 @@ const Prefix = "/hub"
 // mainRevision stands for the current release.
 const mainRevision = "main"
 
+// noOrganization makes "_/name" mean the repository "name". Clients need an organization in order to push.
+const noOrganization = "_"
+
 // target is what the path of a request names:
 //
 //	/hub[/datasets]/REPO/resolve/REVISION/PATH
@@ -24,6 +27,7 @@ const mainRevision = "main"
 type target struct {
 	kind     string // "models" or "datasets"
 	repo     string
+	padded   bool // the request has noOrganization before the repository
 	resource string
 	revision string
 	path     string // relative to the repository; empty for its root
@@ -56,6 +60,8 @@ func parseTarget(raw string) (t target, err error) {
 	switch {
 	case len(segments) > 2 && follows(segments[2]):
 		n = 2
+	case isAPI && len(segments) == 2 && segments[1] != "refs" && segments[1] != "auth-check":
+		n = 2 // such as acme/tag: other resources are followed by a revision
 	case len(segments) > 1 && follows(segments[1]):
 		n = 1
 	case isAPI != isBatch && (len(segments) == 1 || len(segments) == 2):
@@ -66,6 +72,7 @@ func parseTarget(raw string) (t target, err error) {
 	if t.repo, err = decode(segments[:n]); err != nil {
 		return t, err
 	}
+	t.repo, t.padded = strings.CutPrefix(t.repo, noOrganization+"/")
 	if len(segments) > n {
 		t.resource = segments[n]
 	}
@@ -91,12 +98,28 @@ func decode(segments []string) (string, error) {
 // directory returns the directory of the repository.
 func (t target) directory() string { return "/" + t.kind + "/" + t.repo + "/" }
 
-// filesURL and apiURL return the paths below which the files and the descriptions of the repository are served.
-func (t target) filesURL() string {
-	return escape(Prefix + strings.TrimPrefix(t.directory(), "/models") + "resolve/")
+// fullName returns the name of the repository with an organization.
+func (t target) fullName() string {
+	if strings.Contains(t.repo, "/") {
+		return t.repo
+	}
+	return noOrganization + "/" + t.repo
 }
 
-func (t target) apiURL() string { return escape(Prefix + "/api" + t.directory()) }
+// spelling returns the name of the repository as the request has it.
+func (t target) spelling() string {
+	if t.padded {
+		return t.fullName()
+	}
+	return t.repo
+}
+
+// filesURL and apiURL return the paths below which the files and the descriptions of the repository are served.
+func (t target) filesURL() string {
+	return escape(Prefix + strings.TrimPrefix("/"+t.kind, "/models") + "/" + t.spelling() + "/resolve/")
+}
+
+func (t target) apiURL() string { return escape(Prefix + "/api/" + t.kind + "/" + t.spelling() + "/") }
 
 // escape writes a path for a URL or a cookie.
 func escape(path string) string {

@@ -63,7 +63,7 @@ func (class Class) Credentials(c *request.Call) error {
 	}
 	text, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err == nil && c.Env.Config.Tokens != nil {
-		text, err = c.Env.Config.Access.Open(at.ticketPurpose(at.resource, at.revision), text)
+		text, err = openTicket(c, at.ticketPurpose(at.resource, at.revision), text)
 	}
 	if model.CodeOf(err) == model.CodeUnavailable {
 		return err
@@ -75,4 +75,15 @@ func (class Class) Credentials(c *request.Call) error {
 	}
 	c.Headers.Authorization, c.Headers.Tenant = []byte(t.Authorization), []byte(t.Tenant)
 	return nil
+}
+
+func openTicket(c *request.Call, purpose string, sealed []byte) ([]byte, error) {
+	rows := c.Env.Config.Access
+	if text, err := rows.Open(purpose, sealed); model.CodeOf(err) != model.CodeInvalidArgument {
+		return text, err
+	}
+	if _, err := rows.TableSince(c.Start); err != nil { // another node may have just created the key
+		return nil, err
+	}
+	return rows.Open(purpose, sealed)
 }

@@ -1,12 +1,21 @@
 package hub
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
 	"strings"
+	"time"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
 )
 
 // authorizeChange returns an error unless the caller may do all of ops with the whole repository, and clients may
@@ -42,4 +51,94 @@ func (c call) pending() pending.Objects {
 
 func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "push", format, args...)
+}
+
+// beginPush authorizes a step of a push, and returns the repository at its current release.
+func (c call) beginPush(revision string) (commit.Repo, error) {
+	repo := commit.Repo{Releases: c.releases, Pending: c.pending()}
+	if err := cmp.Or(c.authorizePush(), c.checkBranch(revision)); err != nil {
+		return repo, err
+	}
+	repo.Readable = c.May(access.CopyFrom, access.Tree, c.directory())
+	var err error
+	if repo.Current, err = c.getRelease(c.directory(), model.LatestRelease); isGone(err) {
+		return repo, c.explainMissing(model.LatestRelease)
+	}
+	return repo, err
+}
+
+// repoURL returns the URL of the repository in the only form that all versions of the client parse: with its kind and
+// an organization.
+func (c call) repoURL() string { return c.origin() + escape(Prefix+"/"+c.kind+"/"+c.fullName()) }
+
+func (c call) timeout() time.Duration { return c.Env.Config.RequestTimeout }
+
+func (c call) retry(step func(context.Context) error) error {
+	return commit.Retry(c.BaseContext(), c.timeout(), step)
+}
+
+// reserve takes memory until the handler returns. It waits briefly for it, for requests that clients do not repeat.
+func (c call) reserve(bytes int64) error {
+	if c.memory.Take(bytes) == nil {
+		return nil
+	}
+	return commit.Retry(c.BaseContext(), 10*time.Second, func(context.Context) error { return c.memory.Take(bytes) })
+}
+
+// openBody returns the body, which the caller must close.
+func (c call) openBody() (*request.Body, error) {
+	size, err := c.BodySize()
+	if err = cmp.Or(err, c.ReadPlainContent()); err != nil {
+		return nil, err
+	}
+	return c.OpenBody(size), nil
+}
+
+// Limits of a JSON body. Clients send lists of 256 files.
+const maxJSONBytes, maxListed = 2 << 20, 1000
+
+// readJSON decodes the body, and ignores unknown fields.
+func (c call) readJSON(into any) error {
+	body, err := c.openBody()
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	const stepBytes, copies = 32 << 10, 4
+	var text bytes.Buffer
+	for err == nil && text.Len() <= maxJSONBytes {
+		if err = c.reserve(copies * stepBytes); err == nil {
+			_, err = io.CopyN(&text, body, stepBytes)
+		}
+	}
+	if err != io.EOF {
+		return cmp.Or[error](body.Failure(), err,
+			model.Errorf(model.CodeTooLarge, "read body", "the body may have at most %d bytes", maxJSONBytes))
+	}
+	return decodeJSON(text.Bytes(), into)
+}
+
+// readAuditedJSON is readJSON for a small body that goes into the audit log.
+func (c call) readAuditedJSON(into any) error {
+	text, err := c.ReadJSON()
+	return cmp.Or(err, decodeJSON(text, into))
+}
+
+func decodeJSON(text []byte, into any) error {
+	if err := json.Unmarshal(text, into); err != nil {
+		return invalid("the JSON body is invalid: %s", parse.Clip(err.Error()))
+	}
+	return nil
+}
+
+// limited is a JSON array of up to maxListed items.
+type limited[T any] []T
+
+// UnmarshalJSON implements json.Unmarshaler. It allocates nothing for items beyond the limit.
+func (l *limited[T]) UnmarshalJSON(text []byte) error {
+	var first [maxListed + 1]json.RawMessage
+	if err := json.Unmarshal(text, &first); err != nil || first[maxListed] != nil {
+		return cmp.Or(err, fmt.Errorf("a list has more than %d items", maxListed))
+	}
+	return json.Unmarshal(text, (*[]T)(l))
 }

@@ -180,17 +180,14 @@ func (m *completion) hash(ctx context.Context, u *multipart.Upload, pieces multi
 	if err := held.Take(files.AlignBytes); err != nil {
 		return nil, err
 	}
-	sum, buf := sha256.New(), make([]byte, files.AlignBytes)
+	sum := sha256.New()
 	for _, p := range pieces {
 		src := &files.Source{Gateway: m.Env.Gateway, Tenant: m.tenant, Path: p.Path, Row: p.Row}
 		if u != nil {
 			src.Part = u.Ref(p.Path)
 		}
-		for at, size := int64(0), int64(p.Row.SizeBytes); at < size; at += int64(len(buf)) {
-			if buf, err = src.Read(ctx, at, size, files.AlignBytes, buf[:0]); err != nil {
-				return nil, err
-			}
-			sum.Write(buf)
+		if err := src.CopyTo(ctx, sum); err != nil {
+			return nil, err
 		}
 	}
 	return sum.Sum(nil), nil

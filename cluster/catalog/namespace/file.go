@@ -59,14 +59,16 @@ func (c *State) RowOfPut(e core.Entry, put *messages.PutFile) (*messages.FileRow
 	return row, nil
 }
 
-// putShared stores a copy that refers to the records of its source. A staged copy of a published file also shares
-// its charge.
+// putShared stores a copy that refers to the records of its source. A staged copy of a published file, or of a
+// file in a private staging area, also shares its charge.
 func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.FileRow) *messages.CommandResult {
 	file := put.File
 	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
-	charge, saved := uint64(0), quota.Usage{}
-	if SpaceOf(file.Path) == stagedBegin && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
-		charge, saved.Bytes = source.SharedCharge, quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes)
+	sharesCharge := SpaceOf(file.Path) == stagedBegin && put.Shares.Path != file.Path &&
+		(source.GetSharedCharge() != 0 || model.InPrivateStaging(put.Shares.Path))
+	var saved quota.Usage
+	if sharesCharge {
+		saved.Bytes = quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes)
 	}
 	if refused := c.CheckReplace(file, old, saved); refused != nil {
 		return refused
@@ -83,7 +85,13 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	}
 	row := c.NewRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
-	row.SharedCharge, row.Encryption = charge, source.Encryption
+	row.Encryption = source.Encryption
+	if sharesCharge {
+		if c.ShareCharge(e, file.Tenant, source) {
+			c.SetRow(FileKey(file.Tenant, put.Shares.Path), source)
+		}
+		row.SharedCharge = source.SharedCharge
+	}
 	c.Share(row)
 	return c.ReplaceFile(e, file, FileKey(file.Tenant, file.Path), old, row)
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -78,9 +80,9 @@ func (o Objects) list(ctx context.Context, req *messages.List) (*messages.ListRe
 	return o.Gateway.List(ctx, req)
 }
 
-// retryIfEnded makes a client repeat a request whose area a concurrent commit has ended.
+// retryIfEnded makes a client repeat a request whose area or upload a concurrent push has ended.
 func retryIfEnded(err error) error {
-	if model.ReasonOf(err) == model.ReasonStagingEnded {
+	if model.ReasonOf(err) == model.ReasonStagingEnded || errors.Is(err, multipart.ErrNoUpload) {
 		return model.Errorf(model.CodeUnavailable, "upload", "earlier uploads are being removed; try again")
 	}
 	return err
@@ -126,13 +128,13 @@ func (v *verifier) Read(p []byte) (int, error) {
 	n, err := v.content.Read(p)
 	v.sum.Write(p[:n])
 	if err == io.EOF {
-		err = cmp.Or(v.want.verify(v.sum), err)
+		err = cmp.Or(v.want.verify(OID(v.sum.Sum(nil))), err)
 	}
 	return n, err
 }
 
-func (id OID) verify(sum hash.Hash) error {
-	if got := OID(sum.Sum(nil)); got != id {
+func (id OID) verify(got OID) error {
+	if got != id {
 		return model.Errorf(model.CodeInvalidArgument, "upload",
 			"the content has the SHA-256 %s, not %s; if the file has changed during the push, push again", got, id)
 	}

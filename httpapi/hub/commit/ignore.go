@@ -1,0 +1,93 @@
+package commit
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// MaxIgnoreBytes limits a .gitignore.
+const MaxIgnoreBytes = 64 << 10
+
+// maxIgnoreWork limits the characters that one Ignore compares, in the worst case.
+const maxIgnoreWork = 200_000_000
+
+// ErrIgnoreTooLarge means that a .gitignore exceeds a limit.
+var ErrIgnoreTooLarge = tooLarge("the .gitignore has too many patterns; push a shorter one, and use ignore_patterns")
+
+// Ignore applies the .gitignore at the root of a repository, as gitignore(5) describes it.
+type Ignore struct {
+	patterns []pattern
+	work     int
+}
+
+type pattern struct {
+	segments                 []string
+	negated, onlyDirectories bool
+}
+
+// ParseIgnore reads a .gitignore. A malformed pattern matches nothing.
+func ParseIgnore(text string) *Ignore {
+	ignore := &Ignore{}
+	for line := range strings.Lines(text) {
+		if line = strings.TrimRight(line, " \r\n"); line == "" || line[0] == '#' {
+			continue
+		}
+		var p pattern
+		line, p.negated = strings.CutPrefix(line, "!")
+		line, p.onlyDirectories = strings.CutSuffix(line, "/")
+		if !strings.Contains(line, "/") {
+			line = "**/" + line
+		}
+		if strings.HasSuffix(line, "/**") { // matches only inside the directory
+			line += "/*"
+		}
+		p.segments = strings.Split(strings.ReplaceAll(strings.TrimPrefix(line, "/"), "[!", "[^"), "/")
+		ignore.patterns = append(ignore.patterns, p)
+	}
+	return ignore
+}
+
+// Matches reports whether a file, or a directory above it, is ignored.
+func (g *Ignore) Matches(file string) (bool, error) {
+	names := strings.Split(file, "/")
+	// Index i of both is about the first i names.
+	ignored, matched := make([]bool, len(names)+1), make([]bool, len(names)+1)
+	for _, p := range g.patterns {
+		clear(matched)
+		matched[0] = true
+		for _, segment := range p.segments {
+			g.work += (len(segment) + 8) * len(names)
+			if segment != "**" && strings.Contains(segment, "*") {
+				g.work += len(segment) * len(file)
+			}
+			if g.work > maxIgnoreWork {
+				return false, ErrIgnoreTooLarge
+			}
+			advance(matched, segment, names)
+		}
+		for i := range matched {
+			if matched[i] && (i < len(names) || !p.onlyDirectories) {
+				ignored[i] = !p.negated
+			}
+		}
+	}
+	return slices.Contains(ignored[1:], true), nil
+}
+
+// advance extends the matches of a pattern by its next segment.
+func advance(matched []bool, segment string, names []string) {
+	if segment == "**" {
+		for i := range names {
+			matched[i+1] = matched[i+1] || matched[i]
+		}
+		return
+	}
+	for i, name := range slices.Backward(names) {
+		matched[i+1] = false
+		if matched[i] {
+			matched[i+1], _ = path.Match(segment, name) // false if it is malformed
+		}
+	}
+	matched[0] = false
+}

@@ -1,0 +1,166 @@
+package hub
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/hub/pending"
+)
+
+const (
+	lfsResource = "lfs-upload"
+	// lfsPartBytes is what a client sends again after a failure. Parts are a multiple of it if there would be too many.
+	lfsPartBytes = 64 << 20
+	// maxURLBytes limits the URLs of all parts in one response.
+	maxURLBytes = 4 << 20
+	// maxSearched limits the files of the current release among which a request looks for objects.
+	maxSearched = 10_000
+)
+
+// lfsObject is an object in the request and the response of the batch API of Git LFS.
+type lfsObject struct {
+	OID  string `json:"oid"`
+	Size int64  `json:"size"`
+}
+
+type lfsAction struct {
+	URL    string            `json:"href"`
+	Header map[string]string `json:"header,omitempty"` // of a multipart transfer: chunk_size, and the URL of each part
+}
+
+// lfsBatch answers with the URLs for the objects that the caller cannot commit yet.
+func (c call) lfsBatch() error {
+	repo, err := c.beginPush(mainRevision)
+	if err != nil {
+		return err
+	}
+	var req struct {
+		Operation string
+		Transfers limited[string]
+		Objects   limited[lfsObject]
+	}
+	if err := c.readJSON(&req); err != nil {
+		return err
+	}
+	if req.Operation != "upload" {
+		return invalid("Tiercel supports Git LFS only for uploads; download with 'hf download'")
+	}
+	ids := make([]pending.OID, len(req.Objects))
+	for i, o := range req.Objects {
+		if ids[i], err = pending.ParseOID(o.OID); err != nil {
+			return err
+		}
+		if o.Size < 0 || o.Size > model.MaxContentBytes {
+			return invalid("a file has 0 to %d bytes", int64(model.MaxContentBytes))
+		}
+	}
+	missing, err := c.missingObjects(repo, ids...)
+	if err != nil {
+		return err
+	}
+	transfer, urlBytes := "basic", 0
+	if slices.Contains(req.Transfers, "multipart") {
+		transfer, urlBytes = "multipart", maxURLBytes/max(1, len(missing))
+	}
+	objects := make([]map[string]any, len(ids))
+	for i, o := range req.Objects {
+		objects[i] = map[string]any{"oid": o.OID, "size": o.Size}
+		if _, send := missing[ids[i]]; send {
+			delete(missing, ids[i]) // equal files are sent once
+			action, err := c.uploadAction(ids[i], o.Size, urlBytes)
+			if err != nil {
+				return err
+			}
+			objects[i]["actions"], objects[i]["authenticated"] = map[string]lfsAction{"upload": action}, true
+		}
+	}
+	return c.answer(map[string]any{"transfer": transfer, "objects": objects})
+}
+
+// missingObjects returns, as keys, the objects that are neither pending nor found in the current release.
+func (c call) missingObjects(repo commit.Repo, ids ...pending.OID) (map[pending.OID]commit.File, error) {
+	wanted := map[pending.OID]commit.File{}
+	for _, id := range ids {
+		row, err := repo.Pending.Find(c.Context(), id)
+		if err != nil {
+			return nil, err
+		}
+		if row == nil {
+			wanted[id] = commit.File{}
+		}
+	}
+	err := repo.Search(c.Context(), wanted, maxSearched, repo.Current)
+	maps.DeleteFunc(wanted, func(_ pending.OID, f commit.File) bool { return f.Row != nil })
+	return wanted, err
+}
+
+// uploadAction returns the URLs of an object, which have about urlBytes at most.
+func (c call) uploadAction(id pending.OID, size int64, urlBytes int) (lfsAction, error) {
+	each := 300 + len(c.origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
+	parts := int64(min(max(1, urlBytes/each), model.MaxComposeParts))
+	layout := pending.Layout{ID: id, SizeBytes: size, PartBytes: ((size-1)/(parts*lfsPartBytes) + 1) * lfsPartBytes}
+	if err := c.memory.Take(2 * int64(each) * layout.Parts()); err != nil {
+		return lfsAction{}, err
+	}
+	url, signature, err := c.sign(lfsResource, layout.String())
+	query := "?" + ticketParameter + "=" + signature
+	if layout.Parts() == 1 {
+		return lfsAction{URL: url + "/1" + query}, err
+	}
+	header := map[string]string{"chunk_size": strconv.FormatInt(layout.PartBytes, 10)}
+	for i := range layout.Parts() {
+		part := strconv.FormatInt(i+1, 10)
+		header[part] = url + "/" + part + query
+	}
+	return lfsAction{url + query, header}, err
+}
+
+// putPart answers PUT …/lfs-upload/LAYOUT/PART.
+func (c call) putPart() error {
+	layout, err := pending.ParseLayout(c.revision)
+	if err = cmp.Or(c.authorizePush(), err); err != nil {
+		return err
+	}
+	part, err := strconv.ParseInt(c.path, 10, 64)
+	if err != nil || part < 1 || part > layout.Parts() {
+		return invalid("the object has the parts 1 to %d", layout.Parts())
+	}
+	body, err := c.openBody()
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if err := c.pending().PutPart(c.Within(files.PutTime(c.Call, layout.SizeOf(part))), layout, part, body); err != nil {
+		return cmp.Or(body.Failure(), err)
+	}
+	c.HTTP.Response.Header.Set("ETag", strconv.Quote(c.path)) // clients require one; the hash verifies the parts
+	return nil
+}
+
+// completeObject answers POST …/lfs-upload/LAYOUT.
+func (c call) completeObject() error {
+	layout, err := pending.ParseLayout(c.revision)
+	if err = cmp.Or(c.authorizePush(), err); err != nil {
+		return err
+	}
+	if err := cmp.Or(c.readJSON(&struct{}{}), c.memory.Take(files.AlignBytes)); err != nil {
+		return err
+	}
+	failure := c.pending().Complete(c.Within(files.PutTime(c.Call, layout.SizeBytes)), layout)
+	if failure != nil { // an earlier request or a concurrent push may have completed it
+		repo, err := c.beginPush(mainRevision)
+		if err != nil {
+			return err
+		}
+		if missing, err := c.missingObjects(repo, layout.ID); err != nil || len(missing) > 0 {
+			return cmp.Or(err, failure)
+		}
+		_ = repo.Pending.Abort(c.Context(), layout) // parts that have arrived since then; or else they expire
+	}
+	return c.AnswerValue(struct{}{})
+}

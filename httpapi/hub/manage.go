@@ -1,0 +1,216 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// namePart matches an organization, or the name of a repository in it.
+var namePart = regexp.MustCompile(`^\w([\w.-]{0,94}\w)?$`)
+
+// whoami describes the caller. `hf auth login` stores a token under its display name.
+func (c call) whoami() error {
+	role := "read"
+	if uploads.Needs.Check(c.Who) == nil {
+		role = "write"
+	}
+	token := map[string]string{"displayName": "tiercel-" + cmp.Or(c.Who.Credential, c.Who.Name), "role": role}
+	return c.AnswerValue(map[string]any{
+		"type": "user", "name": c.Who.Name, "fullname": cmp.Or(c.Who.Subject, c.Who.Name), "orgs": []string{},
+		"auth": map[string]any{"type": "access_token", "accessToken": token},
+	})
+}
+
+// readRepo returns the repository that the body names.
+func (c call) readRepo() (t target, _ error) {
+	var req struct{ Name, Organization, Type string }
+	if err := c.readAuditedJSON(&req); err != nil {
+		return t, err
+	}
+	if t.kind = cmp.Or(req.Type, "model") + "s"; t.kind != "models" && t.kind != "datasets" {
+		return t, invalid("Tiercel has models and datasets, but no Spaces or other types of repository")
+	}
+	organization := cmp.Or(req.Organization, noOrganization)
+	if !namePart.MatchString(organization) || !namePart.MatchString(req.Name) {
+		return t, invalid(`an organization and a name have 1 to 96 letters, digits, "_", and inner "." and "-"`)
+	}
+	t.repo = strings.TrimPrefix(organization+"/"+req.Name, noOrganization+"/")
+	return t, nil
+}
+
+// createRepo makes the first release of a repository. Visibility is ignored: grants decide who may read.
+func (c call) createRepo() (err error) {
+	if c.target, err = c.readRepo(); err != nil {
+		return err
+	}
+	if err := c.authorizePush(); err != nil {
+		return err
+	}
+	exists := model.Errorf(model.CodeConflict, "create repository",
+		"%s already exists; pass exist_ok=True to use it", c.repo).With(detailURL, c.repoURL())
+	if _, err := c.getRelease(c.directory(), model.LatestRelease); !isGone(err) {
+		return cmp.Or[error](err, exists)
+	}
+	if err := c.checkNewName(); err != nil {
+		return err
+	}
+	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name); {
+	case model.ReasonOf(err) == model.ReasonIfCurrent:
+		return exists
+	case model.CodeOf(err) == model.CodeConflict: // a client would take it for an existing repository
+		return invalid("%s", parse.MessageOf(err))
+	case err != nil:
+		return err
+	}
+	return c.AnswerValue(map[string]string{"url": c.repoURL(), "name": c.repo})
+}
+
+// checkNewName rejects a name whose URLs are ambiguous, or whose directory is in another repository.
+func (c call) checkNewName() error {
+	first, name, nested := strings.Cut(c.repo, "/")
+	if slices.Contains([]string{"api", "models", "datasets", "spaces", noOrganization}, first) ||
+		strings.HasSuffix(c.repo, ".git") || slices.Contains([]string{"resolve", "refs", "auth-check"}, name) {
+		return invalid("the name %s is reserved; choose another one", c.repo)
+	}
+	if !nested {
+		return nil
+	}
+	if _, err := c.getRelease("/"+c.kind+"/"+first+"/", model.LatestRelease); !isGone(err) {
+		return cmp.Or(err, invalid("%s is a repository, so it cannot be an organization; choose another one", first))
+	}
+	return nil
+}
+
+func (c call) getRelease(dir, ref string) (r *messages.Release, _ error) {
+	err := c.retry(func(ctx context.Context) (err error) {
+		r, err = c.releases.Get(ctx, dir, ref)
+		return err
+	})
+	return r, err
+}
+
+// deleteRepo deletes the plain files, the pending objects and then the releases, so a repeat finishes an interrupted
+// deletion.
+func (c call) deleteRepo() (err error) {
+	if c.target, err = c.readRepo(); err != nil {
+		return err
+	}
+	if err := c.authorizeChange(access.Destroy); err != nil {
+		return err
+	}
+	dir := c.directory()
+	all, err := c.releases.List(c.Context(), dir)
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return notFound(c.Call, repoNotFound, "%s has no releases, so it is not a repository", dir)
+	}
+	if nested, err := c.releases.Directories(c.Context(), dir); err != nil || len(nested) > 0 {
+		return cmp.Or(err, invalid("%s contains other repositories; delete them first", dir))
+	}
+	if err := c.deleteFiles(); err != nil {
+		return err
+	}
+	for _, r := range slices.Backward(all) {
+		err := c.retry(func(ctx context.Context) error { return c.releases.Delete(ctx, dir, r.Id) })
+		if err != nil && !isGone(err) {
+			return err
+		}
+	}
+	return c.AnswerValue(struct{}{})
+}
+
+// deleteFiles deletes the plain files of the repository, and the pending objects of all principals.
+func (c call) deleteFiles() error {
+	repo := commit.Repo{Pending: c.pending()}
+	remove := func(ctx context.Context, f **messages.ListedFile) error { return repo.DeleteFile(ctx, (*f).Path) }
+	for after, more := "", true; more; more = after != "" {
+		page, err := parse.ListVisible(c.Context(), c.Env.Gateway, &messages.List{
+			Header: &messages.Header{CheckedOnly: true}, Tenant: c.Tenant(), Prefix: c.directory(), After: after,
+		})
+		if err = cmp.Or(err, commit.Each(c.BaseContext(), c.timeout(), page.GetFiles(), remove)); err != nil {
+			return err
+		}
+		after = page.Next
+	}
+	areas, err := c.releases.Stagings(c.Context())
+	for _, area := range areas {
+		if err == nil && model.InPrivateStaging(area) && model.Destination(area) == c.directory() {
+			err = c.releases.Discard(c.Context(), area)
+		}
+	}
+	return err
+}
+
+// createTag names the release of a revision.
+func (c call) createTag() error {
+	if err := c.authorizeChange(access.Publish); err != nil {
+		return err
+	}
+	var req struct{ Tag string }
+	if err := c.readAuditedJSON(&req); err != nil {
+		return err
+	}
+	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
+	if ref == mainRevision {
+		ref = model.LatestRelease
+	}
+	r, err := c.getRelease(c.directory(), ref)
+	switch {
+	case isGone(err):
+		return c.explainMissing(ref)
+	case err != nil:
+		return err
+	case slices.Contains(r.Tags, req.Tag):
+		return model.Errorf(model.CodeConflict, "tag", "the tag %s already exists", req.Tag)
+	}
+	err = c.retry(func(ctx context.Context) error {
+		_, err := c.releases.Tag(ctx, c.directory(), r.Id, req.Tag, false)
+		return err
+	})
+	if model.CodeOf(err) == model.CodeConflict && model.ReasonOf(err) != model.ReasonTagExists {
+		return invalid("%s", parse.MessageOf(err)) // exist_ok would hide a conflict
+	}
+	return c.AnswerEmpty(err)
+}
+
+func (c call) deleteTag() error {
+	if err := c.authorizeChange(access.Publish, access.Destroy); err != nil {
+		return err
+	}
+	attempts := 0
+	return c.AnswerEmpty(c.retry(func(ctx context.Context) error {
+		attempts++
+		switch err := c.releases.Untag(ctx, c.directory(), c.revision); {
+		case !isGone(err):
+			return err
+		case attempts > 1: // an earlier attempt may have succeeded
+			return nil
+		}
+		return notFound(c.Call, revisionNotFound, "%s has no tag %q; if that is the name of a release, use: "+
+			"tiercel release rm", c.repo, parse.Clip(c.revision))
+	}))
+}
+
+// createBranch tells libraries that main exists. They call it before a push with a revision.
+func (c call) createBranch() error {
+	if _, err := c.beginPush(c.revision); err != nil {
+		return err
+	}
+	return model.Errorf(model.CodeConflict, "create branch", "the branch main already exists")
+}
+
+// unsupported returns a handler that says what Tiercel lacks, and what to do instead.
+func unsupported(what, instead string) func(call) error {
+	return func(call) error { return invalid("Tiercel has no %s; %s", what, instead) }
+}

@@ -1,0 +1,181 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
+	"tiercel/internal/multipart"
+	"tiercel/messages"
+)
+
+// Clients send parts in order, so each part continues the SHA-256 of its predecessor, on any node. Its row has the
+// chaining value before it in metaBefore, and that after it as its checksum. The last part has the finished hash there.
+// A completion reads only the parts from the first one that does not continue this chain. All parts but the last end at
+// a block boundary, so no row holds content, which may have to be encrypted.
+const (
+	metaBefore     = model.MetaHidden + "sha256-before"
+	chainAlgorithm = "SHA256-CHAIN"
+	stateMagic     = "sha\x03" // begins the marshalled state; package hash keeps that format readable
+)
+
+// Layout says how an object is cut into parts.
+type Layout struct {
+	ID                   OID
+	SizeBytes, PartBytes int64
+}
+
+func (l Layout) String() string { return fmt.Sprintf("%s-%d-%d", l.ID, l.SizeBytes, l.PartBytes) }
+
+// ParseLayout is the inverse of String.
+func ParseLayout(text string) (l Layout, err error) {
+	var id string
+	if _, err := fmt.Sscanf(text, "%64s-%d-%d", &id, &l.SizeBytes, &l.PartBytes); err != nil || l.SizeBytes < 0 ||
+		l.SizeBytes > model.MaxContentBytes || l.PartBytes <= 0 || l.PartBytes%sha256.BlockSize != 0 ||
+		l.Parts() > model.MaxComposeParts {
+		return l, model.Errorf(model.CodeInvalidArgument, "upload", "use the URL that the LFS batch request returned")
+	}
+	l.ID, err = ParseOID(id)
+	return l, err
+}
+
+// Parts returns the number of parts, which is at least 1.
+func (l Layout) Parts() int64 { return (l.SizeBytes-1)/l.PartBytes + 1 }
+
+// SizeOf returns the size of a part. The first has the number 1.
+func (l Layout) SizeOf(part int64) int64 { return min(l.PartBytes, l.SizeBytes-(part-1)*l.PartBytes) }
+
+func (o Objects) upload(l Layout) *multipart.Upload {
+	name := sha256.Sum256([]byte(o.Area + l.String()))
+	return &multipart.Upload{Store: o.Gateway, Tenant: o.Tenant, Name: "lfs" + hex.EncodeToString(name[:16])}
+}
+
+// begin finds or creates the upload of an object.
+func (o Objects) begin(ctx context.Context, l Layout) (*multipart.Upload, error) {
+	u := o.upload(l)
+	if err := u.Find(ctx); !errors.Is(err, multipart.ErrNoUpload) {
+		return u, err
+	}
+	status, err := o.Gateway.Cluster(ctx)
+	if err = cmp.Or(err, o.Open(ctx)); err != nil {
+		return nil, err
+	}
+	req := &model.PutRequest{Path: o.Path(l.ID)}
+	req.Placed, _ = o.Gateway.TierOf(status.GetCluster().GetTiers(), req.Path)
+	_, err = u.Begin(ctx, multipart.Target{File: multipart.Attributes(req)})
+	return u, retryIfEnded(err)
+}
+
+// PutPart stores a part. An object of one part needs no completion.
+func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.Reader) error {
+	if l.Parts() == 1 {
+		return o.Put(ctx, l.ID, l.SizeBytes, content)
+	}
+	u, err := o.begin(ctx, l)
+	if err != nil {
+		return err
+	}
+	before := chainingValue(sha256.New())
+	if part > 1 {
+		previous, _, err := u.Parts(ctx, multipart.PartName(int32(part-2)), 1)
+		if err != nil {
+			return retryIfEnded(err)
+		}
+		before = ""
+		if len(previous) > 0 && previous[0].Path == multipart.PartName(int32(part-1)) {
+			before = previous[0].Row.Digests.GetChecksum()
+		}
+	}
+	req := &model.PutRequest{Size: l.SizeOf(part), Body: content}
+	if sum, err := resume(before, (part-1)*l.PartBytes); err == nil {
+		req.Meta, req.Digest = map[string]string{metaBefore: before}, sum
+		req.Late = func() model.Digests {
+			return model.Digests{ChecksumAlgorithm: chainAlgorithm, Checksum: l.valueAfter(part, sum)}
+		}
+	}
+	_, err = u.PutPart(ctx, multipart.PartName(int32(part)), req)
+	return retryIfEnded(err)
+}
+
+// Complete makes an object of its parts. If they have another hash, it discards them. It may need files.AlignBytes of
+// memory.
+func (o Objects) Complete(ctx context.Context, l Layout) error {
+	u, mismatch := o.upload(l), error(nil)
+	choose := func(file *messages.FileAttributes, parts multipart.Parts) (multipart.Parts, error) {
+		if int64(len(parts)) != l.Parts() {
+			return nil, model.Errorf(model.CodeConflict, "upload",
+				"only %d of %d parts have arrived; push again", len(parts), l.Parts())
+		}
+		sum, err := o.hashParts(ctx, u, l, parts)
+		if err != nil {
+			return nil, err
+		}
+		file.Meta, file.Digests = nil, messages.DigestsOf(model.Digests{SHA256: l.ID[:]})
+		mismatch = l.ID.verify(sum)
+		return parts, mismatch
+	}
+	_, err := u.Complete(ctx, multipart.Completion{Path: o.Path(l.ID), Choose: choose})
+	if mismatch != nil {
+		_ = u.Abort(ctx) // or else it expires
+	}
+	return err
+}
+
+// Abort discards the parts of an object.
+func (o Objects) Abort(ctx context.Context, l Layout) error { return o.upload(l).Abort(ctx) }
+
+// hashParts returns the SHA-256 of all parts of an object.
+func (o Objects) hashParts(ctx context.Context, u *multipart.Upload, l Layout, parts multipart.Parts) (OID, error) {
+	value := chainingValue(sha256.New())
+	for i, p := range parts {
+		if p.Row.Meta[metaBefore] == value {
+			value = p.Row.Digests.GetChecksum()
+			continue
+		}
+		sum, err := resume(value, int64(i)*l.PartBytes)
+		if err == nil {
+			source := files.Source{Gateway: o.Gateway, Tenant: o.Tenant, Row: p.Row, Part: u.Ref(p.Path)}
+			err = source.CopyTo(ctx, sum)
+		}
+		if errors.Is(err, files.ErrVersionGone) {
+			err = multipart.ErrReplaced
+		}
+		if err != nil {
+			return OID{}, err
+		}
+		value = l.valueAfter(int64(i+1), sum)
+	}
+	return ParseOID(value)
+}
+
+func (l Layout) valueAfter(part int64, sum hash.Hash) string {
+	if part == l.Parts() {
+		return hex.EncodeToString(sum.Sum(nil))
+	}
+	return chainingValue(sum)
+}
+
+// chainingValue returns the state of a SHA-256 at a block boundary.
+func chainingValue(sum hash.Hash) string {
+	state, _ := sum.(encoding.BinaryMarshaler).MarshalBinary() // it never fails
+	return hex.EncodeToString(state[len(stateMagic):][:sha256.Size])
+}
+
+// resume returns a SHA-256 that has a chaining value after so many bytes. It fails for an empty value.
+func resume(value string, hashedBytes int64) (hash.Hash, error) {
+	words, err := hex.DecodeString(value)
+	state := slices.Concat([]byte(stateMagic), words, make([]byte, sha256.BlockSize))
+	state = binary.BigEndian.AppendUint64(state, uint64(hashedBytes))
+	sum := sha256.New()
+	return sum, cmp.Or(err, sum.(encoding.BinaryUnmarshaler).UnmarshalBinary(state))
+}

@@ -1,0 +1,165 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha1" //nolint:gosec // clients compare small files by Git's hash
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/card"
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/parse"
+	"tiercel/internal/releases"
+)
+
+// A push has three steps: preupload, the transfer of large files by LFS or Xet, and the commit with the small files.
+
+// minLargeBytes is the size from which a file is transferred before its commit.
+const minLargeBytes = 1 << 20
+
+// plannedFile is a file in the request and the response of preupload.
+type plannedFile struct {
+	Path   string `json:"path"`
+	Size   uint64 `json:"size"`
+	Mode   string `json:"uploadMode"`
+	Ignore bool   `json:"shouldIgnore"`
+	OID    string `json:"oid,omitempty"` // of the current file; a client leaves out an equal one
+}
+
+// preupload tells a client how to send each file.
+func (c call) preupload() error {
+	repo, err := c.beginPush(c.revision)
+	if err != nil {
+		return err
+	}
+	var req struct {
+		Files     limited[plannedFile]
+		GitIgnore *string
+	}
+	if err := c.readJSON(&req); err != nil {
+		return err
+	}
+	ignore, err := c.gitIgnore(repo, req.GitIgnore)
+	if err != nil {
+		return err
+	}
+	planned, buffer := []plannedFile{}, uint64(0)
+	for _, f := range req.Files {
+		f.Mode, f.OID = "lfs", ""
+		if f.Size < minLargeBytes {
+			f.Mode, buffer = "regular", max(buffer, f.Size)
+		}
+		if err := repo.CheckPath(f.Path); err != nil {
+			return err
+		}
+		if f.Ignore, err = ignore.Matches(f.Path); err != nil {
+			return err
+		}
+		planned = append(planned, f)
+	}
+	if err := c.memory.Take(int64(buffer) * int64(min(len(planned), commit.Parallel))); err != nil {
+		return err
+	}
+	if err := commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
+		return f.compare(ctx, repo)
+	}); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(planned, func(f plannedFile) bool { return !f.Ignore }); i >= 0 && c.mustCommit() {
+		planned[i].OID = ""
+	}
+	return c.answer(map[string]any{"files": planned})
+}
+
+// mustCommit reports whether the client fails if it finds no changed file: it then makes a URL that it cannot parse.
+func (c call) mustCommit() bool {
+	return !strings.Contains(c.spelling(), "/") || strings.Contains(string(c.HTTP.UserAgent()), "hf_hub/0.")
+}
+
+// compare sets the fields that depend on the current file.
+func (f *plannedFile) compare(ctx context.Context, repo commit.Repo) error {
+	old, err := repo.Stat(ctx, f.Path)
+	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
+	switch {
+	case old.Row == nil || old.Row.SizeBytes != f.Size:
+	case f.Size >= minLargeBytes:
+		f.OID = verifiedSHA256(old.Row)
+	default:
+		sum := sha1.New() //nolint:gosec // see the import
+		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
+		if repo.Source(old).CopyTo(ctx, sum) == nil { // an unreadable file is sent again
+			f.OID = hex.EncodeToString(sum.Sum(nil))
+		}
+	}
+	return err
+}
+
+// gitIgnore returns the .gitignore of the push, or else that of the repository.
+func (c call) gitIgnore(repo commit.Repo, pushed *string) (*commit.Ignore, error) {
+	if pushed != nil {
+		if len(*pushed) > commit.MaxIgnoreBytes {
+			return nil, commit.ErrIgnoreTooLarge
+		}
+		return commit.ParseIgnore(*pushed), nil
+	}
+	var text strings.Builder
+	stored, err := repo.Stat(c.Context(), ".gitignore")
+	if stored.Row.GetSizeBytes() > commit.MaxIgnoreBytes {
+		return nil, commit.ErrIgnoreTooLarge
+	}
+	if stored.Row != nil {
+		err = repo.Source(stored).CopyTo(c.Context(), &text)
+	}
+	return commit.ParseIgnore(text.String()), err
+}
+
+// commit publishes a change of the current release.
+func (c call) commit() error {
+	repo, err := c.beginPush(c.revision)
+	if err != nil {
+		return err
+	}
+	body, err := c.openBody()
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	r, err := commit.Apply(c.BaseContext(),
+		commit.Request{Repo: repo, Author: c.Who.Name, Body: body, Reserve: c.reserve})
+	switch model.ReasonOf(err) {
+	case model.ReasonNoEntry:
+		return notFound(c.Call, entryNotFound, "%s", parse.MessageOf(err))
+	case model.ReasonIfCurrent:
+		return model.Errorf(model.CodePreconditionFailed, "commit",
+			"parent_commit is not the head of main; read the repository again, and repeat the change")
+	}
+	if err != nil {
+		return cmp.Or(body.Failure(), err)
+	}
+	id := releases.CommitID(r)
+	c.AuditDetail = fmt.Sprintf("release %s (%s)", r.Name, id)
+	return c.AnswerValue(map[string]any{"success": true, "commitOid": id, "commitUrl": c.repoURL() + "/commit/" + id})
+}
+
+// validateCard checks the metadata of a README.md, before a client uploads anything.
+func (c call) validateCard() error {
+	var req struct{ Content string }
+	err := c.readJSON(&req)
+	if err != nil && model.CodeOf(err) != model.CodeTooLarge {
+		return err
+	}
+	problems, status := map[string][]map[string]string{"errors": {}, "warnings": {}}, http.StatusOK
+	switch _, err = card.Parse([]byte(req.Content)); {
+	case errors.Is(err, card.ErrTooLarge):
+		problems["warnings"] = []map[string]string{{"message": err.Error()}}
+	case err != nil:
+		problems["errors"], status = []map[string]string{{"message": err.Error()}}, http.StatusBadRequest
+	}
+	return c.AnswerValueAs(status, problems)
+}
