@@ -42,7 +42,8 @@ var dashboardPage = sync.OnceValue(func() page {
 		"default-src 'none'", "script-src " + sourceHash(dashboardScript), "style-src " + sourceHash(dashboardStyle),
 		"img-src data:", "worker-src blob:",
 		"form-action 'self'", "frame-src 'self'", // for POST /download
-		"frame-ancestors 'none'", "base-uri 'none'", "require-trusted-types-for 'script'", "trusted-types preview",
+		"frame-ancestors 'none'", "base-uri 'none'", "require-trusted-types-for 'script'",
+		"trusted-types preview dompurify",
 	}, "; ")}
 })
 

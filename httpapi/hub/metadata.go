@@ -68,18 +68,13 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 			return nil, err
 		}
 	}
-	if !slices.ContainsFunc(page.Files, func(file *messages.ListedFile) bool { return file.Path == path }) {
+	i := slices.IndexFunc(page.Files, func(file *messages.ListedFile) bool { return file.Path == path })
+	if i < 0 {
 		return nil, nil
 	}
-	stored := releases.StoredPath(f.release, path)
-	statCtx, cancel := context.WithTimeout(ctx, f.env.Config.RequestTimeout)
-	defer cancel()
-	stat, err := files.Stat(statCtx, f.env.Gateway, f.service.Tenant, stored, false) // a listing has no extents
-	if err != nil {
-		return nil, err
-	}
-	source := &files.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: stat.Row}
-	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(stat.Row.SizeBytes)), nil
+	stored, row := releases.StoredPath(f.release, path), page.Files[i].Row
+	source := &files.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: row}
+	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(row.SizeBytes)), nil
 }
 
 type sourceReader struct {

@@ -2,12 +2,14 @@ import "uplot/dist/uPlot.min.css";
 import "./style/base.css";
 import "./style/layout.css";
 import "./style/parts.css";
+import "./style/models.css";
 import { render, type FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { useGet } from "./api/poll";
 import { identity, may, signOut } from "./api/session";
 import { Files } from "./files/browse";
 import { messageOf, until, visible } from "./format";
+import { Models } from "./models/list";
 import { Access } from "./pages/access";
 import { Jobs } from "./pages/jobs";
 import { Licence } from "./pages/licence";
@@ -31,6 +33,7 @@ const pages: { name: IconName; title: string; View: FunctionComponent; forTenant
   { name: "timeline", title: "Timeline", View: Timeline },
   { name: "jobs", title: "Jobs", View: Jobs },
   { name: "files", title: "Files", View: Files, forTenants: true },
+  { name: "models", title: "Models", View: Models, forTenants: true },
   { name: "placement", title: "Why is it here", View: Placement, forTenants: true },
   { name: "tenants", title: "Tenants", View: Tenants, forTenants: true },
   { name: "access", title: "Access", View: Access },

@@ -17,6 +17,7 @@ test("a tenant sees only its pages and files, until its token is revoked", async
   await see("ours.txt");
   assert.deepEqual(await page.locator("header nav a").allInnerTexts(), [
     "Files",
+    "Models",
     "Why is it here",
     "Tenants",
     "Tiers",

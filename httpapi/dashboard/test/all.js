@@ -6,6 +6,7 @@ import "./credentials.js";
 import "./signin.js";
 import "./files.js";
 import "./previews.js";
+import "./models.js";
 import "./manage.js";
 import "./rare.js";
 import "./failures.js";

@@ -33,7 +33,9 @@ export function jsonOf<T>(text: string): T | undefined {
 
 /** Reads the body of a failed request, which may come from a proxy. */
 export function errorOf(body: string, status = 0): ApiError {
-  const error = jsonOf<Schema<"Error">>(body)?.error;
+  const error = jsonOf<Schema<"Error"> | { error: string }>(body)?.error;
+  // An error of /hub is only a message.
+  if (typeof error === "string") return new ApiError(status === 401 ? "unauthenticated" : "unavailable", error);
   if (error?.message) return new ApiError(error.code, error.message);
   if (!status) return new ApiError("no_answer", noAnswer);
   const advice = status === 413 ? " Raise its limit on the size of requests." : "";
@@ -78,6 +80,11 @@ export async function call<M extends Method, R extends Route>(method: M, route: 
 }
 
 export async function fetchJson<T>(url: string, init: RequestInit = { method: "get", headers: credentials() }) {
+  return (await exchange<T>(url, init)).answer;
+}
+
+/** Is fetchJson, but also returns the headers of the response. */
+export async function exchange<T>(url: string, init: RequestInit) {
   const reads = init.method === "get";
   const sentToken = token.peek();
   let response: Response, text: string;
@@ -89,7 +96,7 @@ export async function fetchJson<T>(url: string, init: RequestInit = { method: "g
     throw new ApiError("no_answer", `${noAnswer}${reads ? "" : " The change may have been made."}`);
   }
   const answer = jsonOf<T>(text);
-  if (response.ok && (!text || answer !== undefined)) return answer as T;
+  if (response.ok && (!text || answer !== undefined)) return { answer: answer as T, headers: response.headers };
   const error = errorOf(text, response.status);
   if (error.code === "unauthenticated" && sentToken === token.peek()) {
     const who = identity.peek();

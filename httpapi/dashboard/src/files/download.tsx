@@ -14,12 +14,12 @@ function element<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, fields: obje
 }
 
 /** Submits a form, so that the browser streams the file to its disk and the token is in no URL. */
-function download({ tenant, path, version }: FileRef) {
+function download({ tenant, path, version, release }: FileRef) {
   const frame = element("iframe", { name: `download-${downloads++}`, hidden: true });
   frame.sandbox.add("allow-downloads", "allow-same-origin");
   const form = element("form", {
     method: "post",
-    action: urlOf("/download", "", { path, version }),
+    action: urlOf("/download", "", { path, version, release }),
     target: frame.name,
   });
   for (const [name, value] of Object.entries({ token: token.peek(), tenant }))
@@ -37,4 +37,5 @@ function download({ tenant, path, version }: FileRef) {
   setTimeout(() => frame.remove(), frameLifeMs);
 }
 
-export const Download = (file: FileRef) => readable(file) && <button onClick={() => download(file)}>Download</button>;
+export const Download = (file: FileRef) =>
+  (!!file.release || readable(file)) && <button onClick={() => download(file)}>Download</button>;

@@ -1,11 +1,12 @@
 import { visible } from "../format";
 import { href } from "../route";
 
-/** Names a file. Without a version it means the current one. */
+/** Names a file. Without a version or a release it means the current one. */
 export interface FileRef {
   tenant: string;
   path: string;
   version?: number;
+  release?: string;
 }
 
 export const directoryOf = (path: string) => path.slice(0, path.lastIndexOf("/") + 1);

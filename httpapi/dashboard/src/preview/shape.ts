@@ -3,6 +3,8 @@
 export const limits = {
   readBytes: 16 << 20,
   textBytes: 128 << 10,
+  cardBytes: 2 << 20,
+  cardElements: 10_000,
   rows: 50,
   columns: 24,
   cellLength: 200,
@@ -16,6 +18,7 @@ export interface Order {
   headers: Record<string, string>;
   path: string;
   size: number;
+  asCard?: true;
 }
 
 export interface Grid {
@@ -28,6 +31,8 @@ export interface Shown {
   about?: string;
   problem?: string;
   text?: string;
+  /** Not sanitized. */
+  html?: string;
   image?: ImageBitmap;
   grids?: Grid[];
 }

@@ -11,15 +11,8 @@ const rules = {
 };
 const workerUrl = (window.trustedTypes?.createPolicy("preview", rules) ?? rules).createScriptURL("");
 
-export function Preview({
-  file: { tenant, path, version },
-  size,
-  etag,
-}: {
-  file: FileRef;
-  size: number;
-  etag: string;
-}) {
+/** Has a worker read a file once. Returns undefined until it has finished. */
+export function usePreview(order: Order) {
   const [shown, setShown] = useState<Shown>();
   useEffect(() => {
     const worker = new Worker(workerUrl);
@@ -31,10 +24,23 @@ export function Preview({
     }
     worker.onmessage = ({ data }) => end(data);
     worker.onerror = () => end({ problem: "No preview. The file could not be read." });
-    const url = urlOf("/files/{path}", path, { version });
-    worker.postMessage({ url, path, size, headers: { ...credentials(tenant), "If-Match": etag } } satisfies Order);
+    worker.postMessage(order);
     return end;
   }, []);
+  return shown;
+}
+
+export function Preview({
+  file: { tenant, path, version },
+  size,
+  etag,
+}: {
+  file: FileRef;
+  size: number;
+  etag: string;
+}) {
+  const url = urlOf("/files/{path}", path, { version });
+  const shown = usePreview({ url, path, size, headers: { ...credentials(tenant), "If-Match": etag } });
   return (
     <Card title="Preview" about={shown?.about}>
       {!shown && <Empty>Loading…</Empty>}

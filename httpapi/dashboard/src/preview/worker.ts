@@ -1,5 +1,6 @@
 // Stored files are hostile, so a worker parses them: it cannot reach the page, and the page can end it.
 import { bytes, messageOf } from "../format";
+import { card } from "./card";
 import { image } from "./image";
 import { parquet } from "./parquet";
 import { cell, limits, type Order, type Shown, type Source } from "./shape";
@@ -40,7 +41,7 @@ async function open({ url, headers, size }: Order): Promise<Source> {
 }
 
 onmessage = async ({ data: order }: MessageEvent<Order>) => {
-  const read = readers.find(([pattern]) => pattern.test(order.path))?.[1] ?? text;
+  const read = order.asCard ? card : (readers.find(([pattern]) => pattern.test(order.path))?.[1] ?? text);
   try {
     postMessage(order.size ? await read(await open(order)) : { about: "The file is empty." });
   } catch (error) {

@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { card, check, click, fill, gone, open, page, problems, row, see, signIn } from "./browser.js";
+import { api, nodes, put, tokens } from "./cluster.js";
+
+const tenant = "research";
+const headers = { "X-Tenant-ID": tenant };
+const post = async (path, body) => JSON.parse(await api("POST", path, JSON.stringify(body), headers));
+const link = (name) => page.getByRole("link", { name, exact: true });
+const code = () => page.getByRole("group", { name: "Code that loads this release" });
+
+async function publish(directory, name, files, message) {
+  for (const [path, content] of Object.entries(files)) await put(`${directory}/${path}`, content, headers);
+  return (await post("/releases", { directory, name, message })).id;
+}
+
+function weights(dtype, ...shape) {
+  const header = Buffer.from(JSON.stringify({ weight: { dtype, shape } }));
+  return Buffer.concat([Buffer.from(BigUint64Array.of(BigInt(header.length)).buffer), header]);
+}
+
+const readme = `---
+license: apache-2.0
+base_model: mistralai/Base
+language: [en, de]
+---
+# Acme LLM
+![Logo](https://example.com/logo.png) Answers **support questions**. See the [paper](https://example.com/paper) and
+the [scores](eval/scores.txt).
+
+## Results
+| Test | Score |
+|---|---|
+| MMLU | 64.1 |
+
+> Not for medical advice.
+
+\`\`\`python
+if a <b and c: answer("How do I reset my password?")
+\`\`\`
+`;
+
+let first;
+
+test("the models page explains how to begin, and then lists and searches", async () => {
+  await open("models", { tenant });
+  await see("There are no models yet");
+  await check("models-empty");
+  first = await publish("/models/acme/llm", "v1", {
+    "config.json": '{"model_type": "llama", "architectures": ["LlamaForCausalLM"]}',
+    "model.safetensors": weights("F32", 1000, 125_000),
+    "eval/scores.txt": "old",
+  });
+  const files = { "README.md": readme, "model.safetensors": weights("BF16", 7240, 1e6), "eval/scores.txt": "new" };
+  await publish("/models/acme/llm", "v2", files, "Train on the tickets of March");
+  await publish("/models/other/secret", "v1", { "README.md": "---\na: [\n---\nStill shown" });
+  await publish("/datasets/acme/words", "v1", { "train.csv": "word\na" });
+  await open("models", { tenant });
+  assert.match(await row("acme/llm").innerText(), /text-generation\s+7.24B\s+BF16/);
+  await check("models");
+  await fill({ "Name contains": "SECR" });
+  await click("Search");
+  await gone(row("acme/llm"));
+  await link("other/secret").click();
+  await see("README.md: the metadata is not valid");
+  await see("Still shown");
+  await open("models", { tenant });
+  await fill({ Show: ["datasets"] });
+  await link("acme/words").click();
+  await see('load_dataset("acme/words"');
+});
+
+test("a model shows the card, the files and the code of the chosen release", async () => {
+  await open("models", { tenant, repo: "acme/llm" });
+  await see("64.1", row("MMLU"));
+  await see("if a <b and c");
+  await see("Train on the tickets of March");
+  assert.doesNotMatch(await card("Model card").innerText(), /license/);
+  await check("model");
+  const wide = page.viewportSize();
+  await page.setViewportSize({ width: 390, height: 800 });
+  await check("model-narrow");
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+  await page.setViewportSize(wide);
+
+  await link("v1").click();
+  await see("125M");
+  await see("This release has no README.md");
+  await page.context().grantPermissions(["clipboard-read"]);
+  await click("Copy", code());
+  assert.deepEqual((await page.evaluate(() => navigator.clipboard.readText())).trim().split("\n"), [
+    "from transformers import AutoModelForCausalLM",
+    `model = AutoModelForCausalLM.from_pretrained("acme/llm", revision="${first}")`,
+  ]);
+  await link("eval/").click();
+  const [download] = await Promise.all([page.waitForEvent("download"), click("Download", row("scores.txt"))]);
+  assert.equal(readFileSync(await download.path(), "utf8"), "old");
+});
+
+test("a hostile card or name runs nothing, loads nothing and cannot imitate the page", async () => {
+  const payloads = [
+    "---\ntags: ['<img src=x onerror=hacked=1>']\nlibrary_name: os; hacked\n---",
+    "<script>hacked=1</script><img src=https://evil.example/a onerror=hacked=1 srcset='https://evil.example/b 2x'>",
+    "[a](javascript:hacked=1) <a href=' jav&#x09;ascript:hacked=1'>b</a> [c](data:text/html,x) [d](//evil.example)",
+    "[e](#/access) [f](/api/v1/storage/files/x) <a href=https://example.com ping=https://evil.example target=_top>g</a>",
+    "<svg onload=hacked=1><a xlink:href=javascript:hacked=1>h</a></svg><iframe srcdoc='<script>hacked=1</script>'></iframe>",
+    "<form action=/><input name=childNodes type=password><button>Sign in</button></form>",
+    "<div id=app class=toast style=position:fixed data-x=1 aria-hidden=true>i</div><style>*{display:none}</style>",
+    "<meta http-equiv=refresh content='0;url=https://evil.example'><link rel=prefetch href=https://evil.example>",
+    "<video poster=https://evil.example/c></video><details open ontoggle=hacked=1>j</details>",
+    "The end",
+    "<math><mtext><table><mglyph><style><!--</style><img title='--&gt;&lt;img src=x onerror=hacked=1&gt;'>",
+  ];
+  const repo = 'evil/");hacked($(x)`y`<b>#?%\u202e';
+  await publish(`/models/${repo}`, "v1", { "README.md": payloads.join("\n\n") }, "<img src=x onerror=hacked=1>");
+  await open("models", { tenant, repo });
+  await see("The end");
+  const tags = await page.locator(".markdown *").evaluateAll((all) => all.map((e) => e.cloneNode().outerHTML));
+  assert.deepEqual(
+    tags.filter((tag) => !/^<(p|div|details|span class="tag")>/.test(tag)),
+    ['<a href="https://example.com" target="_blank" rel="noopener noreferrer"></a>'],
+  );
+  assert.match(
+    await code().locator("pre").innerText(),
+    /^from huggingface_hub import \w+\ndirectory = snapshot_download\("([\w/]|\\U[0-9a-f]{8})+", revision="\w{40}"\)$/,
+  );
+  assert.equal(await page.evaluate(() => window.hacked), undefined);
+  // Chromium also reports styles in the inert document in which they are removed.
+  assert.deepEqual(
+    problems.splice(0).filter((text) => !/inline style/.test(text)),
+    [],
+  );
+
+  const unclosed = Array.from({ length: 300 }, (_, i) => `<b x=${i}>`).join("");
+  await publish("/models/evil/large", "v1", { "README.md": `<p>${unclosed}${"<p>x".repeat(300)}<p>The end` });
+  await open("models", { tenant, repo: "evil/large" });
+  await see("The end");
+  assert.equal(await page.locator(".markdown *").count(), 302);
+  await publish("/models/evil/large", "v2", { "README.md": "<div>".repeat(100_000) });
+  await open("models", { tenant, repo: "evil/large" });
+  await see("The card is too large");
+});
+
+test("the URL of a commit leads a scoped token through the sign-in to its release", async () => {
+  const grants = [{ prefix: "/models/acme/llm/", actions: ["read"] }];
+  tokens.scientist = (await post("/tokens", { name: "scientist", tenant, grants })).secret;
+  await click("Sign out");
+  await page.goto(`${nodes[0].url}/hub/acme/llm/commit/${first}`);
+  await signIn("scientist");
+  await see("125M", card("Release v1"));
+  await page.goto(`${nodes[0].url}/hub/acme/llm/blob/main/eval/scores.txt`);
+  await see("scores.txt", card("Files"));
+  await see("support questions");
+  await link("All models").click();
+  await see("acme/llm", card("Models"));
+  assert.equal(await row("").count(), 1);
+  await click("Sign out");
+  await signIn("ops");
+});

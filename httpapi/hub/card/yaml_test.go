@@ -1,0 +1,53 @@
+package card
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func block(text string) string { return "---\n" + text + "\n---\n# Title" }
+
+func TestParse_ReturnsOnlyValuesOfJSON(t *testing.T) {
+	for readme, want := range map[string]string{
+		"# Title\n---\na: 1\n---\n":                      `null`,
+		"---\na: 1\n":                                    `null`,
+		"---\n---":                                       `null`,
+		"\ufeff\n---\r\na: 1\r\n---\r\n":                 `{"a":1}`,
+		block("1: [.nan, 2024-01-01, !x y, no]"):         `{"1":[".nan","2024-01-01","y","no"]}`,
+		block("a: &a {x: 1, y: 1}\nb: {x: 2, <<: *a}"):   `{"a":{"x":1,"y":1},"b":{"x":2,"y":1}}`,
+		block("a: true") + strings.Repeat("-", MaxBytes): `{"a":true}`,
+	} {
+		fields, err := Parse([]byte(readme))
+		require.NoError(t, err, want)
+		got, err := json.Marshal(fields)
+		require.NoError(t, err, want)
+		assert.JSONEq(t, want, string(got))
+	}
+}
+
+func TestParse_RejectsMalformedAndExcessiveMetadata(t *testing.T) {
+	for text, want := range map[string]string{"a: 1\nb: c: d": "line 3", "- a": "key: value", "[a]: b": "a key"} {
+		_, err := Parse([]byte(block(text)))
+		assert.ErrorContains(t, err, want)
+	}
+	laughs := "a0: &a0 x\n"
+	for i := range 12 {
+		laughs += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 9))
+	}
+	for name, text := range map[string]string{
+		"nested aliases":  laughs,
+		"a repeated text": "a: &a " + strings.Repeat("x", 10_000) + "\nb: [" + strings.Repeat("*a,", 200) + "]",
+		"a cycle":         "a: &a [*a]",
+		"depth":           "a: " + strings.Repeat("[", 100) + strings.Repeat("]", 100),
+		"nodes":           "a: [" + strings.Repeat("1,", maxIndicators) + "]",
+		"size":            "a: " + strings.Repeat("x", MaxBytes),
+	} {
+		_, err := Parse([]byte(block(text)))
+		assert.ErrorIs(t, err, ErrTooLarge, name)
+	}
+}
