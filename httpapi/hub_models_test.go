@@ -34,7 +34,8 @@ func withRepos(t *testing.T, n int, grants ...string) (*world, *repoStore) {
 		"config.json": `{"model_type":"bert","architectures":["BertForMaskedLM"]}`,
 	})
 	for i := range int64(n) {
-		s.current = append(s.current, &messages.Release{Directory: fmt.Sprintf("/models/a/M%05d/", i), CreatedUnixMs: i})
+		dir := fmt.Sprintf("/models/a/M%05d/", i)
+		s.current = append(s.current, &messages.Release{Directory: dir, CreatedUnixMs: i})
 	}
 	s.current = append(s.current, s.all[0], &messages.Release{Directory: hubRepo + "nested/"})
 	for strings.Contains(string(w.do("GET", hubModels+"/o/n", nil, asJob).body), "metadataIncomplete") {
@@ -149,6 +150,7 @@ func TestHubModels_OnlyPagesRedirectABrowserWithoutAToken(t *testing.T) {
 	w := withGrants(t, "/")
 	for path, want := range map[string]string{
 		"o/n":                     "../../#/models?repo=o%2Fn",
+		"_/n":                     "../../#/models?repo=n",
 		"n/commit/abc":            "../../../#/models?repo=n&revision=abc",
 		"datasets/o/n/tree/main/": "../../../../../../#/models?kind=datasets&repo=o%2Fn&revision=main",
 		"o/n/blob/v1/a%20b/f":     "../../../../../../#/models?folder=a+b&repo=o%2Fn&revision=v1",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/request"
 )
 
@@ -33,16 +34,19 @@ func Redirect(c *request.Call) error {
 
 // pageOf returns the dashboard's URL for the path of a page, or "". It is relative, because a proxy may add a prefix.
 func pageOf(raw string) string {
+	if len(raw) > 3*model.MaxPathBytes {
+		return ""
+	}
 	m := pagePath.FindStringSubmatch(raw)
 	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || m[3] != "" && strings.HasSuffix(m[2], "/resolve") {
 		return ""
 	}
-	path := m[5]
+	repo, path := strings.TrimPrefix(m[2], "_/"), m[5]
 	if m[3] == "blob" { // the page shows the file in its directory
 		path = path[:strings.LastIndexByte(path, '/')+1]
 	}
 	query := url.Values{}
-	for key, escaped := range map[string]string{"kind": m[1], "repo": m[2], "revision": m[4], "folder": path} {
+	for key, escaped := range map[string]string{"kind": m[1], "repo": repo, "revision": m[4], "folder": path} {
 		if value, _ := url.PathUnescape(strings.TrimSuffix(escaped, "/")); value != "" {
 			query.Set(key, value)
 		}

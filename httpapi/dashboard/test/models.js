@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { card, check, click, fill, gone, open, page, problems, row, see, signIn } from "./browser.js";
+import { card, check, click, fill, gone, open, page, row, see, signIn } from "./browser.js";
 import { api, nodes, put, tokens } from "./cluster.js";
 
 const tenant = "research";
@@ -103,8 +103,9 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
     "---\ntags: ['<img src=x onerror=hacked=1>']\nlibrary_name: os; hacked\n---",
     "<script>hacked=1</script><img src=https://evil.example/a onerror=hacked=1 srcset='https://evil.example/b 2x'>",
     "[a](javascript:hacked=1) <a href=' jav&#x09;ascript:hacked=1'>b</a> [c](data:text/html,x) [d](//evil.example)",
-    "[e](#/access) [f](/api/v1/storage/files/x) <a href=https://example.com ping=https://evil.example target=_top>g</a>",
-    "<svg onload=hacked=1><a xlink:href=javascript:hacked=1>h</a></svg><iframe srcdoc='<script>hacked=1</script>'></iframe>",
+    "[e](#/access) [f](/healthz) <a href=https://example.com ping=https://evil.example target=_top>g</a>",
+    "<svg onload=hacked=1><a xlink:href=javascript:hacked=1>h</a></svg>",
+    "<iframe srcdoc='<script>hacked=1</script>'></iframe>",
     "<form action=/><input name=childNodes type=password><button>Sign in</button></form>",
     "<div id=app class=toast style=position:fixed data-x=1 aria-hidden=true>i</div><style>*{display:none}</style>",
     "<meta http-equiv=refresh content='0;url=https://evil.example'><link rel=prefetch href=https://evil.example>",
@@ -114,6 +115,11 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
   ];
   const repo = 'evil/");hacked($(x)`y`<b>#?%\u202e';
   await publish(`/models/${repo}`, "v1", { "README.md": payloads.join("\n\n") }, "<img src=x onerror=hacked=1>");
+  // The content security policy must not hide a fault of the sanitizer.
+  const browser = await page.context().newCDPSession(page);
+  await browser.send("Page.enable");
+  await browser.send("Page.setBypassCSP", { enabled: true });
+  await page.reload();
   await open("models", { tenant, repo });
   await see("The end");
   const tags = await page.locator(".markdown *").evaluateAll((all) => all.map((e) => e.cloneNode().outerHTML));
@@ -126,11 +132,8 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
     /^from huggingface_hub import \w+\ndirectory = snapshot_download\("([\w/]|\\U[0-9a-f]{8})+", revision="\w{40}"\)$/,
   );
   assert.equal(await page.evaluate(() => window.hacked), undefined);
-  // Chromium also reports styles in the inert document in which they are removed.
-  assert.deepEqual(
-    problems.splice(0).filter((text) => !/inline style/.test(text)),
-    [],
-  );
+  await browser.send("Page.setBypassCSP", { enabled: false });
+  await page.goto(nodes[0].url);
 
   const unclosed = Array.from({ length: 300 }, (_, i) => `<b x=${i}>`).join("");
   await publish("/models/evil/large", "v1", { "README.md": `<p>${unclosed}${"<p>x".repeat(300)}<p>The end` });
@@ -144,7 +147,7 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
 
 test("the URL of a commit leads a scoped token through the sign-in to its release", async () => {
   const grants = [{ prefix: "/models/acme/llm/", actions: ["read"] }];
-  tokens.scientist = (await post("/tokens", { name: "scientist", tenant, grants })).secret;
+  tokens.scientist = (await post("/tokens", { name: "scientist", tenant, grants })).token;
   await click("Sign out");
   await page.goto(`${nodes[0].url}/hub/acme/llm/commit/${first}`);
   await signIn("scientist");

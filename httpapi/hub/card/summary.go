@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -84,8 +85,13 @@ type reader struct {
 }
 
 // read runs a step. An error becomes a problem of the file that was opened last.
-func read(ctx context.Context, files Files, step func(*reader) error) part {
+func read(ctx context.Context, files Files, step func(*reader) error) (p part) {
 	r := &reader{ctx: ctx, files: files}
+	defer func() { // no request's recovery covers this goroutine, and a fault of a parser must not end the node
+		if cause := recover(); cause != nil {
+			p = part{Metadata{Problems: []string{fmt.Sprintf("a parser has failed: %.200v", cause)}}, r.Sources}
+		}
+	}()
 	if err := step(r); err != nil {
 		r.Incomplete = errors.Is(err, errUnreadable)
 		if n := len(r.Sources); n > 0 {

@@ -116,8 +116,9 @@ func FuzzMetadata(f *testing.F) {
 		for _, r := range []release{
 			{"README.md": text, "config.json": text, indexName: text}, {"w.safetensors": withLength(text)},
 		} {
-			_, err := json.Marshal(r.metadata(t))
+			encoded, err := json.Marshal(r.metadata(t))
 			require.NoError(t, err)
+			require.NotContains(t, string(encoded), "a parser has failed")
 		}
 	})
 }
