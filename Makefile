@@ -150,7 +150,7 @@ sim-links:    SUITES := Link
 sim-space:    SUITES := Space
 sim-locks:    SUITES := Lock
 sim-access:   SUITES := Access
-sim-releases: SUITES := Release|SteppedRelease
+sim-releases: SUITES := Release|SteppedRelease|Commit
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'

@@ -99,6 +99,7 @@ func (s *site) keepPublishing() {
 			_, _ = n.releases().Activate(n.ctx, modelDir, name, nil)
 		case random.IntN(4) == 0:
 			_, _ = n.releases().SetKeep(n.ctx, modelDir, name, !r.Keep)
+			_, _ = n.releases().Tag(n.ctx, modelDir, name, "best", true)
 		case r.Order%2 == 1 && !r.Current: // never activated again
 			_ = n.releases().Delete(n.ctx, modelDir, name)
 		}
@@ -164,7 +165,7 @@ func (s *site) releaseState() (state []string) {
 		plain, err := n.list(modelDir)
 		state = []string{contentOf(modelDir, plain)}
 		for _, r := range all {
-			state = append(state, fmt.Sprint(r.Name, " ", r.Id, " current:", r.Current, " keep:", r.Keep))
+			state = append(state, fmt.Sprint(r.Name, " ", r.Id, " current:", r.Current, " keep:", r.Keep, r.Tags))
 			page, _ := n.releases().ListFiles(n.ctx, r, &messages.List{})
 			for _, f := range page.GetFiles() {
 				n.checkBytes(releases.StoredPath(r, f.Path))

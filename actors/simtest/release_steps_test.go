@@ -64,14 +64,20 @@ func (c releaseClient) checkStepped(plain bool) error {
 	return err
 }
 
-// playSteppedReleases publishes and activates large releases, and crashes nodes between the steps.
-func playSteppedReleases(t *testing.T, seed uint64) map[string]int {
+// newSteppedSeed returns three voters without clients.
+func newSteppedSeed(t *testing.T, seed uint64) *releaseSeed {
 	w := &releaseSeed{dir: "/models/llm/", spaceSeed: &spaceSeed{spaceWorld: newSpaceWorld(t, spaceParams{
 		seed: seed, nodes: 3, disk: largeDisk, dirs: []*directory{{prefix: "/models/"}}, backupKeep: time.Minute,
 		storedIndex: usesStoredIndex(seed),
 	})}}
 	w.model.files, w.a.troubled = nil, true
 	w.run(5 * time.Second) // all nodes become voters
+	return w
+}
+
+// playSteppedReleases publishes and activates large releases, and crashes nodes between the steps.
+func playSteppedReleases(t *testing.T, seed uint64) map[string]int {
+	w := newSteppedSeed(t, seed)
 	meta := map[string]string{"k": strings.Repeat("v", 4000)}
 	for _, file := range slices.Concat(steppedContent("a"), steppedContent("b")) {
 		path, name, _ := strings.Cut(file, " ")

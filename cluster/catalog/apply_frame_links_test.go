@@ -176,6 +176,10 @@ func (l linked) offerRecord(in *messages.LinkEntry, place release.Place) {
 	r.Directory = dir
 	l.may(l.root+"x"+release.FilesDir(dir, r.Id), "+")
 	l.editRecord(r, "+ release")
+	l.indexTags(dir, r.Tags...)
+	if in.Stamp.Activation == nil {
+		l.replicate(release.NamePath(dir, r.Id))
+	}
 	l.may(l.idKey(dir, r.Id), "+ deleted deleted_ms")
 	if in.Stamp.Activation != nil {
 		l.activate(r, release.FilesDir(dir, r.Id))

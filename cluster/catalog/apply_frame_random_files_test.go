@@ -209,6 +209,7 @@ func (s *randomSite) releases() {
 		Tenant: s.tenant, Directory: oneOf(s, "/m/d/", "/m/d/", s.dir()), Name: oneOf(s, "r", "r2", "r3"),
 		Action: messages.ChangeRelease_Action(1 + s.some(len(messages.ChangeRelease_Action_name)-1)),
 		Keep:   s.oneIn(3), Lease: s.some(3), LeaseSeconds: 1 + uint32(s.some(90)),
+		Tag: oneOf(s, "t", "t", "t2"), Move: s.oneIn(2), Inactive: s.oneIn(6),
 	}
 	if s.oneIn(4) {
 		m.Action = messages.ChangeRelease_PUBLISH
@@ -218,7 +219,7 @@ func (s *randomSite) releases() {
 		if s.oneIn(2) {
 			stage := &messages.ChangeRelease{Tenant: s.tenant, Directory: m.Directory}
 			stage.Action = messages.ChangeRelease_STAGE
-			m.From = s.send(stage).Details["path"]
+			m.From, m.Commit = s.send(stage).Details["path"], s.oneIn(4)
 			for _, name := range []string{"a", oneOf(s, "a2", "e/a")} {
 				file := s.attributes(m.From + name)
 				file.SizeBytes, file.Crc32C, file.Lock = 100, 7, nil // so that ids of releases repeat

@@ -41,6 +41,22 @@ func (t tree) editRecord(r *messages.Release, fields string) {
 	t.replicate(release.NamePath(r.Directory, r.Name))
 }
 
+func (t tree) indexTags(dir string, tags ...string) {
+	for _, tag := range tags {
+		t.may(t.key("K/", dir+"\x00"+tag), "+ - value")
+	}
+}
+
+// changeTag may edit the tags of the resulting release, and of those that have the tag.
+func (t tree) changeTag(m *messages.ChangeRelease) {
+	t.indexTags(m.Directory, m.Tag)
+	for name, row := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(m.Directory, "")) {
+		if name == t.res.Release.GetName() || slices.Contains(row.Release.Tags, m.Tag) {
+			t.editRecord(t.release(m.Directory, name), "release.tags")
+		}
+	}
+}
+
 func (t tree) switchCurrent(dir string) { t.may(t.key("N/", dir), "+ current version since_unix_ms") }
 
 // shareFile allows a file to move its charge to a shared one, unless it has one.
@@ -64,7 +80,16 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		return
 	}
 	stored := release.FilesDir(m.Directory, r.Id)
-	for name, row := range t.below(from) {
+	files := t.below(from)
+	if base := t.release(m.Directory, model.LatestRelease); m.Commit && base != nil {
+		for name, row := range t.below(release.FilesDir(m.Directory, base.Id)) {
+			if files[name] == nil && !release.Deletions(m.Delete).Cover(name) {
+				t.shareFile(release.FilesDir(m.Directory, base.Id) + name)
+				files[name] = row
+			}
+		}
+	}
+	for name, row := range files {
 		if plain := t.current(m.Directory + name); plain != nil && plain.Crc32C == row.Crc32C {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory
 			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain))
@@ -73,12 +98,19 @@ func (t tree) publish(m *messages.ChangeRelease) {
 	}
 	t.editRecord(r, "+")
 	t.may(t.idKey(r.Directory, r.Id), "+")
-	t.activate(r, from)
+	if m.Inactive {
+		t.may(t.key("N/", r.Directory), "+")
+		t.replicate(release.NamePath(r.Directory, r.Id))
+	} else {
+		t.activateFiles(r, from, files)
+	}
 }
 
 // activate may make the directory of a release equal to another one. Its directory markers stay.
-func (t tree) activate(r *messages.Release, from string) {
-	dir, files := r.Directory, t.below(from)
+func (t tree) activate(r *messages.Release, from string) { t.activateFiles(r, from, t.below(from)) }
+
+func (t tree) activateFiles(r *messages.Release, from string, files map[string]*messages.FileRow) {
+	dir := r.Directory
 	t.switchCurrent(dir)
 	for name, row := range files {
 		t.shareFile(from + name)
@@ -100,6 +132,7 @@ func (t tree) activate(r *messages.Release, from string) {
 
 func (t tree) deleteRelease(r *messages.Release) {
 	t.may(t.recordKey(r.Directory, r.Name), "-")
+	t.indexTags(r.Directory, r.Tags...)
 	t.may(t.idKey(r.Directory, r.Id), "deleted deleted_ms")
 	t.replicate(release.NamePath(r.Directory, r.Name))
 	t.dropUnleased(r, nil)

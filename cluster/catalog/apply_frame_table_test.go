@@ -106,6 +106,8 @@ var frames = map[string]func(*frame){
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
 	"change_release/LEASE":     releaseFrame(tree.changeLease),
 	"change_release/END_LEASE": releaseFrame(tree.changeLease),
+	"change_release/TAG":       treeFrame(tree.changeTag),
+	"change_release/UNTAG":     treeFrame(tree.changeTag),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
 		t.may(t.key("S/", t.res.Details["path"]), "+")
 	}),

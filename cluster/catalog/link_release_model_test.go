@@ -108,7 +108,13 @@ func (w *twoSites) event() {
 	dir := llm + []string{"", "n/"}[w.rnd.IntN(2)]
 	i := w.rnd.IntN(2)
 	r, path, name := w.sites[i], fmt.Sprint(dir, w.rnd.IntN(6)), fmt.Sprint("r", w.rnd.IntN(3))
-	switch old, n := r.sizeOf(path), w.rnd.IntN(24); {
+	switch old, n := r.sizeOf(path), w.rnd.IntN(29); {
+	case n >= 27:
+		w.commit(r, dir, name)
+	case n >= 25:
+		w.apply(r, tagRelease(dir, name, []string{"t", "t", "r0"}[w.rnd.IntN(3)], true))
+	case n == 24:
+		w.apply(r, untag(dir, "t"))
 	case n < 6:
 		if w.size++; w.apply(r, r.put(path, w.size)).Code == "" {
 			delete(w.owed, old)
@@ -166,13 +172,30 @@ func (w *twoSites) activate(r *rig, dir, name string) {
 			w.apply(r, r.put(fmt.Sprint(cmd.GetChangeRelease().From, w.rnd.IntN(6)), w.size))
 		}
 	}
-	if w.running(r) == nil {
+	m := cmd.GetChangeRelease()
+	m.Inactive = m.Action == messages.ChangeRelease_PUBLISH && w.rnd.IntN(4) == 0
+	if w.running(r) == nil && !m.Inactive {
 		w.forgive(w.files(r, dir))
 	}
 	if res := w.complete(r, cmd); res.Created && cmd.GetChangeRelease().From != "" {
 		for _, f := range r.releaseFiles(dir, name).Files {
 			w.owed[f.Row.SizeBytes] = true
 		}
+	}
+}
+
+// commit replaces one file. All other contents remain owed.
+func (w *twoSites) commit(r *rig, dir, name string) {
+	from, file := w.apply(r, changeRelease(messages.ChangeRelease_STAGE, dir, "")).Details["path"], w.rnd.IntN(6)
+	if from == "" {
+		return
+	}
+	w.size++
+	size := w.size
+	w.apply(r, r.put(fmt.Sprint(from, file), size))
+	delete(w.owed, r.sizeOf(fmt.Sprint(dir, file)))
+	if w.complete(r, commitFrom(from, name)).Created {
+		w.owed[size] = true
 	}
 }
 
@@ -257,7 +280,7 @@ func (w *twoSites) state(r *rig) map[string]any {
 	for _, x := range append(r.c.Releases("default", llm), r.c.Releases("default", llm+"n/")...) {
 		dir := x.Directory
 		files := w.files(r, release.FilesDir(dir, x.Id))
-		state[dir+x.Name] = fmt.Sprint(x.Id, x.Current, files)
+		state[dir+x.Name] = fmt.Sprint(x.Id, x.Current, files, r.find(dir, x.Id).Tags)
 		w.forgive(files)
 	}
 	return state

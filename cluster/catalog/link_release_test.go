@@ -279,3 +279,17 @@ func TestLinkRelease_StampsFollowTheOrderOfItsCommitWhateverTheClockShows(t *tes
 	assert.Negative(t, link.Compare(stamp("before"), stamp("00000")))
 	assert.Positive(t, link.Compare(stamp("after"), stamp("00000")))
 }
+
+func TestLinkRelease_ADeletionKeepsAnUnknownReleaseThatANewerOneHasOvertaken(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	a.published("x", 10)
+	a.published("y", 20)
+	y := a.fresh(0).Entries[1]
+	sendFilesOf(y, a, b)
+	require.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(y))
+	b.published("x", 30)
+	b.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "x"))
+	shipReleases(b, a)
+	require.Nil(t, a.find(llm, "x"))
+	assert.Equal(t, 1, a.bySize("/", "")[10], "its file is kept as a conflict")
+}

@@ -207,6 +207,7 @@ var costlyRequests = []func(m meter, dir string){
 	func(m meter, dir string) {
 		for _, cmd := range []*messages.Command{
 			publishFrom(dir, llm, "a"), changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a"),
+			commitFrom(m.apply(changeRelease(messages.ChangeRelease_STAGE, llm, "")).Details["path"], "b"),
 			changeRelease(messages.ChangeRelease_DELETE, llm, "a"),
 		} {
 			for step := 0; step < 200 && m.apply(cmd).Unfinished != ""; {

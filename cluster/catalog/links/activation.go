@@ -253,6 +253,8 @@ func (c *State) FinishActivation(e core.Entry, a *activation) {
 		stamp, found := link.Plain(a.Stamp), a.Kind == messages.ActivationRow_FOUND
 		if old := c.linkEntry(l, path).Stamp; found && old != nil {
 			stamp = link.Next(l.Row, old, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+		} else { // the activation has seen changes of other paths, which say nothing about releases of this name
+			stamp.Seen = link.Next(l.Row, old, stamp.Origin, 0).Seen
 		}
 		stamp.Activation = a.Stamp
 		c.stampRecord(l, path, stamp)

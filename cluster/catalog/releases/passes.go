@@ -228,7 +228,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	if c.inherited(a, f) {
 		dir = baseOf(a)
 	}
-	if m.From == "" {
+	if m.From == "" && !m.Inactive {
 		row.AgesFromMs = c.Clock.RunningMs
 	} else if plain := c.fileIn(a, m.Directory, f); SameFile(plain, row) {
 		dir, row = m.Directory, plain // this one stays, so the release shares its charge
