@@ -91,9 +91,21 @@ var fileOperations = map[string]string{
 	`HEAD /hub/llm/resolve/main/f`:             "$D* read; $F read GetObject",
 	`GET /hub/api/models/llm/refs`:             "$D* read ListBucket",
 	`POST /hub/api/models/llm/paths-info/main`: "$D* read ListBucket",
-	`PUT /hub/llm/resolve/main/f`:              "$F never",
-	`PATCH /hub/llm/resolve/main/f`:            "$F never",
-	`DELETE /hub/llm/resolve/main/f`:           "$F never",
+
+	`POST /hub/api/repos/create {"name":"llm"}`:   "$W",
+	`DELETE /hub/api/repos/delete {"name":"llm"}`: "$X",
+	`POST /hub/api/models/llm/preupload/main {}`:  "$W",
+	`POST /hub/llm.git/info/lfs/objects/batch {}`: "$W",
+	`PUT /hub/api/models/llm/lfs-upload/$L/1 x`:   "$W",
+	`POST /hub/api/models/llm/lfs-upload/$L {}`:   "$W",
+	`POST /hub/api/models/_/llm/commit/main`:      "$W",
+	`POST /hub/api/models/llm/branch/main`:        "$W",
+	`POST /hub/api/models/llm/tag/main {}`:        "$D* publish PutObject copies",
+	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
+
+	`PUT /hub/llm/resolve/main/f`:    "$F never",
+	`PATCH /hub/llm/resolve/main/f`:  "$F never",
+	`DELETE /hub/llm/resolve/main/f`: "$F never",
 
 	`GET /lifecycle`: "$D? read", `GET /encoding`: "$D? read", `GET /versioning`: "$D? read",
 
@@ -119,6 +131,7 @@ var fileOperations = map[string]string{
 var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E", otherDir, "$G", otherFile,
 	"$S", model.StagingAddress(modelDir, 1), "$T", model.StagingAddress(otherDir, 1), "$U", uploadName+"-1",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
+	"$W", modelDir+"* write,publish PutObject DeleteObject copies", "$L", strings.Repeat("a", 64)+"-1-64",
 	"$C", "GetObject GetObjectTagging", "$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
 
 // allFiles is the namespace of the reference model, which decides file by file.

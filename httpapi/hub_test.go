@@ -260,12 +260,12 @@ func TestHub_TakesThePipelineAndRejectsWrites(t *testing.T) {
 		assert.Equal(t, want, w.do("GET", hubFiles+"main/a", nil, "Authorization: Bearer "+token).status, token)
 	}
 	assert.Contains(t, w.do("HEAD", hubFiles+"main/a", nil).header.Get("X-Error-Message"), "HF_TOKEN")
-	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
+	for _, method := range []string{"PUT", "PATCH", "DELETE"} {
 		r := w.do(method, hubAPI+"commit/main", nil, "Authorization: Bearer all-admin")
 		assert.Equal(t, 405, r.status, method)
-		assert.Contains(t, string(r.body), `{"error":"/hub is read-only`, method)
+		assert.Contains(t, string(r.body), `{"error":"Tiercel does not support`, method)
 	}
-	r := w.raw("PUT /hub/a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\n" +
+	r := w.raw("PUT /hub/a/resolve/main/f HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\n" +
 		"Expect: 100-continue\r\nContent-Length: 9\r\n\r\n")
 	assert.Equal(t, 405, r.status)
 	metrics := w.do("GET", "http://tiercel/metrics", nil, "Authorization: Bearer all-ro")

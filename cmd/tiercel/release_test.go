@@ -26,12 +26,12 @@ import (
 )
 
 // startNode runs a real node in this process, and returns its address.
-func startNode(t *testing.T) string {
+func startNode(t *testing.T, flags ...string) string {
 	var stdout, stderr lockedBuffer
 	a, dir, ended := &cli.App{Stdout: &stdout, Stderr: &stderr}, filepath.Join(t.TempDir(), "data"), make(chan int)
 	go func() {
 		ended <- a.Run(t.Context(), rootCommand(),
-			[]string{"server", "--data-dir", dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"})
+			append([]string{"server", "--data-dir", dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"}, flags...))
 	}()
 	t.Cleanup(func() { <-ended })
 	require.Eventually(t, func() bool { return strings.Contains(stdout.String(), "\n") }, 3*time.Minute,

@@ -14,7 +14,7 @@ import (
 
 // pagePath matches the web pages of the public hub, whose URLs clients print. The groups are the kind, the repository,
 // the view, the revision and the path.
-var pagePath = regexp.MustCompile(`^` + Prefix + `/(datasets/)?([^/]+(?:/[^/]+)?)` +
+var pagePath = regexp.MustCompile(`^` + Prefix + `/(?:(datasets/)|models/)?(?:_/)?([^/]+(?:/[^/]+)?)` +
 	`(?:/(commits?|tree|blob)/([^/]+)(?:/(.*))?)?/?$`)
 
 // WantsPage reports whether a browser asks for the page of a repository.

@@ -72,6 +72,9 @@ func (c call) sendInfo(r *messages.Release) error {
 	}
 	info := describeRepo(c.repo, r, metadata())
 	info.Siblings = siblings
+	if c.kind == "datasets" { // the library pushes to this id, and needs an organization
+		info.ID = c.fullName()
+	}
 	return c.answer(info)
 }
 

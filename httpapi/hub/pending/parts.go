@@ -21,8 +21,8 @@ import (
 
 // Clients send parts in order, so each part continues the SHA-256 of its predecessor, on any node. Its row has the
 // chaining value before it in metaBefore, and that after it as its checksum. The last part has the finished hash there.
-// A completion reads only the parts from the first one that does not continue this chain. All parts but the last end at
-// a block boundary, so no row holds content, which may have to be encrypted.
+// A completion reads only the parts that do not continue this chain. All parts but the last end at a block
+// boundary, so no row holds content, which may have to be encrypted.
 const (
 	metaBefore     = model.MetaHidden + "sha256-before"
 	chainAlgorithm = "SHA256-CHAIN"

@@ -263,11 +263,3 @@ def test_a_token_is_needed_and_reads_only_its_tenant(store):
             hf.hf_hub_download("acme/private", "a", token=token)
     with pytest.raises(errors.RepositoryNotFoundError):
         hf.hf_hub_download("acme/private", "a", token=store.tokens["stranger"])
-
-
-def test_writes_are_rejected(store):
-    api = hf.HfApi(token=store.tokens["writer"])
-    with pytest.raises(errors.HfHubHTTPError, match="read-only"):
-        api.create_repo("acme/new", exist_ok=True)
-    with pytest.raises(errors.HfHubHTTPError, match="read-only"):
-        api.upload_file(path_or_fileobj=b"a", path_in_repo="a", repo_id="acme/new")

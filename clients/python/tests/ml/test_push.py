@@ -1,0 +1,51 @@
+"""Unmodified Hugging Face libraries push to /hub of real nodes, with Xet and with LFS."""
+
+import contextlib
+import os
+import pathlib
+import subprocess
+import sys
+
+import httpx
+import pytest
+import rig
+
+
+def run(directory, server, transfer, calls, token="any", **settings):
+    """Runs functions of push_calls.py, and returns their output."""
+    env = {name: value for name, value in os.environ.items() if name != "HF_TOKEN"}
+    env.update(settings, HF_ENDPOINT=f"http://{server}/hub", HF_HOME=str(directory / "home"), PUSH_TOKEN=token)
+    env.update(HF_HUB_DISABLE_XET=str(int(transfer == "lfs")), HF_HUB_DISABLE_UPDATE_CHECK="1")
+    command = [sys.executable, pathlib.Path(__file__).with_name("push_calls.py"), "login", *calls.split()]
+    done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True, timeout=900)
+    assert done.returncode == 0, done.stdout[-500:] + done.stderr[-4000:]
+    return done.stdout
+
+
+@pytest.mark.parametrize("transfer", ["lfs", "xet"])
+def test_every_call_with_a_token(tmp_path, transfer):
+    file = str(tmp_path / "tokens.yaml")
+    create = [rig.BINARY, "token", "create", "--file", file, "--name", "w", "--role", "read-write", "--tenant", "acme"]
+    token = subprocess.run(create, check=True, capture_output=True, text=True).stdout.strip()
+    with contextlib.closing(rig.Node("--auth-tokens", file)) as node:
+        run(tmp_path, node.http, transfer, "commits rejections concurrent_commits folders libraries", token)
+        if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
+            url = f"http://{node.http}/api/v1/storage/releases/staging"
+            assert httpx.get(url, headers={"Authorization": "Bearer " + token}).json()["paths"] == []
+
+
+@pytest.mark.parametrize(
+    "transfer, before, calls",
+    [
+        pytest.param("lfs", "/repos/create", "commits", id="lfs-create"),
+        pytest.param("lfs", "/2?Signature", "commits", id="lfs-part"),
+        pytest.param("lfs", "/commit/", "commits", id="lfs-commit"),
+        pytest.param("lfs", "/tag/", "commits", id="lfs-tag"),
+        pytest.param("xet", "acme/large/commit/", "folders", id="xet-folder"),
+        pytest.param("xet", "tuned/commit/", "libraries", id="xet-trainer"),
+    ],
+)
+def test_a_push_survives_a_failover(tmp_path, transfer, before, calls):
+    with contextlib.closing(rig.Cluster()) as cluster:
+        kill = {"MASTER_PID": str(cluster.pids[0]), "KILL_BEFORE": before}
+        assert "killed the master" in run(tmp_path, cluster.servers[1], transfer, "kill_master " + calls, **kill)

@@ -1,0 +1,54 @@
+package pending
+
+import (
+	"context"
+	"crypto/sha256"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/messages"
+)
+
+// rowsOnly is a gateway with one upload. It keeps the rows of parts, but not their content.
+type rowsOnly struct {
+	backend.Gateway
+	parts []*messages.ListedFile
+}
+
+func (g *rowsOnly) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	row := &messages.MultipartRow{File: &messages.FileRow{}}
+	page := &messages.ListReply{Uploads: []*messages.ListedUpload{{Ref: req.Upload, Row: row}}}
+	for _, p := range g.parts {
+		if p.Path > req.After {
+			page.Files = append(page.Files, p)
+		}
+	}
+	return page, nil
+}
+
+func (g *rowsOnly) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	n, err := io.Copy(req.Digest, req.Body)
+	row := &messages.FileRow{SizeBytes: uint64(n), Meta: req.Meta, Digests: messages.DigestsOf(req.Late())}
+	g.parts = append(g.parts, &messages.ListedFile{Path: req.Part.Name, Row: row})
+	return &messages.PutReply{Row: row}, err
+}
+
+func (*rowsOnly) Compose(context.Context, *messages.ComposeFile) (*messages.CommandResult, error) {
+	return &messages.CommandResult{}, nil
+}
+
+func TestComplete_DoesNotReadPartsThatArrivedInOrder(t *testing.T) {
+	for _, size := range []int64{129, 384, 400} {
+		content := strings.Repeat("weights", 60)[:size]
+		o, l := Objects{Gateway: &rowsOnly{}}, Layout{sha256.Sum256([]byte(content)), size, 128}
+		for i := range l.Parts() {
+			require.NoError(t, o.PutPart(t.Context(), l, i+1, strings.NewReader(content[128*i:][:l.SizeOf(i+1)])))
+		}
+		require.NoError(t, o.Complete(t.Context(), l))
+	}
+}
