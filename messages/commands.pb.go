@@ -32,6 +32,7 @@ const (
 	ChangeMultipart_ABORT              ChangeMultipart_Action = 2
 	ChangeMultipart_REMOVE_PARTS       ChangeMultipart_Action = 3
 	ChangeMultipart_ASSEMBLE           ChangeMultipart_Action = 4 // one step that prepares a ComposeFile; the result's id is 1 if more are needed
+	ChangeMultipart_SHARE_PART         ChangeMultipart_Action = 5 // stores a part that refers to records of a file
 )
 
 // Enum value maps for ChangeMultipart_Action.
@@ -42,6 +43,7 @@ var (
 		2: "ABORT",
 		3: "REMOVE_PARTS",
 		4: "ASSEMBLE",
+		5: "SHARE_PART",
 	}
 	ChangeMultipart_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -49,6 +51,7 @@ var (
 		"ABORT":              2,
 		"REMOVE_PARTS":       3,
 		"ASSEMBLE":           4,
+		"SHARE_PART":         5,
 	}
 )
 
@@ -137,7 +140,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type Command struct {
@@ -2090,6 +2093,7 @@ type ChangeMultipart struct {
 	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                                     // of BEGIN
 	NeedsBucket   bool                   `protobuf:"varint,6,opt,name=needs_bucket,json=needsBucket,proto3" json:"needs_bucket,omitempty"` // of BEGIN: the bucket must have a row; false for a plain directory
 	Parts         []*ComposePart         `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
+	Shared        *SharedPart            `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"` // of SHARE_PART
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2173,6 +2177,98 @@ func (x *ChangeMultipart) GetParts() []*ComposePart {
 	return nil
 }
 
+func (x *ChangeMultipart) GetShared() *SharedPart {
+	if x != nil {
+		return x.Shared
+	}
+	return nil
+}
+
+// A part that consists of consecutive extents of a file in the upload's tenant and tier.
+type SharedPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Source        *SharedContent         `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	FirstExtent   uint64                 `protobuf:"varint,3,opt,name=first_extent,json=firstExtent,proto3" json:"first_extent,omitempty"`
+	Extents       uint32                 `protobuf:"varint,4,opt,name=extents,proto3" json:"extents,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Crc32C        uint32                 `protobuf:"fixed32,6,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedPart) Reset() {
+	*x = SharedPart{}
+	mi := &file_messages_commands_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedPart) ProtoMessage() {}
+
+func (x *SharedPart) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedPart.ProtoReflect.Descriptor instead.
+func (*SharedPart) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SharedPart) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SharedPart) GetSource() *SharedContent {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *SharedPart) GetFirstExtent() uint64 {
+	if x != nil {
+		return x.FirstExtent
+	}
+	return 0
+}
+
+func (x *SharedPart) GetExtents() uint32 {
+	if x != nil {
+		return x.Extents
+	}
+	return 0
+}
+
+func (x *SharedPart) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *SharedPart) GetCrc32C() uint32 {
+	if x != nil {
+		return x.Crc32C
+	}
+	return 0
+}
+
 // A part, which must be at this version.
 type ComposePart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2184,7 +2280,7 @@ type ComposePart struct {
 
 func (x *ComposePart) Reset() {
 	*x = ComposePart{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2292,7 @@ func (x *ComposePart) String() string {
 func (*ComposePart) ProtoMessage() {}
 
 func (x *ComposePart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2305,7 @@ func (x *ComposePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePart.ProtoReflect.Descriptor instead.
 func (*ComposePart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ComposePart) GetName() string {
@@ -2239,7 +2335,7 @@ type ChangeBucket struct {
 
 func (x *ChangeBucket) Reset() {
 	*x = ChangeBucket{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2347,7 @@ func (x *ChangeBucket) String() string {
 func (*ChangeBucket) ProtoMessage() {}
 
 func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2360,7 @@ func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBucket.ProtoReflect.Descriptor instead.
 func (*ChangeBucket) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeBucket) GetTenant() string {
@@ -2310,7 +2406,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2418,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2431,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -2401,7 +2497,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2509,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2522,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -2515,7 +2611,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2623,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2636,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -2556,7 +2652,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2664,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2677,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Evict) GetNeeds() []*Evict_Need {
@@ -2612,7 +2708,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2720,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2733,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -2680,7 +2776,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2788,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2801,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -2735,7 +2831,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2843,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2856,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -2815,7 +2911,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2923,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2936,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -2902,7 +2998,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3010,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3023,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -2957,7 +3053,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3065,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3078,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -3019,7 +3115,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3127,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3140,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -3075,7 +3171,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3087,7 +3183,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3100,7 +3196,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -3153,7 +3249,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3261,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3274,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -3229,7 +3325,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3241,7 +3337,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3350,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -3294,7 +3390,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3402,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3415,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -3375,7 +3471,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3483,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3496,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3421,7 +3517,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3529,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3542,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3465,7 +3561,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3573,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3586,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3514,7 +3610,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3622,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3635,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -3582,7 +3678,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3690,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3703,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -3635,7 +3731,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3743,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3756,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -3697,7 +3793,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3709,7 +3805,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3722,7 +3818,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -3796,7 +3892,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +3904,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +3917,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -3871,7 +3967,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +3979,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +3992,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -3932,7 +4028,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4040,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4053,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -3985,7 +4081,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +4093,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4106,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -4038,7 +4134,7 @@ type ReplaceRecord struct {
 
 func (x *ReplaceRecord) Reset() {
 	*x = ReplaceRecord{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4146,7 @@ func (x *ReplaceRecord) String() string {
 func (*ReplaceRecord) ProtoMessage() {}
 
 func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4159,7 @@ func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRecord.ProtoReflect.Descriptor instead.
 func (*ReplaceRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReplaceRecord) GetFrom() *Extent {
@@ -4097,7 +4193,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4109,7 +4205,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4122,7 +4218,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -4193,7 +4289,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4301,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4314,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -4304,7 +4400,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4412,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4425,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4366,7 +4462,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4378,7 +4474,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4391,7 +4487,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4434,7 +4530,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +4542,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +4555,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4496,7 +4592,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +4604,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +4617,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4558,7 +4654,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4666,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4679,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4622,7 +4718,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4634,7 +4730,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4647,7 +4743,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4699,7 +4795,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4807,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4820,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4758,7 +4854,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4770,7 +4866,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4783,7 +4879,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4805,7 +4901,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +4913,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +4926,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4857,7 +4953,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +4965,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +4978,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4904,7 +5000,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4916,7 +5012,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4929,7 +5025,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4970,7 +5066,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5078,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5091,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -5044,7 +5140,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5056,7 +5152,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5069,7 +5165,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5134,7 +5230,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5146,7 +5242,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5159,7 +5255,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5237,7 +5333,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5345,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5358,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{57}
+	return file_messages_commands_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5296,7 +5392,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5308,7 +5404,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5321,7 +5417,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -5348,7 +5444,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5456,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5469,7 @@ func (x *Evict_Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
 func (*Evict_Need) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *Evict_Need) GetNode() string {
@@ -5570,7 +5666,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12-\n" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12\x1f\n" +
 	"\vown_version\x18G \x01(\x04R\n" +
-	"ownVersion\"\x83\x03\n" +
+	"ownVersion\"\xc3\x03\n" +
 	"\x0fChangeMultipart\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x06upload\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12:\n" +
@@ -5578,13 +5674,25 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04file\x18\x04 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x10\n" +
 	"\x03key\x18\x05 \x01(\tR\x03key\x12!\n" +
 	"\fneeds_bucket\x18\x06 \x01(\bR\vneedsBucket\x12-\n" +
-	"\x05parts\x18\a \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\"V\n" +
+	"\x05parts\x18\a \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12.\n" +
+	"\x06shared\x18\b \x01(\v2\x16.tiercel.v1.SharedPartR\x06shared\"f\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05BEGIN\x10\x01\x12\t\n" +
 	"\x05ABORT\x10\x02\x12\x10\n" +
 	"\fREMOVE_PARTS\x10\x03\x12\f\n" +
-	"\bASSEMBLE\x10\x04\";\n" +
+	"\bASSEMBLE\x10\x04\x12\x0e\n" +
+	"\n" +
+	"SHARE_PART\x10\x05\"\xc7\x01\n" +
+	"\n" +
+	"SharedPart\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
+	"\x06source\x18\x02 \x01(\v2\x19.tiercel.v1.SharedContentR\x06source\x12!\n" +
+	"\ffirst_extent\x18\x03 \x01(\x04R\vfirstExtent\x12\x18\n" +
+	"\aextents\x18\x04 \x01(\rR\aextents\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x05 \x01(\x04R\tsizeBytes\x12\x16\n" +
+	"\x06crc32c\x18\x06 \x01(\aR\x06crc32c\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x96\x01\n" +
@@ -5891,7 +5999,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
@@ -5907,83 +6015,84 @@ var file_messages_commands_proto_goTypes = []any{
 	(*MoveFile)(nil),            // 11: tiercel.v1.MoveFile
 	(*ComposeFile)(nil),         // 12: tiercel.v1.ComposeFile
 	(*ChangeMultipart)(nil),     // 13: tiercel.v1.ChangeMultipart
-	(*ComposePart)(nil),         // 14: tiercel.v1.ComposePart
-	(*ChangeBucket)(nil),        // 15: tiercel.v1.ChangeBucket
-	(*SetVersioning)(nil),       // 16: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),       // 17: tiercel.v1.ChangeVersion
-	(*Expire)(nil),              // 18: tiercel.v1.Expire
-	(*Evict)(nil),               // 19: tiercel.v1.Evict
-	(*StageExtents)(nil),        // 20: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),         // 21: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),        // 22: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),          // 23: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),          // 24: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),        // 25: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),      // 26: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),       // 27: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),   // 28: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),        // 29: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),        // 30: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),          // 31: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),        // 32: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),       // 33: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),     // 34: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),      // 35: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),           // 36: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),       // 37: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),         // 38: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),        // 39: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),          // 40: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),          // 41: tiercel.v1.DropVolume
-	(*ReplaceRecord)(nil),       // 42: tiercel.v1.ReplaceRecord
-	(*CreateJob)(nil),           // 43: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),           // 44: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),      // 45: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),      // 46: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),         // 47: tiercel.v1.SetDraining
-	(*SetSettings)(nil),         // 48: tiercel.v1.SetSettings
-	(*SetTier)(nil),             // 49: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),      // 50: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),          // 51: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 52: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 53: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 54: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 55: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 56: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 57: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 58: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 59: tiercel.v1.MarkScanned
-	nil,                         // 60: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 61: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 62: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),          // 63: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 64: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 65: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 66: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 67: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 68: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 69: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 70: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 71: tiercel.v1.ChangeAccess
-	(*TierRow)(nil),             // 72: tiercel.v1.TierRow
-	(*Settings)(nil),            // 73: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 74: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 75: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 76: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 77: tiercel.v1.Digests
-	(*Encryption)(nil),          // 78: tiercel.v1.Encryption
-	(*Extent)(nil),              // 79: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 80: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 81: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 82: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 83: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 84: tiercel.v1.Election
-	(WorkerState)(0),            // 85: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 86: tiercel.v1.StormBrake
-	(JobKind)(0),                // 87: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 88: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 89: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 90: tiercel.v1.LicenseRow
+	(*SharedPart)(nil),          // 14: tiercel.v1.SharedPart
+	(*ComposePart)(nil),         // 15: tiercel.v1.ComposePart
+	(*ChangeBucket)(nil),        // 16: tiercel.v1.ChangeBucket
+	(*SetVersioning)(nil),       // 17: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),       // 18: tiercel.v1.ChangeVersion
+	(*Expire)(nil),              // 19: tiercel.v1.Expire
+	(*Evict)(nil),               // 20: tiercel.v1.Evict
+	(*StageExtents)(nil),        // 21: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),         // 22: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),        // 23: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),          // 24: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),          // 25: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),        // 26: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),      // 27: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),       // 28: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),   // 29: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),        // 30: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),        // 31: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),          // 32: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),        // 33: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),       // 34: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),     // 35: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),      // 36: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),           // 37: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),       // 38: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),         // 39: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),        // 40: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),          // 41: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),          // 42: tiercel.v1.DropVolume
+	(*ReplaceRecord)(nil),       // 43: tiercel.v1.ReplaceRecord
+	(*CreateJob)(nil),           // 44: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 45: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 46: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 47: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 48: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 49: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 50: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 51: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),          // 52: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 53: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 54: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 55: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 56: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 57: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 58: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 59: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 60: tiercel.v1.MarkScanned
+	nil,                         // 61: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 62: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 63: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),          // 64: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 65: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 66: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 67: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 68: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 69: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 70: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 71: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 72: tiercel.v1.ChangeAccess
+	(*TierRow)(nil),             // 73: tiercel.v1.TierRow
+	(*Settings)(nil),            // 74: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 75: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 76: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 77: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 78: tiercel.v1.Digests
+	(*Encryption)(nil),          // 79: tiercel.v1.Encryption
+	(*Extent)(nil),              // 80: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 81: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 82: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 83: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 84: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 85: tiercel.v1.Election
+	(WorkerState)(0),            // 86: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 87: tiercel.v1.StormBrake
+	(JobKind)(0),                // 88: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 89: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 90: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 91: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5992,115 +6101,117 @@ var file_messages_commands_proto_depIdxs = []int32{
 	9,   // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
 	10,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
 	11,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	20,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	21,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	22,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	23,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	25,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	26,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	27,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	35,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	28,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	29,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	30,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	33,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	34,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	37,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	38,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	39,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	41,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	43,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	44,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	45,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	47,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	48,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	49,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	50,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	51,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	52,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	53,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	54,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	55,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	56,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	57,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	58,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	31,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	32,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	21,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	22,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	23,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	24,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	26,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	27,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	28,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	36,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	29,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	30,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	31,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	34,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	35,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	38,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	39,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	40,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	42,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	44,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	45,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	46,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	48,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	49,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	50,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	51,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	52,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	53,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	54,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	55,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	56,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	57,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	58,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	59,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	32,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	33,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	15,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	16,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
 	13,  // 42: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
-	16,  // 43: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	17,  // 44: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	18,  // 45: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	63,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	59,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	40,  // 48: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	42,  // 49: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	64,  // 50: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	65,  // 51: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	66,  // 52: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	19,  // 53: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	67,  // 54: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	68,  // 55: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	69,  // 56: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	46,  // 57: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	70,  // 58: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	71,  // 59: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	72,  // 60: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	73,  // 61: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	51,  // 62: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	74,  // 63: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 64: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	17,  // 43: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	18,  // 44: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	19,  // 45: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	64,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	60,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	41,  // 48: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	43,  // 49: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	65,  // 50: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	66,  // 51: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	67,  // 52: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	20,  // 53: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	68,  // 54: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	69,  // 55: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	70,  // 56: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	47,  // 57: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	71,  // 58: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	72,  // 59: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	73,  // 60: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	74,  // 61: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	52,  // 62: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	75,  // 63: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	61,  // 64: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
 	5,   // 65: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	75,  // 66: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	76,  // 67: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	77,  // 68: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	78,  // 69: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	76,  // 66: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	77,  // 67: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	78,  // 68: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	79,  // 69: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
 	6,   // 70: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	79,  // 71: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	80,  // 71: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
 	8,   // 72: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	79,  // 73: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	80,  // 73: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
 	6,   // 74: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
 	5,   // 75: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
 	6,   // 76: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	74,  // 77: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 78: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	74,  // 79: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	75,  // 77: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	15,  // 78: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	75,  // 79: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
 	0,   // 80: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
 	6,   // 81: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 82: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	80,  // 83: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	81,  // 84: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	82,  // 85: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 86: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	61,  // 87: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	76,  // 88: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	62,  // 89: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	79,  // 90: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 91: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	83,  // 92: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	84,  // 93: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	85,  // 94: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	85,  // 95: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	86,  // 96: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 97: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 98: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	79,  // 99: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	79,  // 100: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	79,  // 101: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	79,  // 102: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	87,  // 103: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	88,  // 104: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	89,  // 105: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	73,  // 106: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	72,  // 107: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	90,  // 108: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 109: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	110, // [110:110] is the sub-list for method output_type
-	110, // [110:110] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	15,  // 82: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	14,  // 83: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	8,   // 84: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	81,  // 85: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	82,  // 86: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	83,  // 87: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 88: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	62,  // 89: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	77,  // 90: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	63,  // 91: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	80,  // 92: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	25,  // 93: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	84,  // 94: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	85,  // 95: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	86,  // 96: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	86,  // 97: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	87,  // 98: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	37,  // 99: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	37,  // 100: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	80,  // 101: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	80,  // 102: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	80,  // 103: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	80,  // 104: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	88,  // 105: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	89,  // 106: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	90,  // 107: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	74,  // 108: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	73,  // 109: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	91,  // 110: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	37,  // 111: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	112, // [112:112] is the sub-list for method output_type
+	112, // [112:112] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6182,14 +6293,14 @@ func file_messages_commands_proto_init() {
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
-	file_messages_commands_proto_msgTypes[13].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -56,6 +56,7 @@ var frames = map[string]func(*frame){
 	"change_multipart/BEGIN":        treeFrame(tree.changeMultipart),
 	"change_multipart/ABORT":        treeFrame(tree.changeMultipart),
 	"change_multipart/REMOVE_PARTS": treeFrame(tree.changeMultipart),
+	"change_multipart/SHARE_PART":   treeFrame(tree.changeMultipart),
 	"change_multipart/ASSEMBLE":     treeFrame(tree.changeMultipart),
 
 	// Versions and lifecycle rules.

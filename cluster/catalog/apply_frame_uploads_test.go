@@ -63,6 +63,8 @@ func (t tree) changeMultipart(m *messages.ChangeMultipart) {
 		t.endUploads(uploadName(m.Upload))
 	case messages.ChangeMultipart_REMOVE_PARTS:
 		t.removeParts(m.Upload, m.Parts)
+	case messages.ChangeMultipart_SHARE_PART:
+		t.writePart(&messages.MultipartRef{Bucket: m.Upload.Bucket, Name: m.Upload.Name, Part: m.Shared.GetName()})
 	case messages.ChangeMultipart_ASSEMBLE:
 		t.assemble(m.Upload)
 	}
@@ -123,6 +125,14 @@ func (s *randomSite) multipart() {
 		part.Tier, part.Part = file.Tier, &messages.MultipartRef{Bucket: ref.Bucket, Name: ref.Name, Part: name}
 		m.Parts = append(m.Parts, &messages.ComposePart{Name: name, Version: s.write(part).Version})
 		file.SizeBytes += part.SizeBytes
+	}
+	if name, row := s.stored("/m", "/"); len(row.Extents) > 0 {
+		s.send(&messages.ChangeMultipart{
+			Tenant: s.tenant, Upload: ref, Action: messages.ChangeMultipart_SHARE_PART, Shared: &messages.SharedPart{
+				Name: "3", Source: &messages.SharedContent{Path: name}, Extents: 1,
+				SizeBytes: row.Extents[0].ContentBytes(),
+			},
+		})
 	}
 	for range s.some(3) {
 		change(oneOf(s, messages.ChangeMultipart_ASSEMBLE, 1+messages.ChangeMultipart_Action(s.some(4))))

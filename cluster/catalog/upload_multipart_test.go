@@ -139,3 +139,35 @@ func TestMultipart_AListingStopsAtTheBudgetAndContinues(t *testing.T) {
 	rest := r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default", After: first.Next})
 	assert.Equal(t, uploads, len(first.Uploads)+len(rest.Uploads))
 }
+
+func TestMultipart_PartsShareTheRecordsOfAFileAndOutliveIt(t *testing.T) {
+	r := newRig(t)
+	version := r.mustDo(r.put("/source", bodies(100)...)).Version
+	all := r.c.Extents(r.c.Version("default", "/source", 0))
+	r.mustDo(beginUpload(partOf("u", ""), "/f"))
+	share := func(name string, first uint64, extents uint32, size uint64) *messages.Command {
+		return changeUpload(&messages.ChangeMultipart{
+			Action: messages.ChangeMultipart_SHARE_PART, Shared: &messages.SharedPart{
+				Name: name, Source: &messages.SharedContent{Path: "/source", VersionId: version},
+				FirstExtent: first, Extents: extents, SizeBytes: size,
+			},
+		})
+	}
+	for _, bad := range []*messages.Command{
+		share("a", 0, 0, 0), share("a", 0, 65, 650), share("a", 99, 2, 10), share("a", 1<<63, 1, 10),
+		share("a", 0, 1, 11), share("", 0, 1, 10),
+	} {
+		r.refuses(model.CodeInvalidArgument, bad)
+	}
+	a := &messages.ComposePart{Name: "a", Version: r.mustDo(share("a", 60, 10, 100)).Version}
+	again := &messages.ComposePart{Name: "b", Version: r.mustDo(share("b", 61, 2, 20)).Version}
+	bytes, _ := r.used()
+	assert.EqualValues(t, 1120, bytes)
+
+	r.mustDo(r.put("/source", 10))
+	r.refuses(model.CodeConflict, share("c", 0, 1, 10))
+	r.mustDo(compose(file("/f", 120), a, again))
+	want := slices.Concat(all[60:70], all[61:63])
+	assert.True(t, slices.EqualFunc(want, r.c.Extents(r.c.Version("default", "/f", 0)), table.SameRow))
+	r.mustDo(r.put("/f", 10)) // the rig verifies the live bytes
+}

@@ -19,6 +19,7 @@ const (
 	MaxExtentBytes         = 8 << 20 // a larger body is cut, docs/design.md "Volumes"
 	MaxCommandBytes        = 512 << 10
 	MaxComposeParts        = 10_000 // parts that one command joins into a file
+	MaxSharedExtents       = 64     // of a part that refers to the records of a file
 )
 
 // Paths of S3 objects may be longer than MaxPathBytes, which limits the paths that the HTTP API gives to files.

@@ -142,6 +142,12 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 	return reply.GetRow(), orNoUpload(cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put")))
 }
 
+// SharePart is PutPart for content that a file has already. It copies nothing.
+func (u *Upload) SharePart(ctx context.Context, part *messages.SharedPart) error {
+	_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_SHARE_PART, Shared: part})
+	return err
+}
+
 // Parts are parts of an upload, with their names as paths.
 type Parts []*messages.ListedFile
 

@@ -93,6 +93,10 @@ var layers = []layer{
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
 		"cluster/encoding", "cluster/access",
 	}, outside: anyModule, never: frameless},
+	{dir: "httpapi/hub/xet", may: []string{
+		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",
+		"httpapi/request", "internal/credit", "internal/multipart",
+	}, tests: []string{"actors", "internal/edge", "store/vfs"}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release", "httpapi/audit",
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",

@@ -49,14 +49,19 @@ func (c *State) RowOfPut(e core.Entry, put *messages.PutFile) (*messages.FileRow
 		return nil, refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
 			refusal.Decimal(held))
 	}
+	return c.RowWith(e, file, put.Extents), nil
+}
+
+// RowWith returns a NewRow with checked extents. The caller must store the row.
+func (c *State) RowWith(e core.Entry, file *messages.FileAttributes, extents []*messages.Extent) *messages.FileRow {
 	row := c.NewRow(e, file)
-	if len(put.Extents) <= core.MaxInlineExtents {
-		row.Extents = put.Extents
+	if len(extents) <= core.MaxInlineExtents {
+		row.Extents = extents
 	} else {
-		row.Manifest, row.ManifestExtents = e.Index, uint64(len(put.Extents))
-		c.WriteManifest(e.Index, 0, put.Extents)
+		row.Manifest, row.ManifestExtents = e.Index, uint64(len(extents))
+		c.WriteManifest(e.Index, 0, extents)
 	}
-	return row, nil
+	return row
 }
 
 // putShared stores a copy that refers to the records of its source. A staged copy of a published file, or of a

@@ -69,6 +69,8 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 		}
 		c.removeParts(u, m.Parts)
 		c.saveMultipart(u)
+	case messages.ChangeMultipart_SHARE_PART:
+		return c.sharePart(e, u, m.Shared)
 	case messages.ChangeMultipart_ASSEMBLE:
 		s, refused := c.nextStep(e, u, m.File, m.Parts)
 		if refused != nil {

@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
@@ -31,6 +32,43 @@ func (c *State) PutFileOrPart(e core.Entry, put *messages.PutFile) *messages.Com
 		return refused
 	}
 	return store(row)
+}
+
+// sharePart stores a part that refers to some records of a file. It is charged like any other part. ComposeFile checks
+// it against the encryption rule, and for lost content.
+func (c *State) sharePart(e core.Entry, u *multipart, m *messages.SharedPart) *messages.CommandResult {
+	if m.GetExtents() == 0 || m.Extents > model.MaxSharedExtents || model.CheckStoredPath(m.Source.GetPath()) != nil {
+		return refusal.BadField("shared")
+	}
+	source := c.Version(u.tenant, m.Source.Path, m.Source.VersionId)
+	if source == nil || source.Tier != u.File.Tier || source.NeedsCustomerKey() {
+		return refusal.New("source_changed", "current_version", refusal.Decimal(source.GetVersion()))
+	}
+	extents := source.Extents[min(m.FirstExtent, uint64(len(source.Extents))):]
+	if source.Manifest != 0 {
+		extents = c.Manifest(source.Manifest, m.FirstExtent, int(m.Extents))
+	}
+	if len(extents) < int(m.Extents) {
+		return refusal.BadField("shared")
+	}
+	extents = extents[:m.Extents]
+	_, ref := namespace.ParseMultipart(u.name)
+	ref.Part = m.Name
+	file := &messages.FileAttributes{
+		Tenant: u.tenant, Part: ref, Tier: source.Tier, Crc32C: m.Crc32C, Encryption: source.Encryption,
+	}
+	for _, x := range extents {
+		file.SizeBytes += x.ContentBytes()
+	}
+	if file.SizeBytes != m.SizeBytes {
+		return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(m.SizeBytes), "held_bytes",
+			refusal.Decimal(file.SizeBytes))
+	}
+	store, refused := c.admitWrite(e, file)
+	if refused != nil {
+		return refused
+	}
+	return store(c.RowWith(e, file, extents))
 }
 
 // admitWrite checks the conditions and the quota of a new file or part, and returns the function that stores its row.

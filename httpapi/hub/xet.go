@@ -1,0 +1,34 @@
+package hub
+
+import (
+	"cmp"
+	"crypto/rand"
+	"strconv"
+
+	"tiercel/httpapi/hub/xet"
+)
+
+// beginXet answers xet-write-token with the URL of a new session. A client remembers for weeks which xorbs it has sent
+// to a URL, so no URL is used twice.
+func (c call) beginXet() error {
+	if err := cmp.Or(c.authorizePush(), c.checkBranch(c.revision)); err != nil {
+		return err
+	}
+	url, token, err := c.sign("xet", rand.Text())
+	if err != nil {
+		return err
+	}
+	expires, h := c.Start.Add(ticketLifetime).Unix(), &c.HTTP.Response.Header
+	h.Set("X-Xet-Cas-Url", url)
+	h.Set("X-Xet-Access-Token", token)
+	h.Set("X-Xet-Token-Expiration", strconv.FormatInt(expires, 10))
+	return c.answer(map[string]any{"casUrl": url, "accessToken": token, "exp": expires})
+}
+
+// serveXet answers a request of a session.
+func (c call) serveXet() error {
+	if err := c.authorizePush(); err != nil {
+		return err
+	}
+	return xet.NewSession(c.pending(), c.revision).Serve(c.Call, c.path, c.findPublished)
+}

@@ -1,0 +1,83 @@
+package xet
+
+import (
+	"context"
+	"errors"
+
+	"tiercel/httpapi/hub/xet/wire"
+)
+
+// place is an offset in a file of the session.
+type place struct {
+	name   string
+	offset int64
+}
+
+// survey is what is known of the shards that have arrived. A file may refer to xorbs that another shard describes.
+type survey struct {
+	shards  map[string]bool
+	entries map[wire.Hash]place // of each xorb's chunks
+	hasLast bool
+}
+
+// update adds the shards that have arrived since the last call.
+func (v *survey) update(ctx context.Context, j *job) error {
+	return j.each(ctx, shardsDir, func(name string) error {
+		if v.shards[name] {
+			return nil
+		}
+		if len(v.shards) == maxShards {
+			return invalid("the push has more than %d shards", maxShards)
+		}
+		stored, shard, err := j.readShard(ctx, name)
+		if err == nil {
+			v.add(name, stored, shard)
+		}
+		return err
+	})
+}
+
+func (v *survey) add(name string, stored *source, shard wire.Shard) {
+	v.shards[name], v.hasLast = true, v.hasLast || stored.size() < fullShardBytes
+	name = shardsDir + name
+	for hash, offset := range shard.Xorbs {
+		v.entries[hash] = place{name, offset}
+	}
+}
+
+// finish saves the chunk lists of the files, and ends the session unless another shard needs it.
+func (j *job) finish(ctx context.Context, shard wire.Shard) error {
+	v := &survey{shards: map[string]bool{}, entries: map[wire.Hash]place{}}
+	v.add(j.name, j.stored, shard)
+	if err := v.update(ctx, j); err != nil {
+		return err
+	}
+	save := func(ctx context.Context, f wire.File) error { return j.saveList(ctx, f, v.entries) }
+	return errors.Join(eachFile(ctx, shard.Files, save), j.endIfDone(ctx, v), j.pruneLists(ctx, len(shard.Files)))
+}
+
+// endIfDone ends the session if its last shard has arrived, and finished shards describe all xorbs. The protocol has no
+// request for that.
+func (j *job) endIfDone(ctx context.Context, v *survey) error {
+	// Only other shards need the mark, so a full quota does not keep the last one from ending the session.
+	marked := j.put(ctx, doneDir+j.name, 0, readSpans(ctx))
+	if err := v.update(ctx, j); err != nil {
+		return err
+	}
+	delete(v.shards, j.name)
+	complete := v.hasLast
+	err := errors.Join(
+		j.each(ctx, doneDir, func(name string) error {
+			delete(v.shards, name)
+			return nil
+		}),
+		j.each(ctx, xorbsDir, func(name string) error {
+			hash, err := wire.ParseHash(name)
+			complete = complete && v.entries[hash] != place{}
+			return err
+		}))
+	if err != nil || !complete || len(v.shards) > 0 {
+		return errors.Join(marked, err)
+	}
+	return j.end(ctx)
+}

@@ -1,0 +1,172 @@
+package xet
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors"
+	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/pending"
+	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/edge"
+	"tiercel/messages"
+	"tiercel/store/vfs"
+)
+
+const repo = "/models/o/n/"
+
+// node is a live node in this process.
+type node struct {
+	*edge.Client
+	written      atomic.Int64 // bytes of content
+	failsCompose atomic.Bool  // once
+}
+
+func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	reply, err := n.Client.Put(ctx, req)
+	n.written.Add(int64(reply.GetRow().GetSizeBytes()))
+	return reply, err
+}
+
+func (n *node) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	if n.failsCompose.Swap(false) {
+		return nil, model.Errorf(model.CodeNoMaster, "compose", "there is no master")
+	}
+	return n.Client.Compose(ctx, m)
+}
+
+func startNode(t *testing.T) *node {
+	t.Parallel()
+	fs, err := vfs.NewDirFS(t.TempDir())
+	require.NoError(t, err)
+	data, err := actors.OpenData(fs, rand.Reader, false)
+	require.NoError(t, err)
+	rt, err := live.New(live.Config{
+		Node: data.Dir.Identity().NodeID, Incarnation: data.Dir.Identity().Incarnation, FS: fs,
+		Log: slog.New(slog.DiscardHandler), StopTimeout: time.Minute, OnHalt: func(err error) { t.Error(err) },
+	})
+	require.NoError(t, err)
+	var ready atomic.Bool
+	opt := actors.DefaultOptions()
+	opt.ReserveBytes, opt.AppendTimeout = 0, 15*time.Second
+	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1
+	opt.Announced = func(ok bool, _ string) { ready.Store(ok) }
+	_, err = actors.Start(rt, data, opt)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		assert.NoError(t, rt.Stop())
+		assert.NoError(t, data.Close())
+	})
+	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
+	return &node{Client: edge.New(edge.Config{
+		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
+		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
+	})}
+}
+
+// client pushes in one session. Its chunks have chunkBytes, and their SHA-256 as their hash.
+type client struct {
+	*Session
+	t *testing.T
+}
+
+const chunkBytes = 64 << 10
+
+func (n *node) client(t *testing.T, principal, dir, session string) client {
+	return client{NewSession(pending.Of(n, model.DefaultTenant, dir, &model.Principal{Name: principal}), session), t}
+}
+
+// xorb is content under the name by which terms refer to it.
+type xorb struct {
+	name    wire.Hash
+	content []byte
+}
+
+func (c client) sendXorb(chunks int) xorb {
+	content := make([]byte, chunks*chunkBytes)
+	_, _ = rand.Read(content)
+	var body []byte
+	for chunk := range slices.Chunk(content, chunkBytes) {
+		body = append(binary.LittleEndian.AppendUint64(body, chunkBytes<<40|chunkBytes<<8), chunk...)
+	}
+	x := xorb{sha256.Sum256(content), content}
+	require.NoError(c.t, c.PutXorb(c.t.Context(), x.name, bytes.NewReader(body)))
+	return x
+}
+
+type file struct {
+	terms   []wire.Term
+	content []byte
+}
+
+func (f file) with(x xorb, first, end uint32) file {
+	term := wire.Term{Xorb: x.name, Bytes: (end - first) * chunkBytes, First: first, End: end}
+	return file{append(f.terms, term), slices.Concat(f.content, x.content[first*chunkBytes:end*chunkBytes])}
+}
+
+func (f file) id() pending.OID       { return sha256.Sum256(f.content) }
+func (f file) firstChunk() wire.Hash { return sha256.Sum256(f.content[:chunkBytes]) }
+
+func entry(h wire.Hash, fields [4]uint32) []byte {
+	for word := range slices.Chunk(h[:], 8) {
+		slices.Reverse(word)
+	}
+	out, _ := binary.Append(h[:], binary.LittleEndian, fields)
+	return out
+}
+
+func shardOf(xorbs []xorb, files ...file) []byte {
+	out, bookend := wire.AppendHead(nil)[:wire.EntryBytes], wire.AppendHead(nil)[wire.EntryBytes:]
+	for _, f := range files {
+		out = append(out, entry(wire.Hash{}, [4]uint32{1 << 30, uint32(len(f.terms))})...)
+		for _, t := range f.terms {
+			out = append(out, entry(t.Xorb, [4]uint32{0, t.Bytes, t.First, t.End})...)
+		}
+		out = append(out, entry(wire.Hash(f.id()), [4]uint32{})...)
+	}
+	out = append(out, bookend...)
+	for _, x := range xorbs {
+		var chunks []wire.Chunk
+		for chunk := range slices.Chunk(x.content, chunkBytes) {
+			chunks = append(chunks, wire.Chunk{Hash: sha256.Sum256(chunk), Bytes: chunkBytes})
+		}
+		out = wire.AppendXorb(out, x.name, chunks)
+	}
+	return append(out, bookend...)
+}
+
+func unlimited(int64) error { return nil }
+
+func (c client) sendShard(shard []byte) error {
+	name, err := c.PutShard(c.t.Context(), int64(len(shard)), bytes.NewReader(shard))
+	require.NoError(c.t, err)
+	return c.StoreFiles(c.t.Context(), name, unlimited, slog.New(slog.NewTextHandler(c.t.Output(), nil)))
+}
+
+func (c client) read(path string) (*messages.FileRow, []byte) {
+	s, err := openSource(c.t.Context(), c.objects, path)
+	require.NoError(c.t, err)
+	content, err := s.readAt(c.t.Context(), 0, s.size())
+	require.NoError(c.t, err)
+	return s.row, content
+}
+
+func (c client) isEmpty(area string) bool {
+	page, err := c.list(c.t.Context(), area, "")
+	require.NoError(c.t, err)
+	return len(page.Files) == 0
+}

@@ -1,0 +1,100 @@
+package xet
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/pending"
+	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/messages"
+)
+
+// The directories of a session.
+const (
+	xorbsDir   = "xorbs/"   // decoded content
+	offsetsDir = "offsets/" // wire.XorbReader.Offsets of each xorb
+	shardsDir  = "shards/"  // as received
+	doneDir    = "done/"    // an empty file for each shard whose files are stored
+	basesDir   = "bases/"   // copies of earlier files, which share their records
+	listsDir   = "lists/"   // the chunk list of each base
+)
+
+// Session is one push of one principal to one repository. All its state is in the cluster.
+type Session struct {
+	objects pending.Objects // where the files go
+	scratch pending.Objects
+	root    string // within scratch, whose id is too short to keep a client that chooses session ids out of others
+}
+
+// NewSession returns the session with an id that uploads to objects. It begins with its first write.
+func NewSession(objects pending.Objects, id string) *Session {
+	sum := sha256.Sum256([]byte(objects.Area + id))
+	s := &Session{objects: objects, scratch: objects, root: fmt.Sprintf("%.16x/", sum)}
+	s.scratch.Area = model.PrivateStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]))
+	return s
+}
+
+func (s *Session) path(name string) string { return s.scratch.Area + s.root + name }
+
+func (s *Session) put(ctx context.Context, name string, size int64, content io.Reader) error {
+	return s.scratch.PutFile(ctx, s.root+name, &model.PutRequest{Size: size, Body: content})
+}
+
+// PutXorb stores a xorb.
+func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) error {
+	xorb := wire.NewXorbReader(body)
+	if err := s.put(ctx, xorbsDir+hash.String(), -1, xorb); err != nil {
+		return err
+	}
+	return s.put(ctx, offsetsDir+hash.String(), int64(len(xorb.Offsets())), bytes.NewReader(xorb.Offsets()))
+}
+
+func (s *Session) list(ctx context.Context, prefix, after string) (*messages.ListReply, error) {
+	return s.objects.Gateway.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: s.objects.Tenant, Prefix: prefix, After: after,
+		Limit: model.MaxListLimit,
+	})
+}
+
+// each calls visit with the name of each file in a directory of the session, until it returns an error.
+func (s *Session) each(ctx context.Context, dir string, visit func(name string) error) error {
+	for after := ""; ; {
+		page, err := s.list(ctx, s.path(dir), after)
+		for _, f := range page.GetFiles() {
+			if err := visit(strings.TrimPrefix(f.Path, s.path(dir))); err != nil {
+				return err
+			}
+		}
+		if after = page.GetNext(); err != nil || after == "" {
+			return err
+		}
+	}
+}
+
+// copyTo copies a file to a path in an area. The copy shares the records if the rules allow it.
+func copyTo(ctx context.Context, area pending.Objects, from, to string, overwrite bool) error {
+	if err := area.Open(ctx); err != nil {
+		return err
+	}
+	reply, err := area.Gateway.Copy(ctx, area.Tenant, from, to, overwrite)
+	return cmp.Or(err, reply.GetResult().Err("copy"))
+}
+
+// end removes all files of the session.
+func (s *Session) end(ctx context.Context) error {
+	_, err := s.objects.Gateway.ChangeRelease(ctx, &messages.ChangeRelease{
+		Tenant: s.objects.Tenant, Action: messages.ChangeRelease_DISCARD, From: s.scratch.Area,
+	})
+	return err
+}
+
+func invalid(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "push", format, args...)
+}

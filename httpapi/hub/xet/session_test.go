@@ -1,0 +1,182 @@
+package xet
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"hash/crc32"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/pending"
+	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/messages"
+)
+
+func (c client) requireStored(files ...file) {
+	for _, f := range files {
+		row, content := c.read(c.objects.Path(f.id()))
+		require.True(c.t, bytes.Equal(f.content, content))
+		require.True(c.t, f.id().Describes(row))
+		require.Equal(c.t, crc32.Checksum(content, castagnoli), row.Crc32C)
+	}
+}
+
+func TestFilesShareWholeRecordsAndSurviveRepeatsOfTheirShard(t *testing.T) {
+	n := startNode(t)
+	c := n.client(t, "ann", repo, "1")
+	a, b := c.sendXorb(32), c.sendXorb(5)
+	tied, small := file{}.with(b, 1, 2).with(a, 0, 32).with(a, 0, 32).with(b, 4, 5), file{}.with(b, 2, 4)
+	shard := shardOf([]xorb{a, b}, tied, small)
+	n.written.Store(0)
+	n.failsCompose.Store(true)
+	err := c.sendShard(shard)
+	require.True(t, err != nil && Retryable(err))
+	for range 2 { // the first response is lost
+		require.NoError(t, c.sendShard(shard))
+		c.requireStored(tied, small)
+		assert.True(t, c.isEmpty(c.scratch.Area))
+	}
+	assert.Less(t, n.written.Load(), int64(9*chunkBytes))
+}
+
+func TestASessionLastsUntilShardsHaveDescribedAllXorbs(t *testing.T) {
+	c := startNode(t).client(t, "ann", repo, "1")
+	a, b := c.sendXorb(16), c.sendXorb(1)
+	f := file{}.with(a, 0, 16).with(b, 0, 1)
+	require.NoError(t, c.sendShard(shardOf([]xorb{a})))
+	require.NoError(t, c.sendShard(shardOf([]xorb{b}, f)))
+	c.requireStored(f)
+	assert.True(t, c.isEmpty(c.scratch.Area))
+	_, err := c.Offer(t.Context(), f.firstChunk(), nil)
+	assert.NoError(t, err, "the list combines both shards")
+}
+
+func TestAFalseShardStoresNothingAndEndsItsSession(t *testing.T) {
+	c := startNode(t).client(t, "ann", repo, "1")
+	for _, test := range []struct {
+		chunks  uint32
+		falsify func(*file)
+		want    string
+	}{
+		{2, func(f *file) { f.content[0]++ }, "has the SHA-256"},
+		{16, func(f *file) { f.content[0]++ }, "has the SHA-256"},
+		{2, func(f *file) { f.terms[0].Bytes++ }, "beyond the end"},
+		{2, func(f *file) { f.terms[0].First, f.terms[0].End = 2, 3 }, "does not have"},
+		{16, func(f *file) { f.terms = slices.Repeat(f.terms, 20_000) }, "repeat their content"},
+	} {
+		f := file{}.with(c.sendXorb(int(test.chunks)), 0, test.chunks)
+		test.falsify(&f)
+		assert.ErrorContains(t, c.sendShard(shardOf(nil, f)), test.want)
+		assert.True(t, c.isEmpty(c.objects.Area) && c.isEmpty(c.scratch.Area))
+	}
+}
+
+func TestKnowingHashesAndTheSessionGivesNothing(t *testing.T) {
+	n := startNode(t)
+	ann := n.client(t, "ann", repo, "1")
+	others := []client{n.client(t, "bob", repo, "1"), n.client(t, "ann", "/models/o/other/", "1")}
+	x := ann.sendXorb(16)
+	f := file{}.with(x, 0, 16)
+	shard := shardOf([]xorb{x}, f)
+	for _, c := range others {
+		assert.ErrorContains(t, c.sendShard(shard), "has not sent")
+	}
+	require.NoError(t, ann.sendShard(shard))
+	for _, c := range others {
+		found := func(id pending.OID) (string, error) { return ann.objects.Path(id), nil }
+		_, err := c.Offer(t.Context(), f.firstChunk(), found)
+		assert.Equal(t, model.CodeNotFound, model.CodeOf(err))
+		forged := file{}.with(xorb{runName(wire.Hash(f.id()), 0, 0), x.content}, 0, 16)
+		assert.ErrorContains(t, c.sendShard(shardOf(nil, forged)), "has not sent")
+	}
+}
+
+func TestAnOfferedFileIsNotSentAgainEvenIfItIsDeleted(t *testing.T) {
+	n, ctx := startNode(t), t.Context()
+	c := n.client(t, "ann", repo, "1")
+	x := c.sendXorb(20)
+	old := file{}.with(x, 2, 20)
+	require.NoError(t, c.sendShard(shardOf([]xorb{x}, old)))
+	_, err := n.Move(ctx, model.DefaultTenant, c.objects.Path(old.id()), repo+"f", false)
+	require.NoError(t, err)
+
+	c = n.client(t, "ann", repo, "2")
+	_, err = c.Offer(ctx, old.firstChunk(), func(pending.OID) (string, error) { return "", nil })
+	require.Equal(t, model.CodeNotFound, model.CodeOf(err), "the caller may not read it")
+	offer, err := c.Offer(ctx, old.firstChunk(), func(pending.OID) (string, error) { return repo + "f", nil })
+	require.NoError(t, err)
+	_, err = n.Delete(ctx, model.DefaultTenant, repo+"f", nil)
+	require.NoError(t, err)
+	_, raw := c.read(offer.Path)
+	list, err := wire.ReadShard(bytes.NewReader(raw), unlimited)
+	require.NoError(t, err)
+	base, added := xorb{slices.Collect(maps.Keys(list.Xorbs))[0], old.content}, c.sendXorb(1)
+	edited := file{}.with(base, 0, 3).with(added, 0, 1).with(base, 4, 18)
+	require.NoError(t, c.sendShard(shardOf([]xorb{added}, file{}.with(base, 0, 18), edited)))
+	c.requireStored(old, edited)
+}
+
+func TestPlan_CoversTheFileWithinTheLimitAndSharesOnlyWholeExtents(t *testing.T) {
+	const unit = minSharedBytes / 2
+	random, like := rand.New(rand.NewPCG(1, 2)), &messages.FileRow{Tier: 1}
+	var bounds []int64
+	for i := range int64(101) {
+		bounds = append(bounds, 3*unit*i)
+	}
+	rows := []*messages.FileRow{like, like, {Tier: 2}, {Tier: 1, Encryption: &messages.Encryption{KeyName: "k"}}}
+	units := func(spans []span) (all []span) {
+		for _, s := range spans {
+			for at := s.from; at < s.to; at += unit {
+				all = append(all, span{s.source, at, at + unit})
+			}
+		}
+		return all
+	}
+	for range 300 {
+		var spans, got []span
+		for range 5 {
+			s, from := &source{row: rows[random.IntN(len(rows))], bounds: bounds}, random.Int64N(300)
+			spans = append(spans, span{s, from * unit, (from + 1 + random.Int64N(300-from)) * unit})
+		}
+		limit := 1 + random.IntN(12)
+		parts := plan(spans, like, limit)
+		require.LessOrEqual(t, len(parts), limit)
+		for _, p := range parts {
+			got = append(got, p.spans...)
+			if s := p.spans[0]; p.extents > 0 {
+				require.True(t, s.row == like && p.extents <= model.MaxSharedExtents)
+				require.Equal(t, []span{{s.source, bounds[p.first], bounds[p.first+p.extents]}}, p.spans)
+			}
+		}
+		require.True(t, slices.Equal(units(spans), units(got)))
+	}
+}
+
+func TestReport_SendsHeartbeatsAndCancelsTheWorkOfAClientThatLeft(t *testing.T) {
+	from, to := io.Pipe()
+	ticks := make(chan time.Time, 2)
+	ticks <- time.Time{}
+	ticks <- time.Time{}
+	go func() {
+		line, _ := bufio.NewReader(from).ReadString('\n')
+		assert.JSONEq(t, `{"type":"validating","verified":0,"total":1}`, line)
+		from.Close()
+	}()
+	report(t.Context(), bufio.NewWriter(to), ticks, func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	})
+
+	var out bytes.Buffer
+	report(t.Context(), bufio.NewWriter(&out), nil, func(context.Context) error { return invalid("no") })
+	assert.JSONEq(t, `{"type":"error","message":"no","retryable":false}`, out.String())
+}

@@ -1,0 +1,225 @@
+package xet
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/pending"
+	"tiercel/httpapi/hub/xet/wire"
+)
+
+const (
+	// A client begins another shard at 64 MiB, of which a quarter are lookup tables that it does not send. A shard of
+	// less than fullShardBytes is therefore the last of its session.
+	fullShardBytes = 44 << 20
+	maxShardBytes  = 128 << 20
+	maxShards      = 256 // of a session; each describes about 64 GiB
+
+	// A few bytes of a shard can repeat a whole xorb. Its files may have freeBytes, and maxRepeats times the content to
+	// which they refer.
+	freeBytes  = 16 << 30
+	maxRepeats = 100
+
+	// filesAtOnce lets small files share the commits of the log.
+	filesAtOnce = 8
+	// Estimates of memory: for each file in progress, for a source and each of its extents, and for a span.
+	workerBytes, extentBytes, spanBytes = 1 << 20, 256, 64
+)
+
+// job is the work on one shard.
+type job struct {
+	*Session
+	name    string
+	stored  *source // the shard, which has the tier and the encryption that new files get
+	reserve func(bytes int64) error
+
+	lock                   sync.Mutex
+	sources                map[string]*source
+	sourceBytes, readBytes int64
+}
+
+// PutShard stores a shard, and returns its name. A repeat has the same name.
+func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (name string, _ error) {
+	if size < 0 || size > maxShardBytes {
+		return "", invalid("a shard needs a Content-Length of at most %d; set HF_HUB_DISABLE_XET=1", maxShardBytes)
+	}
+	temporary, sum := rand.Text(), sha256.New()
+	if err := s.put(ctx, temporary, size, io.TeeReader(body, sum)); err != nil {
+		return "", err
+	}
+	name = hex.EncodeToString(sum.Sum(nil))
+	_, err := s.objects.Gateway.Move(ctx, s.objects.Tenant, s.path(temporary), s.path(shardsDir+name), true)
+	return name, moved(err)
+}
+
+// StoreFiles makes pending objects of the files of a shard. A repeat skips those that are stored. The session ends with
+// its last shard, or with an error that is not Retryable. reserve is called before memory is used, also concurrently.
+func (s *Session) StoreFiles(ctx context.Context, name string, reserve func(int64) error, log *slog.Logger) error {
+	j := &job{Session: s, name: name, reserve: reserve, sources: map[string]*source{}}
+	shard, err := j.storeFiles(ctx)
+	if err != nil {
+		if !Retryable(err) && ctx.Err() == nil {
+			_ = s.end(ctx) // otherwise it expires
+		}
+		return err
+	}
+	if err := j.finish(ctx, shard); err != nil { // it only saves space and later transfers
+		log.Warn("cleanup after a Xet upload failed", "error", err.Error())
+	}
+	return nil
+}
+
+// Retryable reports whether StoreFiles may succeed when it is repeated.
+func Retryable(err error) bool {
+	switch model.CodeOf(err) {
+	case model.CodeInvalidArgument, model.CodeTooLarge, model.CodeQuotaExceeded, model.CodeCorrupt:
+		return false
+	}
+	return true
+}
+
+// open returns a file of the session.
+func (j *job) open(ctx context.Context, name string) (*source, error) {
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	if s := j.sources[name]; s != nil {
+		return s, nil
+	}
+	s, err := openSource(ctx, j.scratch, j.path(name))
+	if model.CodeOf(err) == model.CodeNotFound {
+		return nil, invalid("the shard refers to content that this push has not sent, or that has expired; push again")
+	}
+	if err != nil {
+		return nil, err
+	}
+	j.sources[name] = s
+	j.sourceBytes += s.size()
+	return s, j.reserve(extentBytes * int64(4+len(s.extents)))
+}
+
+func (j *job) readShard(ctx context.Context, name string) (*source, wire.Shard, error) {
+	stored, err := j.open(ctx, shardsDir+name)
+	if err != nil {
+		return nil, wire.Shard{}, err
+	}
+	content := readSpans(ctx, span{stored, 0, stored.size()})
+	defer content.close()
+	shard, err := wire.ReadShard(content, j.reserve)
+	return stored, shard, err
+}
+
+func (j *job) storeFiles(ctx context.Context) (shard wire.Shard, err error) {
+	if j.stored, shard, err = j.readShard(ctx, j.name); err != nil {
+		return shard, err
+	}
+	if err := j.reserve(workerBytes * int64(min(len(shard.Files), filesAtOnce))); err != nil {
+		return shard, err
+	}
+	return shard, eachFile(ctx, shard.Files, j.storeFile)
+}
+
+func eachFile(ctx context.Context, files []wire.File, do func(context.Context, wire.File) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(filesAtOnce)
+	for _, f := range files {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return do(ctx, f)
+		})
+	}
+	return group.Wait()
+}
+
+func (j *job) storeFile(ctx context.Context, f wire.File) error {
+	id := pending.OID(f.SHA256)
+	if row, err := j.objects.Find(ctx, id); row != nil || err != nil {
+		return err
+	}
+	spans, err := j.locate(ctx, f)
+	if err != nil {
+		return err
+	}
+	for _, s := range spans {
+		if id.Describes(s.row) { // the file is unchanged
+			return copyTo(ctx, j.objects, s.path, j.objects.Path(id), true)
+		}
+	}
+	if err := j.admit(f.Bytes); err != nil {
+		return err
+	}
+	return j.assemble(ctx, id, f.Bytes, spans)
+}
+
+// admit counts a file that must be read against the limit of repeats.
+func (j *job) admit(bytes int64) error {
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	j.readBytes += bytes
+	if j.readBytes > freeBytes+maxRepeats*j.sourceBytes {
+		return model.Errorf(model.CodeTooLarge, "push",
+			"the files repeat their content more than %d times; set HF_HUB_DISABLE_XET=1 to upload them", maxRepeats)
+	}
+	return nil
+}
+
+// locate returns where the content of a file is.
+func (j *job) locate(ctx context.Context, f wire.File) (spans []span, err error) {
+	if err := j.reserve(spanBytes * int64(len(f.Terms))); err != nil {
+		return nil, err
+	}
+	var s span
+	for i, t := range f.Terms {
+		if i == 0 || t != f.Terms[i-1] { // a run of zeros repeats one term
+			if s, err = j.locateTerm(ctx, t); err != nil {
+				return nil, err
+			}
+		}
+		if last := len(spans) - 1; last >= 0 && spans[last].source == s.source && spans[last].to == s.from {
+			spans[last].to = s.to
+		} else {
+			spans = append(spans, s)
+		}
+	}
+	return spans, nil
+}
+
+func (j *job) locateTerm(ctx context.Context, t wire.Term) (s span, err error) {
+	content, index, at := xorbsDir+t.Xorb.String(), offsetsDir+t.Xorb.String(), 4*int64(t.First)
+	if r, ok := parseRun(t.Xorb); ok {
+		content, index, s.from = basesDir+r.base, listsDir+r.base, r.offset
+		at = r.entries + wire.EntryBytes*int64(t.First) + int64(len(wire.Hash{})) // Chunk.Offset
+	}
+	if s.source, err = j.open(ctx, content); err != nil {
+		return s, err
+	}
+	if t.First > 0 {
+		offset, err := j.readAt(ctx, index, at, 4)
+		if err != nil {
+			return s, err
+		}
+		s.from += int64(binary.LittleEndian.Uint32(offset))
+	}
+	if s.to = s.from + int64(t.Bytes); s.to > s.size() {
+		return s, invalid("the shard refers to content beyond the end of the xorb %s", t.Xorb)
+	}
+	return s, nil
+}
+
+func (j *job) readAt(ctx context.Context, name string, offset, n int64) ([]byte, error) {
+	s, err := j.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return s.readAt(ctx, offset, n)
+}

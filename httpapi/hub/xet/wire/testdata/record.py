@@ -1,0 +1,42 @@
+"""Records what hf_xet sends for a few files, into the current directory. The fixtures are from hf_xet 1.7.0."""
+
+import http.server
+import json
+import os
+import random
+import struct
+import sys
+import tempfile
+import threading
+
+policy = sys.argv[1]  # lz4 or bg4-lz4
+os.environ.update(HF_XET_CACHE=tempfile.mkdtemp(), HF_XET_XORB_COMPRESSION_POLICY=policy)
+import hf_xet  # noqa: E402
+
+
+class Recorder(http.server.BaseHTTPRequestHandler):
+    def answer(self, status, **fields):
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(fields).encode())
+
+    def do_GET(self):
+        self.answer(200 if self.path == "/token" else 404, casUrl=url, accessToken="t", exp=2**40)
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        for kind in ("xorb", "shard"):
+            if kind in self.path:
+                with open(f"{policy}.{kind}", "wb") as out:
+                    out.write(body)
+        self.answer(200, was_inserted=True, type="result")
+
+
+server = http.server.HTTPServer(("127.0.0.1", 0), Recorder)
+url = f"http://127.0.0.1:{server.server_port}"
+threading.Thread(target=server.serve_forever, daemon=True).start()
+random.seed(1)
+floats = b"".join(struct.pack("<f", random.gauss(0, 1)) for _ in range(101))
+with hf_xet.XetSession().new_upload_commit(token_refresh_url=url + "/token", token_refresh_headers={}) as commit:
+    for content in (random.randbytes(300), floats * 9 + b"abc", bytes(2 << 20) + b"end"):
+        commit.start_upload_bytes(content, sha256=hf_xet.COMPUTE_SHA256)

@@ -1,0 +1,198 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+
+	"github.com/pierrec/lz4/v4"
+
+	"tiercel/cluster/model"
+)
+
+// Limits of the protocol.
+const (
+	MaxChunkBytes = 128 << 10
+	MaxXorbChunks = 8 << 10
+	MaxXorbBytes  = 64 << 20 // decoded
+)
+
+// The compression schemes of a chunk.
+const (
+	schemeNone = iota
+	schemeLZ4
+	schemeGroupedLZ4
+)
+
+const (
+	// maxFrameBytes leaves room for the framing of a chunk that does not compress.
+	maxFrameBytes = MaxChunkBytes + 1<<10
+	// XorbReaderBytes is the most memory that a XorbReader holds.
+	XorbReaderBytes = maxFrameBytes + 2*MaxChunkBytes + 8*MaxXorbChunks
+	// Older clients append an index, which repeats the chunk headers.
+	footerTag      = "XETBLOB"
+	maxFooterBytes = 64 * MaxXorbChunks
+)
+
+func malformed(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "read Xet upload",
+		format+"; set HF_HUB_DISABLE_XET=1 to upload without Xet", args...)
+}
+
+// fill is io.ReadFull for input that must not end here.
+func fill(r io.Reader, p []byte) error {
+	_, err := io.ReadFull(r, p)
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		return malformed("the upload is truncated")
+	}
+	return err
+}
+
+// XorbReader reads the decoded content of a xorb.
+type XorbReader struct {
+	from    io.Reader
+	offsets []byte
+	size    int
+	unread  []byte // of spare
+	err     error
+
+	frame          [maxFrameBytes]byte
+	grouped, spare [MaxChunkBytes]byte
+}
+
+// NewXorbReader returns a reader of the xorb that r contains.
+func NewXorbReader(r io.Reader) *XorbReader { return &XorbReader{from: r} }
+
+// Offsets returns where each chunk so far begins in the content, as 32-bit little-endian numbers.
+func (x *XorbReader) Offsets() []byte { return x.offsets }
+
+// Read implements io.Reader. It decodes directly into p if any chunk fits.
+func (x *XorbReader) Read(p []byte) (n int, _ error) {
+	if len(x.unread) == 0 && x.err == nil {
+		if len(p) >= MaxChunkBytes {
+			n, x.err = x.readChunk(p)
+			return n, x.err
+		}
+		n, x.err = x.readChunk(x.spare[:])
+		x.unread = x.spare[:n]
+	}
+	n = copy(p, x.unread)
+	x.unread = x.unread[n:]
+	return n, x.err
+}
+
+func (x *XorbReader) readChunk(p []byte) (int, error) {
+	header := x.frame[:8]
+	if _, err := io.ReadFull(x.from, header); err != nil {
+		return 0, err
+	}
+	if bytes.HasPrefix(header, []byte(footerTag)) {
+		if _, err := io.CopyN(io.Discard, x.from, maxFooterBytes); err != nil {
+			return 0, err
+		}
+		return 0, malformed("the footer of the xorb is too long")
+	}
+	version, stored := header[0], int(binary.LittleEndian.Uint32(header)>>8)
+	scheme, size := header[4], int(binary.LittleEndian.Uint32(header[4:])>>8)
+	switch {
+	case version != 0 || scheme > schemeGroupedLZ4:
+		return 0, malformed("a chunk has the unknown version %d or compression %d", version, scheme)
+	case size == 0 || size > MaxChunkBytes || stored > maxFrameBytes || scheme == schemeNone && stored != size:
+		return 0, malformed("a chunk has invalid sizes: %d bytes, sent as %d", size, stored)
+	case x.size+size > MaxXorbBytes || len(x.offsets) == 4*MaxXorbChunks:
+		return 0, malformed("a xorb may have at most %d bytes in %d chunks", MaxXorbBytes, MaxXorbChunks)
+	}
+	if err := x.decode(p[:size], scheme, x.frame[:stored]); err != nil {
+		return 0, err
+	}
+	x.offsets = binary.LittleEndian.AppendUint32(x.offsets, uint32(x.size))
+	x.size += size
+	return size, nil
+}
+
+func (x *XorbReader) decode(chunk []byte, scheme byte, frame []byte) error {
+	if scheme == schemeNone {
+		return fill(x.from, chunk)
+	}
+	if err := fill(x.from, frame); err != nil {
+		return err
+	}
+	plain := chunk
+	if scheme == schemeGroupedLZ4 {
+		plain = x.grouped[:len(chunk)]
+	}
+	if !decompress(plain, frame) {
+		return malformed("a chunk is not an LZ4 frame of its stated size")
+	}
+	if scheme == schemeGroupedLZ4 {
+		ungroup(chunk, plain)
+	}
+	return nil
+}
+
+// decompress reports whether an LZ4 frame has exactly filled dst. lz4.Reader would copy each block twice, through
+// buffers of up to 8 MiB whose size the sender chooses. Checksums are skipped: the file's SHA-256 is verified.
+func decompress(dst, frame []byte) bool {
+	const magic, withSize, withBlockSums, rawBlock = "\x04\x22\x4d\x18", 1 << 3, 1 << 4, 1 << 31
+	if len(frame) <= len(magic) || string(frame[:len(magic)]) != magic {
+		return false
+	}
+	flags, at, filled := frame[len(magic)], len(magic)+3, 0
+	if flags&withSize != 0 {
+		at += 8
+	}
+	for at+4 <= len(frame) {
+		header, rest := binary.LittleEndian.Uint32(frame[at:]), frame[at+4:]
+		size := int(header &^ rawBlock)
+		if header == 0 || size > len(rest) {
+			return header == 0 && filled == len(dst)
+		}
+		n, err := size, error(nil)
+		if header&rawBlock != 0 {
+			copy(dst[filled:], rest[:size])
+		} else {
+			n, err = lz4.UncompressBlockWithDict(rest[:size], dst[filled:len(dst):len(dst)], dst[:filled])
+		}
+		at, filled = at+4+size, filled+n
+		if err != nil || filled > len(dst) {
+			return false
+		}
+		if flags&withBlockSums != 0 {
+			at += 4
+		}
+	}
+	return false
+}
+
+// ungroup reverses byte grouping, in which group k holds the bytes at the offsets k, k+4, k+8 and so on.
+func ungroup(dst, grouped []byte) {
+	var groups [4][]byte
+	for k := range groups {
+		n := (len(dst) + 3 - k) / 4
+		groups[k], grouped = grouped[:n], grouped[n:]
+	}
+	le, whole := binary.LittleEndian, len(dst)/32*8
+	g0, g1, g2, g3 := groups[0][:whole], groups[1][:whole], groups[2][:whole], groups[3][:whole]
+	for i := 0; i <= whole-8; i += 8 { // transposes two squares of 4 × 4 bytes
+		a, b := exchange(le.Uint64(g0[i:i+8]), le.Uint64(g1[i:i+8]), 8, 0x00ff00ff00ff00ff)
+		c, d := exchange(le.Uint64(g2[i:i+8]), le.Uint64(g3[i:i+8]), 8, 0x00ff00ff00ff00ff)
+		a, c = exchange(a, c, 16, 0x0000ffff0000ffff)
+		b, d = exchange(b, d, 16, 0x0000ffff0000ffff)
+		a, b = exchange(a, b, 32, 0x00000000ffffffff)
+		c, d = exchange(c, d, 32, 0x00000000ffffffff)
+		out := dst[4*i : 4*i+32 : 4*i+32]
+		le.PutUint64(out, a)
+		le.PutUint64(out[8:], c)
+		le.PutUint64(out[16:], b)
+		le.PutUint64(out[24:], d)
+	}
+	for i := 4 * whole; i < len(dst); i++ {
+		dst[i] = groups[i%4][i/4]
+	}
+}
+
+// exchange swaps the bits mask<<shift of a with the bits mask of b.
+func exchange(a, b uint64, shift uint, mask uint64) (uint64, uint64) {
+	differ := (a>>shift ^ b) & mask
+	return a ^ differ<<shift, b ^ differ
+}
