@@ -128,7 +128,8 @@ func (s *randomSite) multipart() {
 	}
 	if name, row := s.stored("/m", "/"); len(row.Extents) > 0 {
 		s.send(&messages.ChangeMultipart{
-			Tenant: s.tenant, Upload: ref, Action: messages.ChangeMultipart_SHARE_PART, Shared: &messages.SharedPart{
+			Tenant: s.tenant, Upload: ref, Action: messages.ChangeMultipart_SHARE_PART, File: file,
+			Shared: &messages.SharedPart{
 				Name: "3", Source: &messages.SharedContent{Path: name}, Extents: 1,
 				SizeBytes: row.Extents[0].ContentBytes(),
 			},

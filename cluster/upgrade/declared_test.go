@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "20 8ccb4461b8cbea4e"
+const recordedSchema = "20 e89c344e7ee7cc2a"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

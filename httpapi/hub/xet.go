@@ -1,17 +1,18 @@
 package hub
 
 import (
-	"cmp"
 	"crypto/rand"
 	"strconv"
 
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet"
 )
 
 // beginXet answers xet-write-token with the URL of a new session. A client remembers for weeks which xorbs it has sent
 // to a URL, so no URL is used twice.
 func (c call) beginXet() error {
-	if err := cmp.Or(c.authorizePush(), c.checkBranch(c.revision)); err != nil {
+	if _, err := c.beginPush(c.revision); err != nil {
 		return err
 	}
 	url, token, err := c.sign("xet", rand.Text())
@@ -31,4 +32,15 @@ func (c call) serveXet() error {
 		return err
 	}
 	return xet.NewSession(c.pending(), c.revision).Serve(c.Call, c.path, c.findPublished)
+}
+
+// findPublished is the xet.FindFile of the current release.
+func (c call) findPublished(id pending.OID) (string, error) {
+	repo, err := c.beginPush(mainRevision)
+	if err != nil {
+		return "", err
+	}
+	wanted := map[pending.OID]commit.File{id: {}}
+	err = repo.Search(c.Context(), wanted, maxSearched, repo.Current)
+	return wanted[id].Path, err
 }

@@ -95,7 +95,7 @@ var layers = []layer{
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi/hub/xet", may: []string{
 		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",
-		"httpapi/request", "internal/credit", "internal/multipart",
+		"httpapi/hub/commit", "httpapi/request", "internal/credit", "internal/multipart",
 	}, tests: []string{"actors", "internal/edge", "store/vfs"}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release", "httpapi/audit",

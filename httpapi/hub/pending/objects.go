@@ -128,12 +128,13 @@ func (v *verifier) Read(p []byte) (int, error) {
 	n, err := v.content.Read(p)
 	v.sum.Write(p[:n])
 	if err == io.EOF {
-		err = cmp.Or(v.want.verify(OID(v.sum.Sum(nil))), err)
+		err = cmp.Or(v.want.Verify(OID(v.sum.Sum(nil))), err)
 	}
 	return n, err
 }
 
-func (id OID) verify(got OID) error {
+// Verify returns an error unless the content has the expected hash.
+func (id OID) Verify(got OID) error {
 	if got != id {
 		return model.Errorf(model.CodeInvalidArgument, "upload",
 			"the content has the SHA-256 %s, not %s; if the file has changed during the push, push again", got, id)

@@ -121,7 +121,7 @@ func (o Objects) Complete(ctx context.Context, l Layout) error {
 			return nil, err
 		}
 		file.Meta, file.Digests = nil, messages.DigestsOf(model.Digests{SHA256: l.ID[:]})
-		mismatch = l.ID.verify(sum)
+		mismatch = l.ID.Verify(sum)
 		return parts, mismatch
 	}
 	_, err := u.Complete(ctx, multipart.Completion{Path: o.Path(l.ID), Choose: choose})

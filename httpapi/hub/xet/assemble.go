@@ -90,7 +90,7 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 			return err
 		}
 	}
-	if err := id.Verify(sum); err != nil {
+	if err := id.Verify(pending.OID(sum.Sum(nil))); err != nil {
 		return err
 	}
 	if err := j.objects.Open(ctx); err != nil {

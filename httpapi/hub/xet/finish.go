@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/xet/wire"
 )
 
@@ -52,8 +53,9 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 	if err := v.update(ctx, j); err != nil {
 		return err
 	}
-	save := func(ctx context.Context, f wire.File) error { return j.saveList(ctx, f, v.entries) }
-	return errors.Join(eachFile(ctx, shard.Files, save), j.endIfDone(ctx, v), j.pruneLists(ctx, len(shard.Files)))
+	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
+	saved := commit.Each(ctx, 0, shard.Files, save)
+	return errors.Join(saved, j.endIfDone(ctx, v), j.pruneLists(ctx, len(shard.Files)))
 }
 
 // endIfDone ends the session if its last shard has arrived, and finished shards describe all xorbs. The protocol has no

@@ -38,8 +38,6 @@ func TestFilesShareWholeRecordsAndSurviveRepeatsOfTheirShard(t *testing.T) {
 	shard := shardOf([]xorb{a, b}, tied, small)
 	n.written.Store(0)
 	n.failsCompose.Store(true)
-	err := c.sendShard(shard)
-	require.True(t, err != nil && Retryable(err))
 	for range 2 { // the first response is lost
 		require.NoError(t, c.sendShard(shard))
 		c.requireStored(tied, small)

@@ -9,10 +9,10 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-
-	"golang.org/x/sync/errgroup"
+	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 )
@@ -29,8 +29,8 @@ const (
 	freeBytes  = 16 << 30
 	maxRepeats = 100
 
-	// filesAtOnce lets small files share the commits of the log.
-	filesAtOnce = 8
+	// retryTime covers a failover. A client retries, too, but from its second retry on it waits for minutes.
+	retryTime = time.Minute
 	// Estimates of memory: for each file in progress, for a source and each of its extents, and for a span.
 	workerBytes, extentBytes, spanBytes = 1 << 20, 256, 64
 )
@@ -101,9 +101,12 @@ func (j *job) open(ctx context.Context, name string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := j.reserve(extentBytes * int64(4+len(s.extents))); err != nil {
+		return nil, err
+	}
 	j.sources[name] = s
 	j.sourceBytes += s.size()
-	return s, j.reserve(extentBytes * int64(4+len(s.extents)))
+	return s, nil
 }
 
 func (j *job) readShard(ctx context.Context, name string) (*source, wire.Shard, error) {
@@ -121,32 +124,18 @@ func (j *job) storeFiles(ctx context.Context) (shard wire.Shard, err error) {
 	if j.stored, shard, err = j.readShard(ctx, j.name); err != nil {
 		return shard, err
 	}
-	if err := j.reserve(workerBytes * int64(min(len(shard.Files), filesAtOnce))); err != nil {
+	if err := j.reserve(workerBytes * int64(min(len(shard.Files), commit.Parallel))); err != nil {
 		return shard, err
 	}
-	return shard, eachFile(ctx, shard.Files, j.storeFile)
+	return shard, commit.Each(ctx, retryTime, shard.Files, j.storeFile)
 }
 
-func eachFile(ctx context.Context, files []wire.File, do func(context.Context, wire.File) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(filesAtOnce)
-	for _, f := range files {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			return do(ctx, f)
-		})
-	}
-	return group.Wait()
-}
-
-func (j *job) storeFile(ctx context.Context, f wire.File) error {
+func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 	id := pending.OID(f.SHA256)
 	if row, err := j.objects.Find(ctx, id); row != nil || err != nil {
 		return err
 	}
-	spans, err := j.locate(ctx, f)
+	spans, err := j.locate(ctx, *f)
 	if err != nil {
 		return err
 	}
@@ -158,7 +147,10 @@ func (j *job) storeFile(ctx context.Context, f wire.File) error {
 	if err := j.admit(f.Bytes); err != nil {
 		return err
 	}
-	return j.assemble(ctx, id, f.Bytes, spans)
+	if err = j.assemble(ctx, id, f.Bytes, spans); err != nil {
+		_ = j.admit(-f.Bytes) // a retry counts the file again
+	}
+	return err
 }
 
 // admit counts a file that must be read against the limit of repeats.

@@ -29,7 +29,7 @@ class Balancer(socketserver.ThreadingTCPServer):
         self.api = HfApi(endpoint=f"http://127.0.0.1:{self.server_address[1]}/hub", token="unused")
 
     def finish_request(self, request, _):
-        with socket.create_connection(tuple(next(self.turns).split(":"))) as node:
+        with socket.create_connection(tuple(next(self.turns).removeprefix("http://").split(":"))) as node:
             threading.Thread(target=self.forward, args=(node, request, False), daemon=True).start()
             self.forward(request, node, True)
 
@@ -61,7 +61,8 @@ class Balancer(socketserver.ThreadingTCPServer):
 
 
 @pytest.fixture
-def hub():
+def hub(monkeypatch):
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_XET", False)
     assert is_xet_available()
     with contextlib.closing(rig.Cluster()) as cluster, Balancer(cluster) as balancer:
         threading.Thread(target=balancer.serve_forever, daemon=True).start()
