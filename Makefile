@@ -303,6 +303,8 @@ ml-env:
 		command -v micromamba >/dev/null || { $(MISSING) "ML libraries" micromamba; exit; }; \
 		rm -rf bin/ml; \
 		micromamba create -q -y -p $(ML_ENV) --override-channels -c conda-forge -f .ci/ml.txt && \
+			micromamba install -q -y -p $(ML_ENV) --override-channels -c conda-forge --no-deps \
+				$$(sed -n "s/^# no-deps: //p" .ci/ml.txt) && \
 			cp .ci/ml.txt bin/ml/ || { rm -rf bin/ml; exit 1; }; \
 	fi
 

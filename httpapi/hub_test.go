@@ -5,11 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -24,7 +26,7 @@ const (
 	hubRepo         = "/models/o/n/"
 	hubFiles        = "http://tiercel/hub/o/n/resolve/"
 	hubAPI          = "http://tiercel/hub/api/models/o/n/"
-	hubTransformers = "User-Agent: unknown/None; hf_hub/1.32.0; transformers/5.17.0"
+	hubTransformers = "User-Agent: unknown/None; hf_hub/1.32.0; transformers/5.17.0; session_id/1"
 )
 
 // hubStore is a gateway in which the default tenant has releases of hubRepo. The newest is current.
@@ -189,32 +191,36 @@ func TestHub_ADeletedReleaseNeverLooksLikeAMissingFile(t *testing.T) {
 	assert.Equal(t, "RevisionNotFound", w.do("HEAD", hubFiles+"main/a", nil).header.Get("X-Error-Code"))
 }
 
-func TestHub_MainStaysOneReleaseDuringALoadByTransformers(t *testing.T) {
+func TestHub_ACookieKeepsALoadAtOneRelease(t *testing.T) {
 	w, s := withHub(t, Config{})
+	jar, _ := cookiejar.New(nil)
+	head := func(address string, headers ...string) http.Header {
+		u, _ := url.Parse(address)
+		for _, cookie := range jar.Cookies(u) {
+			headers = append(headers, "Cookie: "+cookie.String())
+		}
+		h := w.do("HEAD", address, nil, headers...).header
+		jar.SetCookies(u, (&http.Response{Header: h}).Cookies())
+		return h
+	}
+	commit := func(address string) string { return head(address, hubTransformers).Get("X-Repo-Commit") }
 	files := map[string]string{"config.json": "", "weights": ""}
 	first := s.publish(w, "v1", files)
-	begun := w.do("HEAD", hubFiles+"main/config.json", nil, hubTransformers)
-	cookie, _, _ := strings.Cut(begun.header.Get("Set-Cookie"), ";")
-	cookie = "Cookie: " + cookie
+	assert.Equal(t, first, commit(hubFiles+"main/config.json"))
 	second := s.publish(w, "v2", files)
-	commit := func(url string, headers ...string) string {
-		return w.do("HEAD", url, nil, headers...).header.Get("X-Repo-Commit")
+	assert.Empty(t, commit(hubFiles+"main/adapter_config.json"), "the client must not cache that it is missing")
+	for _, address := range []string{hubFiles + "main/weights", hubAPI + "revision/main"} {
+		assert.Equal(t, second, head(address).Get("X-Repo-Commit"), "another library in the same process")
+		assert.Equal(t, first, commit(address), address)
 	}
-	for _, url := range []string{
-		hubFiles + "main/weights", hubFiles + "main/adapter_config.json", hubAPI + "revision/main",
-	} {
-		assert.Equal(t, first, commit(url, hubTransformers, cookie), url)
-		assert.Equal(t, second, commit(url, cookie), "another library in the same process")
-	}
-	assert.Equal(t, second, commit(hubFiles+"v2/weights", hubTransformers, cookie))
-	assert.Equal(t, second, commit(hubFiles+"main/config.json", hubTransformers, cookie), "the next load")
-	earlier := fmt.Sprintf("Cookie: tiercel_load=%s.%d", first, time.Now().Add(-time.Minute).Unix())
-	assert.Equal(t, second, commit(hubFiles+"main/adapter_config.json", hubTransformers, earlier), "the next load")
+	assert.Equal(t, second, commit(hubFiles+"v2/weights"))
 
 	s.drop(first)
-	r := w.do("HEAD", hubFiles+"main/weights", nil, hubTransformers, cookie)
-	assert.Equal(t, "RevisionNotFound", r.header.Get("X-Error-Code"))
-	assert.Contains(t, r.header.Get("Set-Cookie"), "Max-Age=0")
+	for range 2 { // libraries ignore the errors of optional files
+		assert.Equal(t, "RevisionNotFound", head(hubFiles+"main/weights", hubTransformers).Get("X-Error-Code"))
+	}
+	assert.Equal(t, second, commit(hubFiles+"main/config.json"), "the next load")
+	assert.Equal(t, second, commit(hubFiles+"main/weights"))
 }
 
 func hubEntries(t *testing.T, r reply) (paths []string) {

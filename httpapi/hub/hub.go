@@ -13,14 +13,16 @@ type Hub struct{ cards *card.Cache }
 func New() *Hub { return &Hub{cards: card.NewCache()} }
 
 // read answers a request for a release.
-func (c call) read() error {
+func (c call) read() (err error) {
 	if err := c.authorize(); err != nil {
 		return err
 	}
 	if c.resource == "refs" {
 		return c.sendRefs()
 	}
+	c.step = c.nextStep()
 	r, err := c.hub.resolve(c)
+	defer func() { c.recordStep(c.step, r, err) }()
 	if err != nil {
 		return err
 	}

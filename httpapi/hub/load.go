@@ -1,62 +1,61 @@
 package hub
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"path"
-	"strconv"
 	"strings"
-	"time"
 
-	"tiercel/httpapi/request"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/load"
+	"tiercel/messages"
 )
 
-// The library transformers resolves "main" again for each file of one from_pretrained, so a publish in between would
-// give it the configuration of one release and the weights of another. Its HTTP client keeps cookies. The response
-// for the first file of a load therefore sets a cookie with the id of the release, and "main" means that release for
-// the other files. The client holds this state, so every node resolves "main" alike.
-
-const (
-	loadCookie  = "tiercel_load" // ID.SECONDS: the release, and the Unix time at which the load began
-	maxLoadTime = time.Hour
-	// An Auto class requests adapter_config.json right after config.json. Other classes begin a load with it.
-	adapterDelay = 30 * time.Second
-)
-
-// loadOf returns the id of the release with which the request's load began, or "" if the request is not a later one of
-// a load. begins reports whether it is the first.
-func loadOf(c *request.Call, t target) (id string, begins bool) {
-	// Other clients resolve "main" once, or expect the current release.
-	if t.revision != mainRevision || !strings.Contains(" "+string(c.HTTP.UserAgent()), " transformers/") {
-		return "", false
-	}
-	id, seconds, _ := strings.Cut(string(c.HTTP.Request.Header.Cookie(loadCookie)), ".")
-	switch path.Base(t.path) {
-	case "config.json", "tokenizer_config.json", "preprocessor_config.json", "processor_config.json":
-		return "", true
-	case "adapter_config.json":
-		began, err := strconv.ParseInt(seconds, 10, 64)
-		if err != nil || c.Start.Sub(time.Unix(began, 0)) > adapterDelay {
-			return "", true
-		}
-	}
-	return id, false
+// loadStep is the place of a request in a load by name. The client keeps the state in a cookie, so every node resolves
+// "main" alike. The cookie grants nothing: a client may also request any release by its id.
+type loadStep struct {
+	request       load.Request
+	before, after load.State
+	release       string // the id that "main" means, or "" for the current release
 }
 
-// beginLoad makes the client name a release in the further requests of its load.
-func beginLoad(c *request.Call, t target, id string) {
-	setLoadCookie(c, t, fmt.Sprintf("%s.%d", id, c.Start.Unix()), int(maxLoadTime.Seconds()))
+// nextStep returns the zero value for any revision but "main".
+func (c call) nextStep() (s loadStep) {
+	if c.ref() == model.LatestRelease {
+		s.request = load.Request{UserAgent: string(c.HTTP.UserAgent()), Resource: c.resource, Path: c.path}
+		s.before = load.Parse(string(c.HTTP.Request.Header.Cookie(c.loadCookie())))
+		s.release, s.after = s.before.Next(s.request)
+	}
+	return s
 }
 
-// endLoad removes the cookie.
-func endLoad(c *request.Call, t target) { setLoadCookie(c, t, "", -1) }
-
-// setLoadCookie sets the cookie for the URLs of one repository, and not for those of an organization of the same name.
-func setLoadCookie(c *request.Call, t target, value string, maxAge int) {
-	for _, scope := range []string{t.filesURL(), t.apiURL() + "revision/", t.apiURL() + "tree/"} {
-		cookie := http.Cookie{ //nolint:gosec // it names a release and grants nothing, so it also works without TLS
-			Name: loadCookie, Value: value, Path: scope, MaxAge: maxAge, HttpOnly: true,
+// recordStep updates the cookie after a request has got the release r, which may be nil, with the result err. A failure
+// that the client may retry is not a step.
+func (c call) recordStep(s loadStep, r *messages.Release, err error) {
+	missing := model.CodeOf(err) == model.CodeNotFound
+	state := s.after.Served(s.request, r.GetId(), missing)
+	if state == s.before || err != nil && !missing {
+		return
+	}
+	if missing && s.release != "" && s.request.MustRepeat() {
+		c.HTTP.Response.Header.Del("X-Repo-Commit")
+	}
+	if state.Mixed() {
+		c.HTTP.Response.Header.Set("X-HF-Warning", r.GetId()+"; "+headerText(c.repo)+
+			" changed while it was loaded, so its tokenizer may not match its weights; load it again")
+	}
+	for _, scope := range []string{c.filesURL(), strings.TrimSuffix(c.apiURL(), "/")} {
+		cookie := http.Cookie{ //nolint:gosec // it grants nothing, so it also works without TLS
+			Name: c.loadCookie(), Value: state.String(), Path: scope, HttpOnly: true,
+			MaxAge: int(load.MaxPause(r.GetSizeBytes()).Seconds()),
 		}
 		c.HTTP.Response.Header.Add("Set-Cookie", cookie.String())
 	}
+}
+
+// loadCookie returns the name of the cookie. Its scope alone would not separate ports, tenants, or a repository from
+// an organization of the same name.
+func (c call) loadCookie() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s", c.HTTP.Host(), c.Tenant(), c.directory()))
+	return fmt.Sprintf("tiercel_load_%x", sum[:8])
 }

@@ -18,19 +18,24 @@ type call struct {
 	hub      *Hub
 	releases releases.Service
 	memory   *request.Share // held until the handler returns
+	step     loadStep
+}
+
+// ref returns the request's revision as package releases names it.
+func (c call) ref() string {
+	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
+	if ref == mainRevision {
+		return model.LatestRelease
+	}
+	return ref
 }
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
 func (h *Hub) resolve(c call) (*messages.Release, error) {
-	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
-	if ref == mainRevision {
-		ref = model.LatestRelease
-	}
-	ofLoad, begins := loadOf(c.Call, c.target)
+	ref, ofLoad := c.ref(), c.step.release
 	r, err := h.leasedRelease(c, cmp.Or(ofLoad, ref))
 	switch {
 	case isGone(err) && ofLoad != "":
-		endLoad(c.Call, c.target)
 		return nil, notFound(c.Call, revisionNotFound,
 			"the release of %s with which this load began has been deleted; load it again", c.directory())
 	case isGone(err):
@@ -38,10 +43,7 @@ func (h *Hub) resolve(c call) (*messages.Release, error) {
 	case err != nil:
 		return nil, err
 	}
-	if begins {
-		beginLoad(c.Call, c.target, r.Id)
-	}
-	c.HTTP.Response.Header.Set("X-Repo-Commit", r.Id)
+	c.HTTP.Response.Header.Set("X-Repo-Commit", releases.CommitID(r))
 	c.HTTP.Response.Header.Set("X-Storage-Release", r.Name)
 	return r, nil
 }

@@ -1,0 +1,40 @@
+package load
+
+import (
+	"fmt"
+	"regexp"
+	"time"
+)
+
+// State is what one client has lately requested of one repository. The zero value is that of a new client.
+type State struct {
+	last, previous load
+	ownTokenizer   bool // a load of the last release began with the tokenizer
+}
+
+type load struct{ release, steps string }
+
+// encoded also limits a load to 200 steps. The longest recorded one has fewer than 40.
+var encoded = regexp.MustCompile(
+	`^([0-9a-f]{40})\.([a-zA-Z]{1,200})\.(?:([0-9a-f]{40})\.([a-zA-Z]{1,200})|\.)\.(true|false)$`)
+
+// String returns the state as the value of a cookie.
+func (s State) String() string {
+	return fmt.Sprintf("%s.%s.%s.%s.%t",
+		s.last.release, s.last.steps, s.previous.release, s.previous.steps, s.ownTokenizer)
+}
+
+// Parse reverses String. It returns the zero value for any other text.
+func Parse(text string) State {
+	m := encoded.FindStringSubmatch(text)
+	if m == nil {
+		return State{}
+	}
+	return State{load{m[1], m[2]}, load{m[3], m[4]}, m[5] == "true"}
+}
+
+// MaxPause returns how long a load of a release may make no request: a minute, and the time that the whole release
+// takes at 2 Mbit/s, but at most a day.
+func MaxPause(sizeBytes uint64) time.Duration {
+	return time.Duration(min(60+sizeBytes/250_000, 24*3600)) * time.Second
+}
