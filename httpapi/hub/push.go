@@ -142,6 +142,7 @@ func (c call) commit() error {
 	if err != nil {
 		return cmp.Or(body.Failure(), err)
 	}
+	c.recordStep(c.nextStep(), r, nil)
 	id := releases.CommitID(r)
 	c.AuditDetail = fmt.Sprintf("release %s (%s)", r.Name, id)
 	return c.AnswerValue(map[string]any{"success": true, "commitOid": id, "commitUrl": c.repoURL() + "/commit/" + id})

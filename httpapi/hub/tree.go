@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/releases"
@@ -46,7 +47,17 @@ func fileEntry(path string, row *messages.FileRow) entry {
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
-	return entry{Type: "directory", Path: path, OID: r.Id}
+	return entry{Type: "directory", Path: path, OID: releases.CommitID(r)}
+}
+
+// sendEntries answers with entries. Only a caller who may read a file gets its SHA-256.
+func (c call) sendEntries(entries []entry) error {
+	for i, e := range entries {
+		if e.LFS != nil && !c.May(access.Read, access.File, c.directory()+e.Path) {
+			entries[i].LFS = nil
+		}
+	}
+	return c.answer(entries)
 }
 
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.
@@ -79,7 +90,7 @@ func (c call) sendTree(r *messages.Release) error {
 		link := c.origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
 		c.HTTP.Response.Header.Set("Link", "<"+link+`>; rel="next"`)
 	}
-	return c.answer(entries)
+	return c.sendEntries(entries)
 }
 
 // pageEntries returns the entries of a page, and the path after which the next page begins, or "". In a recursive
@@ -144,5 +155,5 @@ func (c call) sendPathsInfo(r *messages.Release) error {
 			entries = append(entries, directoryEntry(r, path))
 		}
 	}
-	return c.answer(entries)
+	return c.sendEntries(entries)
 }

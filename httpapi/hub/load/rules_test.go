@@ -179,6 +179,7 @@ func TestNext_ARetrySeesTheRollbackAfterAFailureAtAnyRequest(t *testing.T) {
 	assertOnly(t, stale,
 		`SentenceTransformer after README.md$`,
 		`5.* (Auto)?Processor after \S+$`,
+		`4.* CrossEncoder after tokenizer_config.json`,
 		`5.* pipeline-old after generation_config.json`)
 }
 
