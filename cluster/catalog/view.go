@@ -113,6 +113,11 @@ func (c *Catalog) loadTenant(m *messages.List) {
 			c.load(key, value)
 		}
 	}
+	c.state.Linker = &c.state
+	if m.Release != "" { // links tell the ids of other clusters from names
+		end, _ := table.Successor(table.PrefixLink)
+		c.state.AscendRange(table.PrefixLink, end, c.load)
+	}
 	if m.Of >= messages.List_MOMENT && m.Of <= messages.List_EFFECT {
 		for _, prefix := range []string{table.PrefixRule, table.PrefixLifecycle} {
 			c.state.AscendRange(prefix+m.Tenant+"\x00", prefix+m.Tenant+"\x01", c.load)
