@@ -30,6 +30,20 @@ func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
 	})
 }
 
+func TestLinkRelease_UpstreamCommitsAndMovedTagsResolveInTheOtherSite(t *testing.T) {
+	w, commit := newLinkedSites(t, linkParams{seed: 21, releases: true}), strings.Repeat("0a", 20)
+	for _, name := range []string{"one", commit} {
+		w.a.publish(name, smallBytes)
+		w.a.must(func(n *siteNode) error { _, err := n.releases().Tag(n.ctx, modelDir, name, "t", true); return err })
+		w.inSync()
+	}
+	for _, ref := range []string{commit, commit[:7], "t"} {
+		var r *messages.Release
+		w.b.must(func(n *siteNode) (err error) { r, err = n.releases().Get(n.ctx, modelDir, ref); return err })
+		require.Equal(t, commit, r.Name)
+	}
+}
+
 func TestLinkRelease_TheFilesOfACurrentOneThatIsDeletedBeforeItArrivesAreSent(t *testing.T) {
 	w := newLinkedSites(t, linkParams{seed: 20, releases: true, twoWay: true, faulty: true})
 	w.a.publish("one", smallBytes)

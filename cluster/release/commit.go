@@ -29,7 +29,7 @@ func checkCommit(m *messages.ChangeRelease) error {
 	case !m.Commit || m.Inactive || !slices.IsSorted(m.Delete):
 		return invalid("only a commit has deletions, which must be sorted, and a commit cannot be inactive")
 	case model.StagingOf(m.From) != m.From || model.Destination(m.From) != m.Directory:
-		return invalid("a commit takes its files from a staging area of its own directory")
+		return invalid("a commit takes its files from a staging area of the same directory")
 	}
 	size := 0
 	for i, path := range m.Delete {
