@@ -103,6 +103,10 @@ var fileOperations = map[string]string{
 	`POST /hub/api/models/llm/tag/main {}`:        "$D* publish PutObject copies",
 	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
 
+	`GET /hub/api/models/llm/xet-write-token/main`:      "$W",
+	`GET /hub/api/models/llm/xet/s/v1/chunks/default/h`: "$W",
+	`POST /hub/api/models/llm/xet/s/v1/xorbs/default/h`: "$W",
+
 	`PUT /hub/llm/resolve/main/f`:    "$F never",
 	`PATCH /hub/llm/resolve/main/f`:  "$F never",
 	`DELETE /hub/llm/resolve/main/f`: "$F never",

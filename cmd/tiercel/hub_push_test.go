@@ -26,7 +26,7 @@ func TestHubPush_FollowsTheProtocol(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, pusher){
 		"commits": commitsAreReleases, "failures": aFailedPushChangesNothing, "hashes": aHashGivesNoContent,
 		"tickets": aTicketServesOneObject, "parts": partsAreVerifiedInAnyOrder, "quota": aPushIsChargedOnce,
-		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap,
+		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap, "xet": aRecordedXetUploadIsCommitted,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pusher{t: t, admin: &shell{t: t, environ: environ}, node: node, name: name}.

@@ -16,7 +16,6 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
-	"tiercel/messages"
 )
 
 // heartbeat keeps clients and load balancers waiting for a shard, and detects that they have left.
@@ -38,7 +37,7 @@ func (s *Session) Serve(c *request.Call, resource string, published FindFile) er
 }
 
 // receive passes the body of a request to store.
-func receive(c *request.Call, store func(ctx context.Context, size int64, body io.Reader) error) error {
+func (s *Session) receive(c *request.Call, store func(ctx context.Context, size int64, body io.Reader) error) error {
 	size, err := c.BodySize()
 	if err = cmp.Or(err, c.ReadPlainContent()); err != nil {
 		return err
@@ -46,6 +45,10 @@ func receive(c *request.Call, store func(ctx context.Context, size int64, body i
 	body := c.OpenBody(size)
 	defer body.Close()
 	err = store(c.Within(files.PutTime(c, size)), size, body)
+	if model.CodeOf(err) == model.CodeQuotaExceeded { // a client would retry its status 507 for many minutes
+		_ = s.end(c.Context()) // otherwise it expires
+		err = model.Errorf(model.CodeTooLarge, "push", "%s", parse.MessageOf(err))
+	}
 	return cmp.Or(body.Failure(), err)
 }
 
@@ -56,7 +59,7 @@ func (s *Session) serveXorb(c *request.Call, name string) error {
 	if err = cmp.Or(err, held.Take(wire.XorbReaderBytes)); err != nil {
 		return err
 	}
-	err = receive(c, func(ctx context.Context, _ int64, body io.Reader) error { return s.PutXorb(ctx, hash, body) })
+	err = s.receive(c, func(ctx context.Context, _ int64, body io.Reader) error { return s.PutXorb(ctx, hash, body) })
 	if err != nil {
 		return err
 	}
@@ -70,14 +73,14 @@ func (s *Session) serveChunk(c *request.Call, name string, published FindFile) e
 	}
 	list, err := s.Offer(c.Context(), hash, published)
 	if err != nil {
-		return err
+		return errUnknownChunk // the client then sends the file, and does not wait for retries
 	}
 	return files.Send(c, list)
 }
 
 func (s *Session) serveShard(c *request.Call, streamed bool) error {
 	var name string
-	err := receive(c, func(ctx context.Context, size int64, body io.Reader) (err error) {
+	err := s.receive(c, func(ctx context.Context, size int64, body io.Reader) (err error) {
 		name, err = s.PutShard(ctx, size, body)
 		return err
 	})
@@ -115,7 +118,7 @@ func report(ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work f
 			event, finished = map[string]any{"type": "result"}, true
 			if err != nil {
 				event["type"], event["retryable"] = "error", Retryable(err)
-				event["message"] = messages.FromError(err).Message
+				event["message"] = parse.MessageOf(err)
 			}
 		}
 		if cmp.Or(json.NewEncoder(w).Encode(event), w.Flush()) != nil {

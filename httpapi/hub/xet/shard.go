@@ -15,6 +15,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/httpapi/parse"
 )
 
 const (
@@ -69,6 +70,11 @@ func (s *Session) StoreFiles(ctx context.Context, name string, reserve func(int6
 	if err != nil {
 		if !Retryable(err) && ctx.Err() == nil {
 			_ = s.end(ctx) // otherwise it expires
+		}
+		if model.CodeOf(err) == model.CodeQuotaExceeded {
+			return model.Errorf(model.CodeQuotaExceeded, "push",
+				"%s; Xet briefly needs twice the size of the files, which HF_HUB_DISABLE_XET=1 avoids",
+				parse.MessageOf(err))
 		}
 		return err
 	}
