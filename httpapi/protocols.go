@@ -9,6 +9,7 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
 )
 
 // ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
@@ -37,3 +38,6 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol
 func (s *Server) CountRefusal(reason model.Code) {
 	s.env.Meters.RefusedRequests.WithLabelValues(string(reason)).Inc()
 }
+
+// Leases returns the leases that the readers of all protocols share.
+func (s *Server) Leases() *releases.Leases { return s.env.Leases }

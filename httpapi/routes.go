@@ -51,7 +51,7 @@ func storageRoutes() []declaration {
 		{"GET", "/versioning", request.NeedRead, files.ListVersioning, nil},
 		{"PUT", "/versioning", request.NeedWrite, files.ChangeVersioning, json},
 		{"PUT", "/lock?bypass_governance", request.NeedWrite, files.ChangeLock, json},
-		{"GET", "/releases?directory", request.NeedRead, files.ListReleases, nil},
+		{"GET", "/releases?directory&address", request.NeedRead, files.ListReleases, nil},
 		{"POST", "/releases", request.NeedWrite, files.Publish, json},
 		{"DELETE", "/releases?directory&name", request.NeedWrite, files.DeleteRelease, nil},
 		{"POST", "/releases/activate", request.NeedWrite, files.Activate, json},

@@ -1320,6 +1320,8 @@ type Digests struct {
 	Crc64             string                 `protobuf:"bytes,5,opt,name=crc64,proto3" json:"crc64,omitempty"`       // of an S3 part whose checksum has another algorithm: its CRC-64/NVME, in base64
 	Sha256            []byte                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	PartsSha256       []byte                 `protobuf:"bytes,7,opt,name=parts_sha256,json=partsSha256,proto3" json:"parts_sha256,omitempty"` // SHA-256 of the SHA-256s of the parts in which it was uploaded
+	PartSizeBytes     uint64                 `protobuf:"varint,8,opt,name=part_size_bytes,json=partSizeBytes,proto3" json:"part_size_bytes,omitempty"`
+	PartsPerSize      uint32                 `protobuf:"varint,9,opt,name=parts_per_size,json=partsPerSize,proto3" json:"parts_per_size,omitempty"` // model.PartLayout of those parts; 0 bytes: irregular
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1401,6 +1403,20 @@ func (x *Digests) GetPartsSha256() []byte {
 		return x.PartsSha256
 	}
 	return nil
+}
+
+func (x *Digests) GetPartSizeBytes() uint64 {
+	if x != nil {
+		return x.PartSizeBytes
+	}
+	return 0
+}
+
+func (x *Digests) GetPartsPerSize() uint32 {
+	if x != nil {
+		return x.PartsPerSize
+	}
+	return 0
 }
 
 // The retention and the legal hold of one version (cluster/lock).
@@ -5233,7 +5249,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"encryption\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x02\n" +
 	"\aDigests\x12\x10\n" +
 	"\x03md5\x18\x01 \x01(\fR\x03md5\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\x12-\n" +
@@ -5241,7 +5257,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bchecksum\x18\x04 \x01(\tR\bchecksum\x12\x14\n" +
 	"\x05crc64\x18\x05 \x01(\tR\x05crc64\x12\x16\n" +
 	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12!\n" +
-	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\"\xad\x01\n" +
+	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\x12&\n" +
+	"\x0fpart_size_bytes\x18\b \x01(\x04R\rpartSizeBytes\x12$\n" +
+	"\x0eparts_per_size\x18\t \x01(\rR\fpartsPerSize\"\xad\x01\n" +
 	"\n" +
 	"ObjectLock\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\"\n" +

@@ -26,6 +26,7 @@ type Info struct {
 	SizeBytes      int64
 	ETag           string
 	ChecksumCRC32C string
+	SHA256         string // of a file of a release, as in api.HeaderSHA256; Get verifies it
 	Tier           string
 	Version        string
 	ModifiedAt     time.Time
@@ -42,7 +43,7 @@ type Sink interface {
 }
 
 // Resume says what a sink already holds: the first Bytes of the version ETag,
-// whose crc32c is CRC. The zero value: nothing.
+// whose crc32c is CRC. The zero value: nothing. To resume a file of a release, the sink must be an io.ReaderAt.
 type Resume struct {
 	Bytes int64
 	ETag  string
@@ -105,6 +106,7 @@ type download struct {
 	info     Info // of the version at.ETag, once known
 	// inherited is true if at began with bytes from an earlier run, which may be damaged.
 	inherited bool
+	hash      *statedHash // nil if none is stated, or if inherited
 	restarts  int
 	progress  func(int64)
 	route     *route
@@ -168,7 +170,7 @@ func (d *download) once(parent context.Context, timeout time.Duration) error {
 	if err := d.copy(parent, ctx, k, resp.Body); err != nil {
 		return err
 	}
-	err = d.verify()
+	err = d.verify(parent)
 	if d.inherited && model.CodeOf(err) == model.CodeCorrupt {
 		return errChanged // the bytes from the earlier run are the likely cause
 	}
@@ -245,6 +247,8 @@ func (d *download) begin(resp *http.Response) error {
 		info.SizeBytes, info.ChecksumCRC32C = total, d.info.ChecksumCRC32C
 	} else if resp.StatusCode != http.StatusOK {
 		return model.Errorf(model.CodeInternal, d.op, "asked for the whole file, the server answered %q", resp.Status)
+	} else {
+		d.hash = newStatedHash(info.SHA256)
 	}
 	d.info, d.at.ETag = info, info.ETag
 	return nil
@@ -283,6 +287,9 @@ func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) er
 func (d *download) Write(p []byte) (int, error) {
 	n, err := d.sink.Write(p)
 	d.at.CRC = UpdateChecksum(d.at.CRC, p[:n])
+	if d.hash != nil {
+		_, _ = d.hash.Write(p[:n]) // never fails
+	}
 	d.at.Bytes += int64(n)
 	d.progress(int64(n))
 	return n, err
@@ -314,7 +321,7 @@ func (c *Client) receive(ctx context.Context, k *call, dst io.Writer, body io.Re
 	}
 }
 
-func (d *download) verify() error {
+func (d *download) verify(ctx context.Context) error {
 	got := encodeChecksum(d.at.CRC)
 	switch {
 	case d.at.Bytes != d.info.SizeBytes:
@@ -327,7 +334,7 @@ func (d *download) verify() error {
 			"the content's checksum is %q, it should be %q; it was damaged on the way or in the store",
 			got, d.info.ChecksumCRC32C)
 	}
-	return nil
+	return d.verifyHash(ctx)
 }
 
 // Head returns the Info of a file, or not_found.
@@ -346,7 +353,7 @@ func infoOf(op string, resp *http.Response) (Info, error) {
 	h := resp.Header
 	info := Info{
 		SizeBytes: resp.ContentLength, ETag: h.Get("ETag"), ChecksumCRC32C: h.Get("X-Checksum-Crc32c"),
-		Tier: h.Get("X-Storage-Tier"), Version: h.Get("X-Storage-Version"),
+		Tier: h.Get("X-Storage-Tier"), Version: h.Get("X-Storage-Version"), SHA256: h.Get(api.HeaderSHA256),
 		ContentType: h.Get("Content-Type"), Meta: map[string]string{}, Lock: lockOf(h),
 	}
 	for header := range h {

@@ -3,6 +3,7 @@ package tiercel
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"tiercel/httpapi/api"
@@ -20,11 +21,11 @@ func postRelease[T any](ctx context.Context, c *Client, op, route string, body a
 	})
 }
 
-// Stage returns a new staging directory for the next release of directory. Its path ends in "/". Fill it and pass it to
-// Publish, or to Discard.
-func (c *Client) Stage(ctx context.Context, directory string) (string, error) {
-	staging, err := postRelease[api.Staging](ctx, c, "stage "+directory, "/staging",
-		api.StagingRequest{Directory: directory})
+// Stage returns a new staging directory for the next release of a directory. Its path ends in "/". Fill it and pass it
+// to Publish, or to Discard; a failed Publish keeps it. With r.Name, Stage checks the name, the condition and the
+// permission to publish.
+func (c *Client) Stage(ctx context.Context, r api.StagingRequest) (string, error) {
+	staging, err := postRelease[api.Staging](ctx, c, "stage "+r.Directory, "/staging", r)
 	return staging.Path, err
 }
 
@@ -79,6 +80,40 @@ func (c *Client) UntagRelease(ctx context.Context, directory, tag string) error 
 // Releases returns the releases of a directory, newest first.
 func (c *Client) Releases(ctx context.Context, directory string) (api.ReleaseList, error) {
 	return get[api.ReleaseList](ctx, c, "list releases of "+directory, "/releases", given("directory", directory))
+}
+
+// Address is the read-only directory of a release, such as /models/llm@v2.
+type Address struct {
+	Root    string // without a last slash
+	Release api.Release
+}
+
+// Real returns the path in the release's directory for a path at the address.
+func (a *Address) Real(path string) string {
+	return strings.TrimSuffix(a.Release.Directory, "/") + strings.TrimPrefix(path, a.Root)
+}
+
+// Shown is the inverse of Real. It returns other paths unchanged, and all if a is nil.
+func (a *Address) Shown(path string) string {
+	if a == nil || !strings.HasPrefix(path, a.Release.Directory) {
+		return path
+	}
+	return a.Root + "/" + path[len(a.Release.Directory):]
+}
+
+// AddressOf returns the address with which a path begins, or nil for a plain path. Only a path with "@" needs a
+// request. Read the files with InRelease and Address.Real.
+func (c *Client) AddressOf(ctx context.Context, path string) (*Address, error) {
+	if !strings.Contains(path, "@") {
+		return nil, nil
+	}
+	list, err := get[api.ReleaseList](ctx, c, "resolve "+path, "/releases", given("directory", path, "address", "true"))
+	if err != nil || len(list.Releases) == 0 {
+		return nil, err
+	}
+	dir := strings.TrimSuffix(list.Releases[0].Directory, "/")
+	ref, _, _ := strings.Cut(strings.TrimPrefix(path, dir), "/")
+	return &Address{Root: dir + ref, Release: list.Releases[0]}, nil
 }
 
 // DiffReleases returns the files that differ between two releases of a directory.

@@ -41,6 +41,9 @@ func CheckChange(m *messages.ChangeRelease) error {
 			model.Destination(m.From) != m.Directory) {
 			return invalid("only a private staging area of the directory can be requested by its address")
 		}
+		if m.Name != "" {
+			return cmp.Or(inDirectory, model.CheckReleaseName(m.Name))
+		}
 		return inDirectory
 	case messages.ChangeRelease_DISCARD:
 		if model.StagingOf(m.From) != m.From {

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "20 e89c344e7ee7cc2a"
+const recordedSchema = "20 4abbe550dd930878"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

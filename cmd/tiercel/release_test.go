@@ -26,7 +26,10 @@ import (
 )
 
 // startNode runs a real node in this process, and returns its address.
-func startNode(t *testing.T, flags ...string) string {
+func startNode(t *testing.T, flags ...string) string { return startNodeWith(t, flags...)["http"] }
+
+// startNodeWith returns the fields of the line that the node prints when it is ready.
+func startNodeWith(t *testing.T, flags ...string) map[string]string {
 	var stdout, stderr lockedBuffer
 	a, dir, ended := &cli.App{Stdout: &stdout, Stderr: &stderr}, filepath.Join(t.TempDir(), "data"), make(chan int)
 	go func() {
@@ -36,13 +39,18 @@ func startNode(t *testing.T, flags ...string) string {
 	t.Cleanup(func() { <-ended })
 	require.Eventually(t, func() bool { return strings.Contains(stdout.String(), "\n") }, 3*time.Minute,
 		10*time.Millisecond)
-	return strings.TrimPrefix(strings.Fields(stdout.String())[1], "http=")
+	fields := map[string]string{}
+	for field := range strings.FieldsSeq(stdout.String()) {
+		name, value, _ := strings.Cut(field, "=")
+		fields[name] = value
+	}
+	return fields
 }
 
 // releaseShell works on one directory of a real node.
 type releaseShell struct {
 	shell
-	node, dir string
+	node, dir, s3 string
 }
 
 // through returns the address of a proxy that rejects a request unless allow returns true.
@@ -97,8 +105,14 @@ func (c *releaseShell) fetch(name string) fileTree {
 }
 
 func TestRelease(t *testing.T) {
-	node := startNode(t)
+	ready := startNodeWith(t, "--s3", "127.0.0.1:0")
+	node := ready["http"]
 	for name, test := range map[string]func(*releaseShell){
+		"s3-reads-an-address":              (*releaseShell).s3Address,
+		"commands-read-an-address":         (*releaseShell).address,
+		"put-checks-before-it-uploads":     (*releaseShell).checksFirst,
+		"a-failed-publish-keeps-the-files": (*releaseShell).failedPublish,
+		"get-verifies-the-stated-hash":     (*releaseShell).statedHash,
 		"only-changed-files-are-sent":      (*releaseShell).onlyChanged,
 		"a-failed-put-leaves-nothing":      (*releaseShell).failedPut,
 		"a-download-outlives-its-release":  (*releaseShell).outlives,
@@ -108,7 +122,9 @@ func TestRelease(t *testing.T) {
 		"commands-manage-releases":         (*releaseShell).manage,
 	} {
 		t.Run(name, func(t *testing.T) {
-			test(&releaseShell{shell{t: t, environ: []string{"TIERCEL_SERVER=" + node}}, node, "/" + name + "/llm"})
+			test(&releaseShell{
+				shell{t: t, environ: []string{"TIERCEL_SERVER=" + node}}, node, "/" + name + "/llm", ready["s3"],
+			})
 		})
 	}
 }

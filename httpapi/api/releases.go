@@ -9,6 +9,8 @@ const (
 	HeaderReleaseID = "X-Storage-Release-Id"
 	// HeaderContentID is equal for two files of releases only if their content is.
 	HeaderContentID = "X-Storage-Content-Id"
+	// HeaderSHA256 has the verified hash of the whole file, if there is one (docs/api.md).
+	HeaderSHA256 = "X-Storage-Sha256"
 )
 
 // Release is a named, immutable state of a directory.
@@ -86,6 +88,9 @@ type ReleaseChange struct {
 // StagingRequest asks for a managed staging directory for the next release of Directory.
 type StagingRequest struct {
 	Directory string `json:"directory"`
+	// With Name, the request fails unless the caller could now publish a new release of that name under IfCurrent.
+	Name      string  `json:"name,omitempty"`
+	IfCurrent *string `json:"if_current,omitempty"`
 }
 
 // StagingList has the staging areas of a tenant.

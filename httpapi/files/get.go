@@ -89,6 +89,9 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 		}
 		if err == nil && path != read.path { // a file of a release
 			c.HTTP.Response.Header.Set(api.HeaderContentID, releases.ContentID(stat.Row))
+			if stated := stat.Row.Digests.Request().Stated(); stated != "" {
+				c.HTTP.Response.Header.Set(api.HeaderSHA256, stated)
+			}
 		}
 		if !errors.Is(err, ErrVersionGone) {
 			return err

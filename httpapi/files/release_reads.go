@@ -11,6 +11,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -20,12 +21,44 @@ func NameRelease(c *request.Call, r *messages.Release) {
 	c.HTTP.Response.Header.Set(api.HeaderReleaseID, r.Id)
 }
 
+// allowCaching makes a response cacheable if ref is the id of its release, unless it has its own Cache-Control.
+func allowCaching(c *request.Call, r *messages.Release, ref string) {
+	h := &c.HTTP.Response.Header
+	if value := releases.CacheControl(r, ref, c.Who != &model.Anonymous); value != "" && h.Peek("Cache-Control") == nil {
+		h.Set("Cache-Control", value)
+	}
+}
+
+// resolveAddress answers GET /releases?address=true with the release at whose address a path is, or with none.
+func resolveAddress(c *request.Call, path string) error {
+	out, service := api.ReleaseList{Releases: []api.Release{}}, Releases(c)
+	readsPlain := c.May(access.Inspect, access.Somewhere, path)
+	a, err := service.AddressOf(c.Context(), path)
+	if err != nil {
+		return err
+	}
+	if a == nil || !readsPlain && !c.May(access.Inspect, access.Somewhere, a.Directory) {
+		return c.AnswerValue(out)
+	}
+	if err := c.Authorize(access.Inspect, access.Somewhere, a.Directory); err != nil {
+		return err
+	}
+	if err := c.Env.Leases.HoldAddress(c.Context(), service, a); err != nil {
+		return err
+	}
+	out.Releases = append(out.Releases, describeToReader(c, a.Release))
+	return c.AnswerValue(out)
+}
+
 // sendReleased answers with a file of a release. ref is a name, an id or model.LatestRelease.
 func sendReleased(c *request.Call, read fileRead, ref string) error {
 	return Releases(c).Read(c.Context(), read.path, ref, func(r *messages.Release, stored string) error {
 		err := sendStored(c, read, stored)
 		if err == nil {
 			NameRelease(c, r)
+		}
+		if err == nil && !read.receipt {
+			allowCaching(c, r, ref)
 		}
 		return err
 	})
@@ -82,5 +115,6 @@ func listReleased(c *request.Call, ref string) error {
 	c.Scratch = appendList(c.Scratch[:0], page, cursor, r)
 	c.AnswerJSON(fasthttp.StatusOK)
 	NameRelease(c, r)
+	allowCaching(c, r, ref)
 	return nil
 }

@@ -176,6 +176,11 @@ func ListReleases(c *request.Call) error {
 		return err
 	}
 	dir, out := c.Params["directory"], api.ReleaseList{Releases: []api.Release{}}
+	if address, err := parse.HasFlag(c.Query, "address"); err != nil {
+		return err
+	} else if address {
+		return resolveAddress(c, model.AsDirectory(dir))
+	}
 	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
 		return err
 	}
@@ -234,15 +239,23 @@ func DiffReleases(c *request.Call) error {
 
 // Stage answers POST /releases/staging: 201 with the path of a managed staging directory.
 func Stage(c *request.Call) error {
-	f := c.ReadObject("directory")
-	dir := requiredText(f, "directory")
+	f := c.ReadObject("directory", "name", "if_current")
+	dir, name, condition := requiredText(f, "directory"), "", ifCurrent(f)
+	if f.Has("name") || condition != nil {
+		name = requiredText(f, "name")
+	}
 	if f.Err != nil {
 		return f.Err
 	}
 	if err := c.Authorize(access.Stage, access.Tree, model.AsDirectory(dir)); err != nil {
 		return err
 	}
-	path, err := Releases(c).Stage(c.Context(), dir)
+	if name != "" {
+		if err := c.Authorize(access.Activate, access.Tree, model.AsDirectory(dir)); err != nil {
+			return err
+		}
+	}
+	path, err := Releases(c).StageFor(c.Context(), dir, name, condition)
 	if err != nil {
 		return err
 	}
@@ -299,12 +312,18 @@ func Lease(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	r := describeRelease(lease.Release)
+	r := describeToReader(c, lease.Release)
+	return c.AnswerValue(api.Lease{Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: r})
+}
+
+// describeToReader describes a release to a caller who may read at least a part of it.
+func describeToReader(c *request.Call, release *messages.Release) api.Release {
+	r := describeRelease(release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
 		r.Files, r.SizeBytes, r.Digest = 0, 0, ""
 		r.Message, r.Author, r.Tags = "", "", nil
 	}
-	return c.AnswerValue(api.Lease{Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: r})
+	return r
 }
 
 // EndLease answers DELETE /releases/leases?directory=&id=&lease=: 204.

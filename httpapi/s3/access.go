@@ -143,7 +143,7 @@ func (r *request) authorizeAction() error {
 			n.grants = 0
 		}
 	case n.action == listBucket || n.action == listVersions || n.action == listUploads:
-		n.prefix = r.param("prefix")
+		n.prefix = r.prefix
 	}
 	n.byACL = r.Who == nil && r.record.honorsACLs()
 	explicit, err := r.decide(n, r.object, r.record)
@@ -158,7 +158,7 @@ func (r *request) authorizeAction() error {
 func (r *request) withoutGrant(denied error) error {
 	switch r.op.name {
 	case "ListObjects", "ListObjectVersions", "ListMultipartUploads":
-		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.param("prefix")))
+		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.prefix))
 		if len(r.visible) > 0 && cmp.Or(r.param("delimiter"), "/") == "/" {
 			return nil
 		}
@@ -208,7 +208,7 @@ func (r *request) authorizeImplied() (err error) {
 
 // authorizeSource sets the source of a copy, if the caller may read it.
 func (r *request) authorizeSource() (err error) {
-	if r.source, err = parseSource(r.field(fieldCopySource)); err != nil {
+	if r.source, err = r.copySource(); err != nil {
 		return err
 	}
 	if err := r.may(getObject, getVersion, r.source); err != nil {

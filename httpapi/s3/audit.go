@@ -105,7 +105,7 @@ func (r *request) auditAccess(o *object, allowed bool) {
 	switch {
 	case o.key == "":
 		if r.method == http.MethodGet && strings.HasPrefix(r.op.action, listBucket) {
-			record(model.ActionRead, o, r.param("prefix"))
+			record(model.ActionRead, o, r.prefix)
 		}
 	case reads(r.method):
 		record(model.ActionRead, o, o.key)

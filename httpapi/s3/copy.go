@@ -76,6 +76,9 @@ func (r *request) replaces(what string) (bool, error) {
 
 // sourceRow returns the row of the source of a copy, if it meets the conditions of the request.
 func (r *request) sourceRow() (*messages.FileRow, error) {
+	if err := r.enter(r.source.address, true); err != nil {
+		return nil, err
+	}
 	row, err := r.readable(r.source)
 	if err != nil {
 		return nil, err

@@ -109,6 +109,17 @@ func (d deletion) matches(row *messages.FileRow) bool {
 		(d.LastModifiedTime == "" || at.Equal(modified(row)))
 }
 
+// mayDelete checks one key of DeleteObjects.
+func (r *request) mayDelete(o *object, d deletion) error {
+	if err := r.locate(o); err != nil {
+		return err
+	}
+	if err := r.may(r.op.action, r.op.versionAction, o); err != nil {
+		return err
+	}
+	return cmp.Or(r.enter(o.address, false), r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime))
+}
+
 // deleteObjects removes objects or versions, and reports the outcome of each.
 func (r *request) deleteObjects() error {
 	var in struct {
@@ -124,10 +135,7 @@ func (r *request) deleteObjects() error {
 	deletes.SetLimit(parallelDeletes)
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
-		if errs[i] = r.may(r.op.action, r.op.versionAction, o); errs[i] == nil {
-			errs[i] = r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime)
-		}
-		if errs[i] == nil {
+		if errs[i] = r.mayDelete(o, d); errs[i] == nil {
 			d.bypass = r.bypasses(o)
 			r.auditAccess(o, true)
 			deletes.Go(func() error {

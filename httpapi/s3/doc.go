@@ -6,6 +6,8 @@
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
 // form, policy, cors, checksum, lifecyclexml, sse, storageclass, sts and s3err.
 //
+// A key such as acme/llm@v2/config.json may be a file of a release (decision 81).
+//
 // S3's own state is stored in two places:
 //
 //   - System attributes of a file (attributes.go): its ETag, tags, checksum and ACL.

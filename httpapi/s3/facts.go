@@ -24,7 +24,7 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 	case policy.KeyUserAgent:
 		value = string(r.http.UserAgent())
 	case policy.KeyPrefix:
-		return policyKey(r.bucket, r.param("prefix")), listing, nil
+		return policyKey(r.bucket, r.prefix), listing, nil
 	case policy.KeyDelimiter:
 		return r.param("delimiter"), listing, nil
 	case policy.KeyMaxKeys:
@@ -40,8 +40,8 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 	case policy.KeyMetadataDirective:
 		return r.field("x-amz-metadata-directive"), copies && r.field("x-amz-metadata-directive") != "", nil
 	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
-		if source, bad := parseSource(r.field(fieldCopySource)); bad == nil && copies {
-			value = source.bucket + "/" + policyKey(source.bucket, source.key)
+		if source, unknown := r.copySource(); source != nil && copies {
+			value, err = source.bucket+"/"+policyKey(source.bucket, source.key), unknown
 		}
 	default:
 		return r.tagFact(key, o)

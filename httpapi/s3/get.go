@@ -134,6 +134,7 @@ func (r *request) describe(row *messages.FileRow) {
 			}
 		}
 	}
+	r.describeRelease() // the object's own Cache-Control takes precedence
 	for i, value := range meta.Headers {
 		r.setHeader(responseHeaders[i], value)
 	}

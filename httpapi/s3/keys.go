@@ -8,7 +8,10 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/releases"
+	"tiercel/messages"
 )
 
 // A key may have empty segments, which a path may not. These reserved names stand for them.
@@ -101,4 +104,160 @@ func parseSource(text string) (*object, error) {
 		return nil, errVersionID("")
 	}
 	return o, nil
+}
+
+// address is the address of a release in terms of keys. A request's keys are replaced by the real ones before it is
+// authorized, so grants, policies and audit rules never see an address.
+type address struct {
+	*releases.Address
+	shown, real string // such as "acme/llm@v2/" and "acme/llm/"
+}
+
+// show returns the key at the address for a real key. a may be nil.
+func (a *address) show(key string) string {
+	if a == nil || key == "" {
+		return key
+	}
+	return a.shown + strings.TrimPrefix(key, a.real)
+}
+
+// id returns the id of the release, or "" if a is nil.
+func (a *address) id() string {
+	if a == nil {
+		return ""
+	}
+	return a.Release.GetId()
+}
+
+func (r *request) releases() releases.Service {
+	return releases.Service{Store: r.Store, Tenant: r.Tenant}
+}
+
+// addressOf returns the address with which a key begins, or nil. The result does not change during a request.
+func (r *request) addressOf(bucket, key string) (*address, error) {
+	dir := key[:strings.LastIndexByte(key, '/')+1]
+	at := strings.LastIndexByte(dir, '@')
+	if at < 0 || hasReservedDirectory(dir) {
+		return nil, nil
+	}
+	path := prefixOf(bucket, dir[:at+strings.IndexByte(dir[at:], '/')+1])
+	a, known := r.addresses[path]
+	if known {
+		return a, nil
+	}
+	found, err := r.releases().AddressOf(r.ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if found != nil {
+		a = &address{found, access.KeyOf(bucket, found.Prefix()), access.KeyOf(bucket, found.Directory)}
+	}
+	if r.addresses == nil {
+		r.addresses = map[string]*address{}
+	}
+	r.addresses[path] = a
+	return a, nil
+}
+
+// locate gives an object its real key if it is at an address.
+func (r *request) locate(o *object) (err error) {
+	if o.address, err = r.addressOf(o.bucket, o.key); o.address != nil {
+		o.key = o.address.real + strings.TrimPrefix(o.key, o.address.shown)
+	}
+	return err
+}
+
+// locateTarget is locate for the object or the listing in the URL.
+func (r *request) locateTarget() (err error) {
+	switch r.op.name {
+	case "AbortMultipartUpload", "ListParts": // the upload may be older than the release
+	case "ListObjects", "ListObjectVersions":
+		if r.address, err = r.addressOf(r.bucket, r.prefix+"/"); r.address != nil { // its slash may be missing
+			r.prefix = r.address.real + r.prefix[min(len(r.address.shown), len(r.prefix)):]
+		}
+	default:
+		err = r.locate(r.object)
+	}
+	return err
+}
+
+// copySource returns the source of a copy, with its real key.
+func (r *request) copySource() (*object, error) {
+	o, err := parseSource(r.field(fieldCopySource))
+	if err != nil {
+		return nil, err
+	}
+	return o, r.locate(o)
+}
+
+// enter rejects an authorized write at an address, and holds the release for an authorized read. a may be nil.
+func (r *request) enter(a *address, reading bool) error {
+	switch {
+	case a == nil:
+		return nil
+	case !reading:
+		return s3err.New(http.StatusMethodNotAllowed, s3err.MethodNotAllowed.Code,
+			"%s is the address of a release, which is read-only; write to %s and publish a new release, "+
+				"or delete this one with 'tiercel release rm'", a.shown, a.real)
+	case a.Ref == model.LatestRelease:
+		return s3err.InvalidRequest("@latest could change between two requests, so it is no address; "+
+			"use a name or an id that 'tiercel release ls %s' shows", a.Directory)
+	}
+	err := r.Leases.HoldAddress(r.ctx, r.releases(), a.Address)
+	if releases.IsGone(err) {
+		return errNoRelease(a.shown)
+	}
+	return err
+}
+
+func errNoRelease(key string) error {
+	return s3err.New(http.StatusNotFound, s3err.NoSuchKey.Code,
+		"the release at %s does not exist, or has been deleted or replaced; see 'tiercel release ls'", key)
+}
+
+// statReleased returns the row of an object at an address, and replaces its path with the stored one.
+func (r *request) statReleased(o *object) (*messages.FileRow, error) {
+	if release := o.address.Release; release != nil {
+		o.path = releases.StoredPath(release, o.path)
+		if len(o.path) <= model.MaxStoredPathBytes {
+			return r.statPath(o.path, o.version)
+		}
+	}
+	return nil, model.Errorf(model.CodeNotFound, "stat", "the release has no such file")
+}
+
+// listRelease returns a page of the release at the request's address, with real paths. after is a key as shown.
+func (r *request) listRelease(req *messages.List, l *listing, after string) (page *messages.ListReply, err error) {
+	a, page := r.address, &messages.ListReply{}
+	req.Of, req.After = messages.List_FILES, ""
+	rest, inside := strings.CutPrefix(after, a.shown)
+	if inside {
+		req.After = prefixOf(r.bucket, a.real+rest)
+	}
+	switch {
+	case len(l.prefix) < len(a.shown) && l.delimiter == "/":
+		if after < a.shown {
+			page.Prefixes = []string{a.Directory}
+		}
+	case inside || after < a.shown:
+		if page, err = r.matchingEntries(req); err != nil {
+			return nil, err
+		}
+	}
+	r.describeRelease()
+	return page, nil
+}
+
+// releasedEntries is entries for a listing at an address.
+func (r *request) releasedEntries(req *messages.List) (*messages.ListReply, error) {
+	return r.releases().ListFiles(r.ctx, r.address.Release, req)
+}
+
+// describeRelease sets the headers of a successful read at an address.
+func (r *request) describeRelease() {
+	if a := r.address; a != nil {
+		r.setHeader(api.HeaderRelease, a.Release.Name)
+		r.setHeader(api.HeaderReleaseID, a.Release.Id)
+		r.setHeader("Cache-Control", releases.CacheControl(a.Release, a.Ref, r.Who != nil))
+	}
 }

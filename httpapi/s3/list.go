@@ -88,32 +88,34 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 		return p, s3err.InvalidArgument("marker", after, "the marker or the delimiter is not valid UTF-8")
 	}
 	req := &messages.List{
-		Prefix: prefixOf(r.bucket, p.prefix), Delimiter: p.delimiter, After: prefixOf(r.bucket, after),
+		Prefix: prefixOf(r.bucket, r.prefix), Delimiter: p.delimiter, After: prefixOf(r.bucket, after),
 		Limit: uint32(p.most), Of: of, DirectoryFile: directoryFile,
 	}
 	p.Name, p.MaxKeys = r.bucket, p.most
 	if p.most == 0 || hasReservedDirectory(p.prefix) || model.CheckStoredPrefix(req.Prefix) != nil {
 		return p, nil //nolint:nilerr // no key can match
 	}
-	if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err != nil {
-		return p, err
+	var reply *messages.ListReply
+	if r.address != nil {
+		reply, err = r.listRelease(req, &p.listing, after)
+	} else if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err == nil {
+		reply, err = r.matchingEntries(req)
 	}
-	reply, err := r.matchingEntries(req)
 	if err != nil {
 		return p, err
 	}
 	if p.IsTruncated = reply.Next != ""; p.IsTruncated {
-		p.next = access.KeyOf(r.bucket, reply.Next)
+		p.next = r.address.show(access.KeyOf(r.bucket, reply.Next))
 	}
 	for _, file := range reply.Files {
-		key := access.KeyOf(r.bucket, file.Path)
+		key := r.address.show(access.KeyOf(r.bucket, file.Path))
 		if key == p.next {
 			p.nextID = file.Row.VersionID()
 		}
 		p.Entries = append(p.Entries, r.entryOf(p.encode(key), file, of, withOwner))
 	}
 	for _, dir := range reply.Prefixes {
-		p.addPrefix(access.KeyOf(r.bucket, dir))
+		p.addPrefix(r.address.show(access.KeyOf(r.bucket, dir)))
 	}
 	return p, nil
 }
@@ -164,10 +166,14 @@ func lastEntry(page *messages.ListReply) (last string) {
 
 // visibleEntries is entries without what the caller may not list.
 func (r *request) visibleEntries(req *messages.List) (*messages.ListReply, error) {
-	if r.visible == nil {
-		return r.entries(req)
+	entries := r.entries
+	if r.address != nil {
+		entries = r.releasedEntries
 	}
-	return access.ListWithin(r.entries, req, r.visible)
+	if r.visible == nil {
+		return entries(req)
+	}
+	return access.ListWithin(entries, req, r.visible)
 }
 
 // isVisible reports whether a listing may show a path.
@@ -183,7 +189,7 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 		e.Owner = r.owner()
 	}
 	if of == messages.List_VERSIONS {
-		e.XMLName.Local, e.VersionId, e.IsLatest = "Version", versionName(row), &file.Newest
+		e.XMLName.Local, e.VersionId, e.IsLatest = "Version", versionName(row), new(file.Newest || r.address != nil)
 	}
 	if row.DeleteMarker {
 		e.XMLName.Local = "DeleteMarker"
@@ -243,10 +249,14 @@ func (r *request) listObjectsV2() error {
 	}
 	root, after := "/"+r.bucket+"/", r.param("start-after")
 	if token, sent := lookup(r.query, "continuation-token"); sent {
-		last, err := base64.RawURLEncoding.DecodeString(token)
+		place, release, _ := strings.Cut(token, ".")
+		last, err := base64.RawURLEncoding.DecodeString(place)
 		key, ours := strings.CutPrefix(string(last), root)
 		if out.ContinuationToken, after = &token, cmp.Or(key, after); token != "" && (err != nil || !ours) {
 			return s3err.InvalidArgument("continuation-token", token, "The continuation token provided is incorrect")
+		}
+		if token != "" && release != r.address.id() { // the pages would be of two releases, or end early
+			return errNoRelease(r.param("prefix"))
 		}
 	}
 	p, err := r.list(messages.List_FILES, after, "", strings.EqualFold(r.param("fetch-owner"), "true"))
@@ -256,6 +266,9 @@ func (r *request) listObjectsV2() error {
 	out.page, out.KeyCount, out.StartAfter = p, len(p.Entries)+len(p.CommonPrefixes), p.encode(r.param("start-after"))
 	if p.IsTruncated {
 		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(root + p.next))
+		if r.address != nil {
+			out.NextContinuationToken += "." + r.address.id()
+		}
 	}
 	return r.reply("ListBucketResult", out)
 }

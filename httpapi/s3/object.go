@@ -16,6 +16,7 @@ import (
 // object names a bucket, an object, or a version of an object.
 type object struct {
 	bucket, key, version string
+	address              *address // through which the request has named the key or the prefix; nil: none
 
 	// The result of stat. A handler gets the same row by which its request was authorized.
 	path string
@@ -28,7 +29,9 @@ func (r *request) stat(o *object) (*messages.FileRow, error) {
 	if o.row != nil || o.err != nil {
 		return o.row, o.err
 	}
-	if o.path, o.err = pathOf(o.bucket, o.key); o.err == nil {
+	if o.path, o.err = pathOf(o.bucket, o.key); o.err == nil && o.address != nil {
+		o.row, o.err = r.statReleased(o)
+	} else if o.err == nil {
 		o.row, o.err = r.statPath(o.path, o.version)
 	} else if s3err.Code(o.err) == "InvalidArgument" {
 		o.err = model.Errorf(model.CodeNotFound, "stat", "no file can have this key")
@@ -87,7 +90,7 @@ func (r *request) versionError(o *object, err error) error {
 	}
 	switch {
 	case o.version == "":
-		return s3err.NoSuchKey.With("Key", o.key)
+		return s3err.NoSuchKey.With("Key", o.address.show(o.key))
 	case marker != "":
 		return s3err.MethodNotAllowed.With("Method", r.method).With("ResourceType", "DeleteMarker")
 	}

@@ -44,6 +44,9 @@ type request struct {
 	candidates map[selector]*operation
 	op         *operation
 
+	prefix    string              // of a listing; at an address, the real one
+	addresses map[string]*address // results of addressOf
+
 	form            *form.Form        // nil unless the body is one
 	signed          *signature.Signed // nil without credentials
 	pipeline.Caller                   // set by authenticate
@@ -87,6 +90,7 @@ func (r *request) parse() error {
 	if err := r.parseTarget(); err != nil {
 		return err
 	}
+	r.prefix = r.param("prefix")
 	if err := r.collectFields(); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -25,6 +26,7 @@ const Region = "us-east-1"
 
 // Store is what this package needs of the node behind it. Errors are *model.Error.
 type Store interface {
+	releases.Store
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	// StatVersion returns the row of one version of a file, or not_found. 0 is the current version.
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
@@ -47,7 +49,6 @@ type Store interface {
 	// Compose joins parts into a file. No content is copied.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
-	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	// TierOf returns the tier that a table gives a path.
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
@@ -70,6 +71,7 @@ type Config struct {
 	Log      *slog.Logger
 	// Buckets is shared with the node's other interfaces. If it is nil, New creates one.
 	Buckets *BucketCache
+	Leases  *releases.Leases // shared with the hub
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
@@ -167,7 +169,13 @@ func (r *request) check() error {
 	if err := r.front.Admit(r.Caller); err != nil {
 		return err
 	}
-	return r.authorize()
+	if err := r.locateTarget(); err != nil {
+		return err
+	}
+	if err := r.authorize(); err != nil {
+		return err
+	}
+	return r.enter(r.address, reads(r.method))
 }
 
 // finish completes the response, which is an error response unless err is nil.

@@ -13,12 +13,14 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/multipart/multiparttest"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
 // rowStore keeps the rows of files by tenant and path, and no content.
 type rowStore struct {
 	multiparttest.Uploads
+	releases.Store
 	mu            sync.Mutex
 	rows          map[string]*messages.FileRow
 	buckets       map[string]*bucketRow     // by tenant/name

@@ -127,20 +127,21 @@ func (m *completion) choose(
 	}
 	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
 	file.Conditions = m.cond.Message()
-	file.Digests = messages.DigestsOf(model.Digests{SHA256: m.sha256, PartsSHA256: hashOfHashes(parts[:n])})
+	file.Digests = messages.DigestsOf(m.digests(parts[:n]))
 	return parts[:n], err
 }
 
-// hashOfHashes returns the SHA-256 of the SHA-256s of the parts, or nil if one has none.
-func hashOfHashes(parts multipart.Parts) []byte {
-	sum := sha256.New()
-	for _, p := range parts {
+// digests returns the verified hashes of the file. It has PartsSHA256 only if each part has a SHA-256.
+func (m *completion) digests(parts multipart.Parts) model.Digests {
+	sum, sizes := sha256.New(), make([]uint64, len(parts))
+	for i, p := range parts {
 		if len(p.Row.Digests.GetSha256()) == 0 {
-			return nil
+			return model.Digests{SHA256: m.sha256}
 		}
 		sum.Write(p.Row.Digests.Sha256)
+		sizes[i] = p.Row.SizeBytes
 	}
-	return sum.Sum(nil)
+	return model.Digests{SHA256: m.sha256, PartsSHA256: sum.Sum(nil), Layout: model.LayoutOf(sizes)}
 }
 
 func errPartMissing(number int, why string) error {

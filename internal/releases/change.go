@@ -167,7 +167,14 @@ func parseLease(lease string) (uint64, error) {
 // Stage creates a managed staging directory for releases of dir, and returns its path, which ends with "/". It ends
 // when it is published, discarded, or idle for as long as an idle upload.
 func (s Service) Stage(ctx context.Context, dir string) (string, error) {
-	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir, &messages.ChangeRelease{})
+	return s.StageFor(ctx, dir, "", nil)
+}
+
+// StageFor is Stage, but fails as Publish would now for a new release with this name and condition. It does not reserve
+// the name. An empty name checks nothing.
+func (s Service) StageFor(ctx context.Context, dir, name string, ifCurrent *string) (string, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
+		&messages.ChangeRelease{Name: name, IfCurrent: ifCurrent})
 	return res.GetDetails()["path"], err
 }
 

@@ -91,7 +91,7 @@ var layers = []layer{
 	{dir: "httpapi/s3", may: []string{
 		"httpapi/api",
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
-		"cluster/encoding", "cluster/access",
+		"cluster/encoding", "cluster/access", "internal/releases",
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi/hub/xet", may: []string{
 		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",

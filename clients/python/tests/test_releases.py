@@ -53,14 +53,32 @@ class Releases(WithDirectory):
         c.publish(self.dir, "again")
         self.assertEqual(self.names(), ["again", "v1"])
 
-    def test_an_exception_or_a_rejection_discards_the_staged_files(self) -> None:
+    def test_an_exception_discards_the_staged_files(self) -> None:
         with self.assertRaises(KeyboardInterrupt), self.c.release(self.dir, "v1") as r:
             self.c.put(r.path + "half", b"x")
             raise KeyboardInterrupt
-        self.assertRaises(tiercel.PreconditionFailed, self.publish, "v1", V1, expect_files=5)
         self.assertEqual(list(self.c.list(self.parent)), [])
         self.assertEqual(list(self.c.list(r.path)), [])
         self.assertEqual(self.names(), [])
+
+    def test_name_and_condition_are_checked_before_the_block(self) -> None:
+        self.publish("epoch=3", V1)
+        for error, directory, name, current in (
+            (tiercel.InvalidArgument, self.dir, "a b", None),
+            (tiercel.InvalidArgument, self.dir, "", None),
+            (tiercel.Conflict, self.dir, "epoch=3", None),
+            (tiercel.Conflict, self.dir + "inner", "epoch=3", None),
+            (tiercel.PreconditionFailed, self.dir, "v2", ""),
+        ):
+            with self.assertRaises(error), self.c.release(directory, name, if_current=current):
+                self.fail(f"the block of {name!r} has run")
+
+    def test_staged_files_outlive_a_rejection(self) -> None:
+        with self.assertRaisesRegex(tiercel.Conflict, "tiercel release publish") as e:
+            with self.c.release(self.dir, "v1") as r:
+                self.c.put(r.path + "weights", b"mine")
+                self.publish("v1", V1)
+        self.assertEqual(self.c.publish(self.dir, "v2", source=e.exception.details["staging"]).files, 1)
 
     def test_staged_files_outlive_an_outage(self) -> None:
         with mock.patch.object(self.c, "publish", side_effect=tiercel.Unavailable("down")):
@@ -175,12 +193,12 @@ class Downloads(WithDirectory):
         os.utime(self.local / "chunk", (1, 1))
         self.assertEqual((self.download(), self.files()), (["chunk"], {"chunk": chunk}))
         self.assertEqual([change.change for change in self.c.release_diff(self.dir, "a")], ["changed"])
-        with self.assertRaises(tiercel.Conflict), self.c.release(self.dir, "a") as r:
+        with self.assertRaises(tiercel.Conflict), self.c.release(self.dir, "a", exist_ok=True) as r:
             self.c.put(r.path + "chunk", chunk)
 
     def test_a_download_outlives_a_publish_and_a_deletion(self) -> None:
         def replace(name):
-            self.publish("v2", V2)
+            self.publish("v2", V2, exist_ok=True)
             self.c.delete_release(self.dir, "v1", missing_ok=True)
 
         self.download(before=replace)

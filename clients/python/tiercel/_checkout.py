@@ -23,6 +23,7 @@ from typing import Any, BinaryIO, Dict, Iterator, List, Optional
 from . import _download, _reading
 from ._calls import Calls
 from ._crc32c import Checksum
+from ._sha256 import StatedHash
 from .errors import Conflict, Corrupt, InvalidArgument
 from .types import Release
 
@@ -116,25 +117,26 @@ class _Fetch:
     def _one(self, name: str, size: int) -> None:
         path = self._release.directory + name
         with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
-            content, crc = answer.headers["X-Storage-Content-Id"], answer.headers["X-Checksum-Crc32c"]
+            local, content = self._root / name, answer.headers["X-Storage-Content-Id"]
         self.ids[name] = content
-        if self._written.get(name) == _mark(self._root / name, content) and self._intact(self._root / name, size, crc):
+        if self._written.get(name) == _mark(local, content) and self._intact(local, size, answer.headers):
             return
         part = self._parts / hashlib.sha256((content + name).encode()).hexdigest()
-        if not self._intact(part, size, crc):
+        if not self._intact(part, size, answer.headers):
             with open(part, "wb") as file:
                 sink: Any = _Stoppable(file, self._stopped)
                 _download.to_file(self._calls, path, "/files" + path, sink, self._release.id)
         self._fetched[name] = part
 
-    def _intact(self, local: Path, size: int, crc: str) -> bool:
+    def _intact(self, local: Path, size: int, headers: Any) -> bool:
         if not local.is_file() or local.stat().st_size != size:
             return False
-        checksum, buffer = Checksum(), memoryview(bytearray(min(size, _reading.STEP)))
+        checksum, stated, buffer = Checksum(), StatedHash(headers), memoryview(bytearray(min(size, _reading.STEP)))
         with open(local, "rb", buffering=0) as file:
             while (n := file.readinto(buffer)) and not self._stopped.is_set():
                 checksum.update(buffer[:n])
-        return checksum.text() == crc
+                stated.update(buffer[:n])
+        return checksum.text() == headers["X-Checksum-Crc32c"] and stated.matches()
 
 
 class _Stoppable:

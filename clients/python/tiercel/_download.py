@@ -11,6 +11,7 @@ from typing import Any, BinaryIO, Dict, Optional, Union
 from ._calls import Calls
 from ._crc32c import Checksum
 from ._reading import Reading
+from ._sha256 import StatedHash
 from .errors import Corrupt, InvalidArgument, PreconditionFailed
 from .types import FileInfo
 
@@ -44,6 +45,9 @@ def content(
             data = answer.data
     if not part:
         check(data, answer.headers["X-Checksum-Crc32c"], target)
+        stated = StatedHash(answer.headers)
+        stated.update(data)
+        stated.check(target)
     return data
 
 
@@ -79,11 +83,14 @@ def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str
     def write(data: Any) -> None:
         file.write(data)
         checksum.update(data)
+        stated.update(data)
 
     reading = Reading(calls, target, release, 0)
     with reading.open({}) as answer:
         info = FileInfo.of_headers(path, answer.size, answer.headers)
+        stated = StatedHash(answer.headers)
         reading.copy(answer, write)
     if not checksum.matches(info.checksum_crc32c):
         raise Corrupt(f"{path} arrived with the checksum {checksum.text()} instead of {info.checksum_crc32c}")
+    stated.check(path)
     return info

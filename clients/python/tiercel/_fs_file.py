@@ -22,8 +22,9 @@ class Reader(AbstractBufferedFile):  # type: ignore[misc]
         super().__init__(fs, details["name"], "rb", block_size, cache_type=cache_type, cache_options=cache_options)
 
     def _fetch_range(self, start: int, end: int) -> bytes:
+        path = self.details.get("address", self.path)
         try:
-            return self.fs.cat_file(self.path, start, min(end, self.size), if_match=self.details["etag"])
+            return self.fs.cat_file(path, start, min(end, self.size), if_match=self.details["etag"])
         except PreconditionFailed as e:
             raise PreconditionFailed(f"{self.path} was replaced while it was read; open it again") from e
 

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import posixpath
-from typing import Any, Dict, Iterable, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional
 
 from fsspec.asyn import AsyncFileSystem
 from fsspec.utils import stringify_path
 
+from ._fs_address import Addresses, View
 from ._fs_paths import has_slash
 from ._fs_release import Pins
 from .client import Client
-from .errors import Corrupt, InvalidArgument, NotFound, RangeNotSatisfiable
+from .errors import Conflict, Corrupt, InvalidArgument, NotFound, RangeNotSatisfiable
 from .types import FileInfo
 
 MARKER = ".s3-directory"  # the file that stands for an S3 key with a last slash
@@ -24,6 +26,7 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
     root_marker = "/"
     client: Client
     _pins: Pins
+    _addresses: Addresses
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -31,18 +34,33 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
             return [cls._strip_protocol(p) for p in path]
         return "/" + stringify_path(path).removeprefix("tiercel:").strip("/")
 
+    @contextlib.contextmanager
+    def _view(self, path: str) -> Iterator[View]:
+        with self._pins.release_of(path) as release:
+            yield View(release) if release else self._addresses.view(path)
+
+    def _for_one_call(self) -> Any:
+        """Returns a copy in which each address keeps meaning the same release."""
+        if self._addresses.once:
+            return self
+        copy = object.__new__(type(self))
+        copy.__dict__.update(self.__dict__, _addresses=Addresses(self.client, once=True))
+        return copy
+
     def info(self, path: str, **_: Any) -> Info:
         """A path can be both a file and a directory. It then means the file, unless it ends with a slash."""
         name = self._strip_protocol(path)
         if name == "/":
             return _directory(name)
-        with self._pins.release_of(name) as release:
+        with self._view(name) as view:
+            if name == view.root:
+                return _directory(name)
             for as_directory in (True, False) if has_slash(path) else (False, True):
-                if as_directory and self._has_files(name + "/", release):
+                if as_directory and self._has_files(view.real(name) + "/", view.release):
                     return _directory(name)
                 if not as_directory and posixpath.basename(name) != MARKER:
                     try:
-                        return _file(self.client.stat(name, release=release))
+                        return _file(self.client.stat(view.real(name), release=view.release), view)
                     except NotFound:
                         pass
         raise NotFound(f"there is no file or directory {name}")
@@ -59,16 +77,16 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
         return found if detail else [info["name"] for info in found]
 
     def _children(self, path: str) -> List[Info]:
-        with self._pins.release_of(path) as release:
-            files, directories = self.client.list_folder(path, release=release)
-        return _checked(path, [*map(_file, files), *(_directory(name[:-1]) for name in directories)])
+        with self._view(path) as view:
+            files, directories = self.client.list_folder(view.real(path), release=view.release)
+        return _checked(path, [_file(f, view) for f in files] + [_directory(view.shown(d[:-1])) for d in directories])
 
     def find(
         self, path: str, maxdepth: Optional[int] = None, withdirs: bool = False, detail: bool = False, **_: Any
     ) -> Any:
         path = self._strip_protocol(path)
         try:
-            below = self._descendants(path) if maxdepth is None else self._levels(path, maxdepth)
+            below = self._descendants(path) if maxdepth is None else self._for_one_call()._levels(path, maxdepth)
             itself = _directory(path) if below else self.info(path)
             found = {info["name"]: info for info in [itself, *below] if withdirs or info["type"] == "file"}
         except NotFound:
@@ -83,8 +101,8 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
         return found + [info for name in deeper for info in self._levels(name, maxdepth - 1)]
 
     def _descendants(self, path: str) -> List[Info]:
-        with self._pins.release_of(path) as release:
-            files = [_file(f) for f in self.client.list(path.rstrip("/") + "/", release=release)]
+        with self._view(path) as view:
+            files = [_file(f, view) for f in self.client.list(view.real(path).rstrip("/") + "/", release=view.release)]
         directories = set()
         for file in files:
             name = file["name"]
@@ -130,9 +148,16 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
         if (start or 0) < 0 or (end or 0) < 0:
             info = self._file_info(path)
             start, end, if_match = *slice(start, end).indices(info["size"])[:2], info["etag"]
+        view = View()
         try:
-            with self._pins.release_of(path) as release:
-                return self.client.get(path, start=start or 0, end=end, if_match=if_match, release=release)
+            with self._view(path) as view:
+                real = view.real(path)
+                return self.client.get(real, start=start or 0, end=end, if_match=if_match, release=view.release)
+        except NotFound as e:
+            if self._addresses.last(path)[0].root and (not view.root or e.details.get("reason") == "no_release"):
+                # Not a FileNotFoundError, for which zarr would return fill values.
+                raise Conflict(f"the release of {path} has been deleted; read another one") from e
+            raise
         except RangeNotSatisfiable:
             return b""
 
@@ -152,9 +177,11 @@ def _raise_unless_missing(error: Exception) -> None:
         raise error
 
 
-def _file(f: FileInfo) -> Info:
+def _file(f: FileInfo, view: View) -> Info:
     modified = f.modified_at.replace(microsecond=0)  # a HEAD has whole seconds, and fsspec compares it with listings
-    return {"name": f.path, "size": f.size_bytes, "type": "file", "etag": f.etag, "modified": modified}
+    name = view.shown(f.path)
+    info = {"name": name, "size": f.size_bytes, "type": "file", "etag": f.etag, "modified": modified}
+    return {**info, "address": view.by_id(name)} if view.root else info
 
 
 def _directory(path: str) -> Info:

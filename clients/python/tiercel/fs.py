@@ -9,6 +9,7 @@ import os
 import posixpath
 import shutil
 import threading
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
@@ -17,7 +18,9 @@ from fsspec.compression import compr
 from fsspec.core import get_compression
 from fsspec.implementations.local import LocalFileSystem
 
+from ._fs_address import Addresses, View
 from ._fs_file import Compressed, PartWriter, Reader, Text, exists_error
+from ._fs_local import Sources, check_sources
 from ._fs_paths import Pair, check_inside, goes_inside, is_list, pairs, select
 from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree
@@ -55,6 +58,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
 
     With `release` (a name, an id or "latest") the file system is read-only and shows releases. It resolves the name
     when it first uses a directory, and then keeps reading that release, even if it is replaced or deleted.
+    Without it, tiercel://models/llm@v2/ is the read-only address of a release.
     """
 
     protocol = "tiercel"
@@ -65,7 +69,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
 
     def __init__(self, servers: Any = None, *, release: Optional[str] = None, **options: Any) -> None:
         self.client = Client(servers, **{name: options.pop(name) for name in CLIENT_OPTIONS if name in options})
-        self._pins = Pins(self.client, release)
+        self._pins, self._addresses = Pins(self.client, release), Addresses(self.client)
         super().__init__(**options)
 
     def __reduce__(self) -> Tuple[Any, ...]:
@@ -78,7 +82,13 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
         """Returns the path without its protocol, or raises PermissionDenied in a release."""
         if self._pins.name is not None:
             raise PermissionDenied(f"a release is read-only; to change {path}, leave out the option release")
-        return self._strip_protocol(path)
+        path, view = self._strip_protocol(path), View()
+        if not is_list(path):  # the files of a list are checked one by one
+            with contextlib.suppress(PermissionDenied):  # a token may write where it cannot read
+                view = self._addresses.view(path)
+        if view.root:
+            raise PermissionDenied(f"{view.root} is a release, which is read-only; write to {view.directory}")
+        return path
 
     # Single files
 
@@ -149,16 +159,18 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
             return os.makedirs(lpath, exist_ok=True)
         if isinstance(lpath, (str, os.PathLike)) and outfile is None:
             os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
-        with self._pins.release_of(info["name"]) as release:
-            _report(callback, self.client.download(info["name"], outfile or lpath, release=release).size_bytes)
+        with self._view(info["name"]) as view:
+            stored = self.client.download(view.real(info["name"]), outfile or lpath, release=view.release)
+        _report(callback, stored.size_bytes)
 
     def cp_file(self, path1: str, path2: str, **_: Any) -> None:
         source, target = self._strip_protocol(path1), self._writable(path2)
         if source != target:
-            self.client.copy(source, target, overwrite=True)
+            view = self._addresses.view(source)
+            self.client.copy(view.real(source), target, overwrite=True, release=view.release)
 
     def mv_file(self, path1: str, path2: str, **_: Any) -> None:
-        source, target = self._strip_protocol(path1), self._writable(path2)
+        source, target = self._writable(path1), self._writable(path2)
         if source != target:
             self.client.move(source, target, overwrite=True)
 
@@ -174,23 +186,28 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
     # Many files
 
     def put(self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
-        found = pairs(LocalFileSystem(), lpath, self, rpath, recursive, options.pop("maxdepth", None))
+        found = pairs(Sources(), lpath, self, rpath, recursive, options.pop("maxdepth", None))
+        check_sources(found)
+        if not found and not recursive:
+            warnings.warn(f"nothing of {lpath} is stored; a directory needs recursive=True", stacklevel=2)
         self._each(lambda p: self.put_file(p.source, p.target, **options), found, callback)
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
-        found = pairs(self, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
+        fs = self._for_one_call()
+        found = pairs(fs, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
         if not is_list(lpath):
             check_inside(LocalFileSystem._strip_protocol(lpath), found)
-        self._each(lambda p: self.get_file(p.source, p.target), found, callback)
+        self._each(lambda p: fs.get_file(p.source, p.target), found, callback)
 
     def copy(
         self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, on_error: Any = None, **_: Any
     ) -> None:
-        self._transfer(self.cp_file, pairs(self, path1, self, path2, recursive, maxdepth), on_error == "ignore")
+        fs = self._for_one_call()
+        self._transfer(fs.cp_file, pairs(fs, path1, self, path2, recursive, maxdepth), on_error == "ignore")
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, **_: Any) -> None:
         """Renames on the server. A whole directory moves in one step if the cluster can do that."""
-        source = None if is_list(path1) else self._strip_protocol(path1)
+        source = None if is_list(path1) else self._writable(path1)
         target = self._writable(path2)
         if source == target:
             return

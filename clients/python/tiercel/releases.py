@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 import threading
 from typing import Any, Dict, Iterator, List, Optional, Union
 
 from . import _checkout
 from ._calls import Calls
-from .errors import Conflict, InvalidArgument, NotFound, PreconditionFailed, TiercelError
+from .errors import Conflict, InvalidArgument, NotFound, TiercelError
 from .types import Change, Release
 
 
@@ -40,15 +41,25 @@ class Releases:
         if_current: Optional[str] = None,
         expect_files: Optional[int] = None,
         keep: bool = False,
+        exist_ok: bool = False,
     ) -> Iterator[Staging]:
         """Creates a staging directory, and publishes it when the `with` block ends. The options are those of publish.
 
-        An exception in the block, or a rejected release, discards the staged files. If the cluster is unavailable they
-        stay until they expire, so `publish(directory, name, source=r.path)` can be tried again.
+        The name, `if_current` and the permission are checked before the block runs. A name that exists raises Conflict;
+        with `exist_ok` it does so only after the block, and only if the content differs.
+
+        An exception in the block discards the staged files. If the publish fails, they stay until they expire, and
+        `publish(directory, name, source=r.path)` publishes them. The error has that path in `details["staging"]`.
 
         In a distributed job one rank opens the block, sends `r.url` to the others, and waits for them before it leaves.
         """
-        staging = Staging(self._calls.json("POST", "/releases/staging", {"directory": directory})["path"])
+        try:
+            area = self._calls.json("POST", "/releases/staging", _request(directory, name, if_current=if_current))
+        except Conflict as e:
+            if not exist_ok or e.details.get("reason") != "name_exists":
+                raise
+            area = self._calls.json("POST", "/releases/staging", {"directory": directory})
+        staging = Staging(area["path"])
         try:
             yield staging
         except BaseException:
@@ -58,8 +69,16 @@ class Releases:
             staging.release = self.publish(
                 directory, name, source=staging.path, if_current=if_current, expect_files=expect_files, keep=keep
             )
-        except (Conflict, InvalidArgument, PreconditionFailed):
-            self._give_up("/releases/staging", path=staging.path)
+        except TiercelError as e:
+            if e.details.get("reason") in ("empty_directory", "no_staging"):
+                self._give_up("/releases/staging", path=staging.path)
+                raise
+            command = shlex.join(["tiercel", "release", "publish", directory, name, "--from", staging.path])
+            e.details["staging"] = staging.path
+            e.message += (
+                "; the uploaded files are kept until they expire, so publish them, under another name if necessary, "
+                f"with: {command}"
+            )
             raise
 
     def publish(

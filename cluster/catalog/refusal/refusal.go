@@ -143,6 +143,10 @@ var refusals = map[Reason]refusal{
 		"the staging directory {directory} was published or discarded, has expired, or was not made by " +
 			"POST /releases/staging; stage the files again"},
 	model.ReasonEmptyDirectory: {model.CodeNotFound, "{directory} has no files"},
+	"name_exists":              {model.CodeConflict, "the release {release} exists; choose another name, or delete it first"},
+	"address_taken": {model.CodeConflict,
+		"{address} would become the address of a release, which would hide the plain files there; " +
+			"move them with 'tiercel mv', or choose a name with another address"},
 	model.ReasonReleaseExists: {model.CodeConflict,
 		"the release {release} exists with other content, or with files that were uploaded separately; " +
 			"choose another name, or delete it first"},

@@ -2,11 +2,9 @@ package releases
 
 import (
 	"fmt"
-	"strconv"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
-	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -155,13 +153,8 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		}
 		return nil
 	}
-	never := func(*messages.Release) bool { return false }
-	if refused := c.checkUnused(m.Tenant, m.Directory, m.Name, never); refused != nil {
+	if refused := c.checkNewName(m); refused != nil {
 		return refused
-	}
-	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
-		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases),
-			"directory", m.Directory)
 	}
 	if ended == nil && m.Commit {
 		return c.beginCommit(a, deleted)

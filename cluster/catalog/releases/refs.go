@@ -147,5 +147,5 @@ func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Relea
 	if outer := c.directoryAbove(tenant, dir, ref); outer != "" {
 		return refusal.New("name_taken_above", "release", ref, "outer", outer)
 	}
-	return nil
+	return c.checkAddress(tenant, release.Address{Directory: dir, Ref: ref})
 }

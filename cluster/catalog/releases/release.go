@@ -17,6 +17,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE:
 		return c.activate(e, m)
 	case messages.ChangeRelease_STAGE:
+		if refused := c.checkAnnounced(m); refused != nil {
+			return refused
+		}
 		return c.beginStaging(e, m.Tenant, m.Directory, m.From)
 	case messages.ChangeRelease_DISCARD:
 		return c.discardStaging(e, m.Tenant, m.From, m.ExpectFiles != nil)

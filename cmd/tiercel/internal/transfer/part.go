@@ -226,6 +226,9 @@ func (p *part) Write(b []byte) (int, error) {
 	return n, p.broken
 }
 
+// ReadAt lets a resumed download verify its SHA-256.
+func (p *part) ReadAt(b []byte, at int64) (int, error) { return p.file.ReadAt(b, at) }
+
 // Restart implements tiercel.Sink. The new content may not match the version in the part's name, so the part is no
 // longer kept.
 func (p *part) Restart() error {

@@ -34,6 +34,8 @@ type PutOptions struct {
 	Meta     map[string]string
 	Progress Progress
 	Stdin    io.Reader // for the source "-"
+
+	IfCurrent *string // of PutRelease, as in api.PublishRequest
 }
 
 // Put stores sources, files and whole directories, at dst. The error is

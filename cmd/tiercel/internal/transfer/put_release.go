@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -21,6 +23,7 @@ const discardTimeout = 5 * time.Second
 
 // PutRelease stores the local directory source in a staging directory, and publishes it as a release of dst. Files that
 // the previous release has are copied on the server. If any file fails, it publishes nothing and discards the rest.
+// If only the publish fails, the files stay, and the error has the command that publishes them.
 func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string, o PutOptions) (Summary, error) {
 	if err := checkSources([]string{source}, dst); err != nil {
 		return Summary{}, err
@@ -40,23 +43,28 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 	if err := r.chooseBase(run, items); err != nil {
 		return Summary{}, err
 	}
-	if r.staging, err = c.Stage(run, r.dir); err != nil {
+	request := api.StagingRequest{Directory: r.dir}
+	if !r.repeat {
+		request.Name, request.IfCurrent = name, o.IfCurrent
+	}
+	if r.staging, err = c.Stage(run, request); err != nil {
 		return Summary{}, err
 	}
 	r.stage(run, items)
-	if t.sum.FailedFiles == 0 && run.Err() == nil {
-		var release api.Release
-		if release, err = c.Publish(run, api.PublishRequest{
-			Directory: r.dir, Name: name, From: r.staging, ExpectFiles: new(int64(len(items))),
-		}); err == nil {
-			t.sum.Release = &release
-			ctx = context.WithoutCancel(ctx) // an interruption comes too late now
+	if t.sum.FailedFiles == 0 && (run.Err() == nil || t.sum.Files+t.sum.Unchanged == int64(len(items))) {
+		release, err := c.Publish(run, api.PublishRequest{
+			Directory: r.dir, Name: name, From: r.staging, ExpectFiles: new(int64(len(items))), IfCurrent: o.IfCurrent,
+		})
+		if err != nil {
+			return Summary{}, r.kept(err, len(items))
 		}
+		t.sum.Release = &release
+		ctx = context.WithoutCancel(ctx) // an interruption comes too late now
 	}
 	// After a publish this finds nothing, unless the release existed already.
 	r.discard(ctx)
 	t.sum.Receipt = nil
-	return t.summary(ctx), err
+	return t.summary(ctx), nil
 }
 
 // publisher is the state of one PutRelease. The paths dir and staging end in "/".
@@ -67,13 +75,32 @@ type publisher struct {
 	repeat             bool            // base has the name of the new release
 }
 
+// kept adds to the error of a publish how to repeat it without another upload.
+func (r *publisher) kept(err error, files int) error {
+	if model.CodeOf(err) == model.CodeNotFound { // the staging directory is gone
+		return err
+	}
+	advice := fmt.Sprintf("; the uploaded files are kept until they expire, so publish them, under another name if "+
+		"necessary, with: tiercel release publish %s %s --from %s --expect-files %d",
+		shellWord(r.dir), shellWord(r.name), shellWord(r.staging), files)
+	if e, coded := errors.AsType[*model.Error](err); coded {
+		e.Message += advice
+		return e.With("staging", r.staging)
+	}
+	return fmt.Errorf("%w%s", err, advice)
+}
+
+// shellWord quotes an argument of a suggested command.
+func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
 // walk returns all files below source. Their targets are relative, with a leading slash.
 func (r *publisher) walk(source string) (items []local, err error) {
-	w := &walker{follow: r.o.Follow, tally: r.tally}
+	w := &walker{follow: r.o.Follow, strict: true, tally: r.tally}
 	w.source(source, "", func(item local, _ error) bool {
 		top, _, below := strings.Cut(strings.TrimPrefix(item.target, "/"), "/")
 		if !below || top != releasePart && top != pythonState {
 			items = append(items, item)
+			r.check(item)
 		}
 		return len(items) <= model.MaxReleaseFiles
 	})
@@ -89,6 +116,18 @@ func (r *publisher) walk(source string) (items []local, err error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "it has no files, and a release cannot be empty")
 	}
 	return items, nil
+}
+
+// check fails a file that could not be opened or stored, before the others are uploaded in vain.
+func (r *publisher) check(item local) {
+	f, err := os.Open(item.name)
+	if err == nil {
+		_ = f.Close()
+		err = model.CheckPath(r.dir + item.target[1:])
+	}
+	if err != nil {
+		r.tally.fail(item.name, plain(err))
+	}
 }
 
 // chooseBase picks the release whose files are reused: the one with the same name if the command is repeated, or else

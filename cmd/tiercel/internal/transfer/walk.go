@@ -30,6 +30,7 @@ type local struct {
 // walker finds the regular files below sources. Read errors are recorded in the tally, and the walk continues.
 type walker struct {
 	follow bool
+	strict bool // a special file is a failure
 	tally  *tally
 }
 
@@ -110,6 +111,8 @@ func (w *walker) entry(name, target string, kind fs.FileMode, above []fs.FileInf
 			return true
 		}
 		return w.directory(name, target, append(above[:len(above):len(above)], info), yield)
+	case !info.Mode().IsRegular() && w.strict:
+		w.tally.fail(name, errors.New("a release cannot have a pipe, socket or device; move it out of the directory"))
 	case !info.Mode().IsRegular():
 		w.tally.skip(0, 1)
 	default:

@@ -33,12 +33,14 @@ were at one moment, regardless of concurrent writes.
 --release fetches one release ('tiercel release --help'), even if it is replaced or deleted
 meanwhile. Files that DST already has are not fetched. The others replace the old ones only
 after all have arrived. If DST has files that are not in the release, the command fails unless
---delete is given.`,
+--delete is given. SRC may also name the release, as in /models/llm@v2. Files are verified by the
+SHA-256 that the release states.`,
 		Example: `  tiercel get /models/model.safetensors .
   tiercel get /datasets/v2 ./v2           # ./v2/…
   tiercel get /datasets/v2 ./data/        # ./data/v2/…
   tiercel get --at 2h /models/llm ./llm   # as it was two hours ago
   tiercel get /models/llm ./llm --release latest
+  tiercel get /models/llm@v2/config.json -
   tiercel get /projects/backup.sql - | psql mydb`,
 	}, func(c *cli.Call) error {
 		c.Args[0] = cli.RemotePath(c.Args[0])
@@ -49,7 +51,10 @@ after all have arrived. If DST has files that are not in the release, the comman
 		if err != nil {
 			return err
 		}
-		release, err := releaseFlag(c)
+		release, address, err := chosenRelease(c, c.Args[0])
+		if address != nil {
+			c.Args[0] = address.Real(c.Args[0])
+		}
 		switch {
 		case err != nil:
 			return err

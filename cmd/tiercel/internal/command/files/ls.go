@@ -29,6 +29,7 @@ for a file, {"prefix":…} for a directory.`,
 		Example: `  tiercel ls /models
   tiercel ls -l '/datasets/2026-*'
   tiercel ls -l /models/llm --release latest
+  tiercel ls /models/llm@v2
   tiercel ls -r --output json / | jq .size_bytes`,
 	}, func(c *cli.Call) error {
 		if limit < 0 {
@@ -38,11 +39,15 @@ for a file, {"prefix":…} for a directory.`,
 		if len(c.Args) > 0 {
 			path = c.Args[0]
 		}
-		release, err := releaseFlag(c)
+		release, address, err := chosenRelease(c, path)
 		if err != nil {
 			return err
 		}
-		entries, err := listEntries(c, path, release, recursive)
+		listed := path
+		if address != nil {
+			listed = address.Real(path)
+		}
+		entries, err := listEntries(c, listed, release, recursive)
 		if err != nil {
 			return err
 		}
@@ -51,6 +56,7 @@ for a file, {"prefix":…} for a directory.`,
 			header = fmt.Sprintf(longFormat, "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
 		}
 		n, err := cli.Stream(c, entries, limit, header, func(e tiercel.Entry) (any, string) {
+			e.Prefix, e.File.Path = address.Shown(e.Prefix), address.Shown(e.File.Path)
 			return formatEntry(e, long && !c.JSON)
 		})
 		if n == 0 && err == nil && !c.JSON && !c.Quiet {

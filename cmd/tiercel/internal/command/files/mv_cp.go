@@ -35,6 +35,9 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
   tiercel %[1]s /models/a.bin /projects/x/
   tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand) + example,
 	}, func(c *cli.Call) error {
+		if err := rejectAddress(c, c.Args[1]); err != nil {
+			return err
+		}
 		if !isCopy && !o.Recursive && strings.HasSuffix(c.Args[0], "/") {
 			to := strings.TrimSuffix(c.Args[1], "/") + "/"
 			moved, err := c.Conn.MoveDirectory(c.Context(), c.Args[0], to, o.Overwrite)

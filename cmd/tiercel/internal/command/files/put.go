@@ -40,7 +40,8 @@ name.
 With --release, the one directory SRC is published as a release ('tiercel release --help'): its
 files replace all content of the target directory in one step, or not at all. Files that the
 current release has are not sent again, and share their bytes with it. The first release of a
-directory is rejected if it would delete files.`,
+directory is rejected if it would delete files. The name, --if-current and your permission are
+checked before the upload. If the publish fails after it, the uploaded files are kept.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
@@ -55,10 +56,15 @@ directory is rejected if it would delete files.`,
 		if o.Meta, err = parseMeta(meta); err != nil {
 			return err
 		}
+		if err := rejectAddress(c, c.Args[len(c.Args)-1]); err != nil {
+			return err
+		}
 		if release, err := releaseFlag(c); err != nil {
 			return err
 		} else if release != "" {
 			return putRelease(c, release, o)
+		} else if c.Changed("if-current") {
+			return cli.Usagef("--if-current needs --release")
 		}
 		progress, stop := c.WatchProgress("storing")
 		o.Progress = progress
@@ -74,6 +80,7 @@ directory is rejected if it would delete files.`,
 	flags.BoolVar(&o.Follow, "follow", false, "store what symlinks point to")
 	flags.BoolVar(&o.Force, "force", false, "send unchanged files, too")
 	flags.String("release", "", "publish the directory SRC as the release `NAME`")
+	addIfCurrent(cmd)
 	return cli.Writes(cmd)
 }
 
@@ -81,9 +88,7 @@ func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
 	if len(c.Args) != 2 {
 		return cli.Usagef("--release takes one SRC, the directory with all files of the release")
 	}
-	if err := model.CheckReleaseName(name); err != nil {
-		return cli.Usagef("--release: %s", cli.Reason(err))
-	}
+	o.IfCurrent = ifCurrent(c)
 	progress, stop := c.WatchProgress("storing")
 	o.Progress = progress
 	sum, err := transfer.PutRelease(c.Context(), c.Conn, c.Args[0], c.Args[1], name, o)

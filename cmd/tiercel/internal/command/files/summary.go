@@ -22,9 +22,7 @@ func report(c *cli.Call, action string, moved bool, s transfer.Summary, err erro
 	if !c.JSON { // the JSON result includes the failures
 		showFailures(c, s)
 	}
-	if !c.Quiet {
-		notes(c, s)
-	}
+	notes(c, s)
 	if c.Quiet && !c.JSON {
 		return outcomeOf(s)
 	}
@@ -57,9 +55,12 @@ func outcomeOf(s transfer.Summary) error {
 		"%d files failed; the first: %s: %s", s.FailedFiles, s.Failed[0].Path, s.Failed[0].Error)
 }
 
+// notes prints the notes of a transfer. Even --quiet does not hide that files were skipped.
 func notes(c *cli.Call, s transfer.Summary) {
 	for _, note := range s.Notes {
-		c.Note(note)
+		if !c.Quiet {
+			c.Note(note)
+		}
 	}
 	if s.SkippedSymlinks > 0 {
 		c.Notef("skipped %s; --follow stores what they point to", cli.Count(s.SkippedSymlinks, "symlink"))

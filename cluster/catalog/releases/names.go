@@ -1,0 +1,58 @@
+package releases
+
+import (
+	"cmp"
+	"strconv"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// checkNewName returns a refusal unless the directory of a command can get a further release with its name.
+func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult {
+	never := func(*messages.Release) bool { return false }
+	if refused := c.checkUnused(m.Tenant, m.Directory, m.Name, never); refused != nil {
+		return refused
+	}
+	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
+		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases),
+			"directory", m.Directory)
+	}
+	return nil
+}
+
+// checkAnnounced rejects a STAGE that names a release which could not be published now.
+func (c *State) checkAnnounced(m *messages.ChangeRelease) *messages.CommandResult {
+	switch {
+	case m.Name == "":
+		return nil
+	case c.NamedRelease(m.Tenant, m.Directory, m.Name) != nil:
+		return refusal.New("name_exists", "release", m.Name)
+	}
+	return cmp.Or(c.checkNewName(m), c.checkCurrent(m))
+}
+
+// maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
+const maxSiblings = 100
+
+// checkAddress rejects a new name or tag if it would hide plain files (decision 81).
+func (c *State) checkAddress(tenant string, a release.Address) *messages.CommandResult {
+	if c.Has(namespace.FileKey(tenant, a.Prefix())) && c.tagOwner(tenant, a.Directory, a.Ref) == "" {
+		return refusal.New("address_taken", "address", a.Prefix())
+	}
+	if c.Exists(DirKey(tenant, a.Directory)) {
+		return nil
+	}
+	stem := a.Directory[:len(a.Directory)-1] + "@"
+	_, siblings, _ := c.List(tenant, stem, "/", "", maxSiblings)
+	for _, dir := range siblings {
+		a.Ref = dir[len(stem) : len(dir)-1]
+		if a.Reserved() {
+			return refusal.New("address_taken", "address", dir)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package s3
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// oneRelease adds the release v1 of /pail/shut/ to a store.
+type oneRelease struct {
+	*rowStore
+	release         *messages.Release
+	lookups, leases int
+}
+
+func (s *oneRelease) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.Of != messages.List_RELEASE {
+		return s.rowStore.List(ctx, req)
+	}
+	s.lookups++
+	if req.ReleaseDirectory != s.release.Directory || req.Release != "v1" && req.Release != s.release.Id {
+		return nil, model.Errorf(model.CodeNotFound, "list", "none").With(model.DetailReason, model.ReasonNoRelease)
+	}
+	return &messages.ListReply{Releases: []*messages.Release{s.release}}, nil
+}
+
+func (s *oneRelease) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {
+	s.leases++
+	return &messages.CommandResult{}, nil
+}
+
+func releasedSite(t *testing.T) (*site, *oneRelease) {
+	s, r := newSite(t), &messages.Release{Directory: "/pail/shut/", Name: "v1", Id: strings.Repeat("a", 40)}
+	store := &oneRelease{rowStore: s.store, release: r}
+	store.rows[model.DefaultTenant+releases.StoredPath(r, "/pail/shut/a")] = &messages.FileRow{Version: 1}
+	s.server.Store, s.server.Leases = store, releases.NewLeases()
+	return s, store
+}
+
+func TestAddress_PoliciesSeeTheRealKey(t *testing.T) {
+	const source = "x-amz-copy-source: pail/shut%40v1/a"
+	prefix := `"Condition":{"StringLike":{"s3:prefix":"shut/*"}}`
+	copied := `"Condition":{"StringLike":{"s3:x-amz-copy-source":"pail/shut/*"}}`
+	for _, c := range [][]string{
+		{says(deny, "*", "GetObject", "/shut/*"), "GET /pail/shut@v1/a"},
+		{says(deny, "*", "GetObject", "/shut/*"), "PUT /pail/b", source},
+		{says(deny, "*", "PutObject", "/*", copied), "PUT /pail/b", source},
+		{says(deny, "*", "ListBucket", "", prefix), "GET /pail?prefix=shut@v1/"},
+		{says(deny, "*", "ListBucket", "", prefix), "GET /pail?prefix=shut@v1"},
+	} {
+		s, _ := releasedSite(t)
+		s.want("", "writer", c[1], "", c[2:]...)
+		s.setPolicy(c[0])
+		s.want("AccessDenied", "writer", c[1], "", c[2:]...)
+	}
+}
+
+func TestAddress_AccessToTheAddressGivesNoneToTheRelease(t *testing.T) {
+	s, store := releasedSite(t)
+	for key, prefix := range map[string]string{"real": "/pail/shut/", "literal": "/pail/shut@v1/"} {
+		s.keys[key] = model.Principal{Grants: []model.Grant{{Prefix: prefix, Actions: model.ActionRead}}}
+	}
+	s.setPolicy(says(allow, "*", "GetObject", "/shut@*"))
+	for _, key := range []string{"literal", ""} {
+		s.want("AccessDenied", key, "GET /pail/shut@v1/a", "")
+		s.want("AccessDenied", key, "GET /pail?prefix=shut@v1/", "")
+	}
+	assert.Zero(t, store.leases)
+	s.want("", "real", "GET /pail/shut@v1/a", "")
+	s.want("", "real", "GET /pail?prefix=shut@v1/", "")
+	s.want("", "", s.presigned("real", "GET /pail/shut@v1/a"), "")
+	assert.Equal(t, 1, store.leases)
+}
+
+func TestAddress_OnlyAnIDIsCacheable(t *testing.T) {
+	s, store := releasedSite(t)
+	s.setPolicy(says(allow, "*", "GetObject", "/shut/*"))
+	header := func(code, key, rest string) string {
+		return string(s.answers(code, s.request(key, "GET /pail/shut@"+rest, "")).Header.Peek("Cache-Control"))
+	}
+	assert.Regexp(t, "^private, .*immutable", header("", "reader", store.release.Id+"/a"))
+	assert.Regexp(t, "^public, ", header("", "", store.release.Id+"/a"))
+	assert.Empty(t, header("", "reader", "v1/a"))
+	assert.Empty(t, header("NoSuchKey", "reader", store.release.Id+"/b"))
+}
+
+func TestAddress_LookupsAreFewAndOnlyForDirectoriesWithAnAt(t *testing.T) {
+	s, store := releasedSite(t)
+	for _, key := range []string{"shut/b", "shut/icon@2x.png", "@scope/a"} {
+		s.want("", "writer", "PUT /pail/"+key, "")
+	}
+	assert.Zero(t, store.lookups)
+	s.want("", "writer", "PUT /pail/"+strings.Repeat("a@b/", 100)+"c", "")
+	assert.Equal(t, 4, store.lookups)
+}
