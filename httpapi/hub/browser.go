@@ -41,7 +41,7 @@ func pageOf(raw string) string {
 	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || m[3] != "" && strings.HasSuffix(m[2], "/resolve") {
 		return ""
 	}
-	repo, path := strings.TrimPrefix(m[2], "_/"), m[5]
+	repo, path := strings.TrimPrefix(m[2], noOrganization+"/"), m[5]
 	if m[3] == "blob" { // the page shows the file in its directory
 		path = path[:strings.LastIndexByte(path, '/')+1]
 	}

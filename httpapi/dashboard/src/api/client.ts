@@ -33,9 +33,7 @@ export function jsonOf<T>(text: string): T | undefined {
 
 /** Reads the body of a failed request, which may come from a proxy. */
 export function errorOf(body: string, status = 0): ApiError {
-  const error = jsonOf<Schema<"Error"> | { error: string }>(body)?.error;
-  // An error of /hub is only a message.
-  if (typeof error === "string") return new ApiError(status === 401 ? "unauthenticated" : "unavailable", error);
+  const error = jsonOf<Schema<"Error">>(body)?.error;
   if (error?.message) return new ApiError(error.code, error.message);
   if (!status) return new ApiError("no_answer", noAnswer);
   const advice = status === 413 ? " Raise its limit on the size of requests." : "";
@@ -97,7 +95,10 @@ export async function exchange<T>(url: string, init: RequestInit) {
   }
   const answer = jsonOf<T>(text);
   if (response.ok && (!text || answer !== undefined)) return { answer: answer as T, headers: response.headers };
-  const error = errorOf(text, response.status);
+  const ofHub = response.headers.get("X-Error-Message");
+  const error = ofHub
+    ? new ApiError(response.status === 401 ? "unauthenticated" : "unavailable", ofHub)
+    : errorOf(text, response.status);
   if (error.code === "unauthenticated" && sentToken === token.peek()) {
     const who = identity.peek();
     const expired = who?.source === "oidc" && Date.parse(who.expires_at ?? "") <= Date.now();
