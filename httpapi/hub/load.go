@@ -44,8 +44,7 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 		c.HTTP.Response.Header.Set("X-HF-Warning", r.GetId()+"; "+headerText(c.repo)+
 			" changed while it was loaded, so its tokenizer may not match its weights; load it again")
 	}
-	spelled := target{kind: c.kind, repo: c.spelling()}
-	for _, scope := range []string{spelled.filesURL(), strings.TrimSuffix(spelled.apiURL(), "/")} {
+	for _, scope := range []string{c.filesURL(), strings.TrimSuffix(c.apiURL(), "/")} {
 		cookie := http.Cookie{ //nolint:gosec // it grants nothing, so it also works without TLS
 			Name: c.loadCookie(), Value: state.String(), Path: scope, HttpOnly: true,
 			MaxAge: int(load.MaxPause(r.GetSizeBytes()).Seconds()),
