@@ -223,6 +223,22 @@ func TestHub_ACookieKeepsALoadAtOneRelease(t *testing.T) {
 	assert.Equal(t, second, commit(hubFiles+"main/weights"))
 }
 
+func TestHub_OnlyResponsesForTheIDOfAReleaseAreCacheable(t *testing.T) {
+	upstream := strings.Repeat("a", 40)
+	for scope, cfg := range map[string]Config{"public": {}, "private": {Tokens: fixtures.Tokens}} {
+		w, s := withHub(t, cfg)
+		id := s.publish(w, upstream, map[string]string{"a": "a"})
+		for address, want := range map[string]string{
+			hubFiles + id + "/a": scope, hubAPI + "tree/" + id: scope,
+			hubFiles + id + "/b": "no-store", hubFiles + "main/a": "no-store", hubFiles + upstream + "/a": "no-store",
+		} {
+			h := w.do("GET", address, nil, "Authorization: Bearer all-ro").header
+			assert.Regexp(t, "^"+want, h.Get("Cache-Control"), address)
+			assert.Equal(t, upstream, h.Get("X-Repo-Commit"), address)
+		}
+	}
+}
+
 func hubEntries(t *testing.T, r reply) (paths []string) {
 	var entries []struct{ Type, Path string }
 	require.NoError(t, json.Unmarshal(r.body, &entries), "%s", r.body)

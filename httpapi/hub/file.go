@@ -40,9 +40,15 @@ func (c call) sendFile(r *messages.Release) error {
 		return err
 	}
 	h.SetCanonical([]byte("ETag"), []byte(etag)) // replaces that of package files, which Set would not find
-	h.Set("Cache-Control", "no-store")
+	c.setCacheControl(r)
 	h.Del("Content-Encoding") // a client must save the stored bytes
 	return nil
+}
+
+// setCacheControl lets caches keep a successful response if the request names the release by its id.
+func (c call) setCacheControl(r *messages.Release) {
+	value := releases.CacheControl(r, c.revision, c.Who != &model.Anonymous)
+	c.HTTP.Response.Header.Set("Cache-Control", cmp.Or(value, "no-store"))
 }
 
 // verifiedSHA256 returns the SHA-256 of a file in hex, or "" if the server has not verified one.

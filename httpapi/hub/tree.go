@@ -90,7 +90,10 @@ func (c call) sendTree(r *messages.Release) error {
 		link := c.origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
 		c.HTTP.Response.Header.Set("Link", "<"+link+`>; rel="next"`)
 	}
-	return c.sendEntries(entries)
+	if err = c.sendEntries(entries); err == nil {
+		c.setCacheControl(r)
+	}
+	return err
 }
 
 // pageEntries returns the entries of a page, and the path after which the next page begins, or "". In a recursive

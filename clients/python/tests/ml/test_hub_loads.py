@@ -4,6 +4,7 @@ import itertools
 import pathlib
 import shutil
 
+import datasets
 import huggingface_hub as hf
 import pytest
 import transformers
@@ -75,6 +76,18 @@ def test_a_load_is_pinned_by_a_name_a_tag_or_an_id(store, tmp_path):
     hf.create_tag(repo.id, tag="stable", revision="v1", token=store.tokens["writer"])
     for revision in ("v1", "stable", commit, commit[:7]):
         assert repo.steps(repo.call(repo.id, revision=revision)) == {1}
+
+
+@pytest.mark.parametrize("card", [{}, {"README.md": b"Words"}])
+def test_load_dataset_resolves_main_once(store, card):
+    repo = f"loads/words{len(card)}"
+    for step in "12":
+        store.publish(f"/datasets/{repo}", step, {**card, "a.txt": step.encode(), "b.txt": step.encode()})
+        for _cache in ("cold", "warm"):
+            with watching() as requests:
+                assert list(datasets.load_dataset(repo, split="train")["text"]) == [step, step]
+            resolved = [str(request.url) for request, response in requests if response.status_code != 404]
+            assert len(resolved) == 1, resolved
 
 
 def test_the_cache_can_be_verified(store):
