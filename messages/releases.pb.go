@@ -33,10 +33,12 @@ const (
 	ChangeRelease_SET_KEEP           ChangeRelease_Action = 4
 	ChangeRelease_LEASE              ChangeRelease_Action = 5 // the result's id is the lease
 	ChangeRelease_END_LEASE          ChangeRelease_Action = 6
-	ChangeRelease_STAGE              ChangeRelease_Action = 7 // creates a managed staging directory: the result's detail "path"
-	ChangeRelease_DISCARD            ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left
-	ChangeRelease_TAG                ChangeRelease_Action = 9
-	ChangeRelease_UNTAG              ChangeRelease_Action = 10 // does not use `name`
+	ChangeRelease_STAGE              ChangeRelease_Action = 7 // creates a managed staging directory: the result's detail "path".
+	// `from` may be the address of a private area, which is created unless it exists
+	ChangeRelease_DISCARD ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left.
+	// With expect_files, it removes only an area without files and uploads
+	ChangeRelease_TAG   ChangeRelease_Action = 9
+	ChangeRelease_UNTAG ChangeRelease_Action = 10 // does not use `name`
 )
 
 // Enum value maps for ChangeRelease_Action.

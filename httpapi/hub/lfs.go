@@ -18,8 +18,9 @@ const (
 	lfsPartBytes = 64 << 20
 	// maxURLBytes limits the URLs of all parts in one response.
 	maxURLBytes = 4 << 20
-	// maxSearched limits the files of the current release among which a request looks for objects.
-	maxSearched = 10_000
+	// A request looks for its objects among minSearched files of the current release, and among one more for each
+	// bytesPerSearched, so that the search costs less than the transfer that it may save.
+	minSearched, bytesPerSearched = 10_000, 4 << 10
 )
 
 // lfsObject is an object in the request and the response of the batch API of Git LFS.
@@ -50,7 +51,7 @@ func (c call) lfsBatch() error {
 	if req.Operation != "upload" {
 		return invalid("Tiercel supports Git LFS only for uploads; download with 'hf download'")
 	}
-	ids := make([]pending.OID, len(req.Objects))
+	ids, total := make([]pending.OID, len(req.Objects)), int64(0)
 	for i, o := range req.Objects {
 		if ids[i], err = pending.ParseOID(o.OID); err != nil {
 			return err
@@ -58,8 +59,9 @@ func (c call) lfsBatch() error {
 		if o.Size < 0 || o.Size > model.MaxContentBytes {
 			return invalid("a file has 0 to %d bytes", int64(model.MaxContentBytes))
 		}
+		total += o.Size
 	}
-	missing, err := c.missingObjects(repo, ids...)
+	missing, err := c.missingObjects(repo, total, ids...)
 	if err != nil {
 		return err
 	}
@@ -83,7 +85,7 @@ func (c call) lfsBatch() error {
 }
 
 // missingObjects returns, as keys, the objects that are neither pending nor found in the current release.
-func (c call) missingObjects(repo commit.Repo, ids ...pending.OID) (map[pending.OID]commit.File, error) {
+func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (map[pending.OID]commit.File, error) {
 	wanted := map[pending.OID]commit.File{}
 	for _, id := range ids {
 		row, err := repo.Pending.Find(c.Context(), id)
@@ -94,7 +96,8 @@ func (c call) missingObjects(repo commit.Repo, ids ...pending.OID) (map[pending.
 			wanted[id] = commit.File{}
 		}
 	}
-	err := repo.Search(c.Context(), wanted, maxSearched, repo.Current)
+	most := int(min(minSearched+size/bytesPerSearched, model.MaxReleaseFiles))
+	err := repo.Search(c.BaseContext(), wanted, most, repo.Current)
 	maps.DeleteFunc(wanted, func(_ pending.OID, f commit.File) bool { return f.Row != nil })
 	return wanted, err
 }
@@ -135,7 +138,8 @@ func (c call) putPart() error {
 		return err
 	}
 	defer body.Close()
-	if err := c.pending().PutPart(c.Within(files.PutTime(c.Call, layout.SizeOf(part))), layout, part, body); err != nil {
+	ctx := c.Within(files.PutTime(c.Call, layout.SizeOf(part)))
+	if err := c.pending().PutPart(ctx, layout, part, body); err != nil {
 		return cmp.Or(body.Failure(), err)
 	}
 	c.HTTP.Response.Header.Set("ETag", strconv.Quote(c.path)) // clients require one; the hash verifies the parts
@@ -157,7 +161,7 @@ func (c call) completeObject() error {
 		if err != nil {
 			return err
 		}
-		if missing, err := c.missingObjects(repo, layout.ID); err != nil || len(missing) > 0 {
+		if missing, err := c.missingObjects(repo, layout.SizeBytes, layout.ID); err != nil || len(missing) > 0 {
 			return cmp.Or(err, failure)
 		}
 		_ = repo.Pending.Abort(c.Context(), layout) // parts that have arrived since then; or else they expire

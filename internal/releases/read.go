@@ -161,7 +161,7 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	if d.To, err = s.Get(ctx, dir, to); err != nil {
 		return Difference{}, err
 	}
-	done, err := s.takeListingTurn(ctx, d.From.Files+d.To.Files)
+	done, err := s.TakeListingTurn(ctx, d.From.Files+d.To.Files)
 	if err != nil {
 		return Difference{}, err
 	}

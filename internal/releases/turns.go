@@ -16,8 +16,8 @@ type Pool interface {
 	Release(owner string, n int64)
 }
 
-// takeListingTurn waits until so many files may be read. The caller must call done unless there is an error.
-func (s Service) takeListingTurn(ctx context.Context, files uint64) (done func(), _ error) {
+// TakeListingTurn waits until so many files may be read. The caller must call done unless there is an error.
+func (s Service) TakeListingTurn(ctx context.Context, files uint64) (done func(), _ error) {
 	if s.Turns == nil || files <= model.MaxListLimit {
 		return func() {}, nil
 	}

@@ -105,7 +105,7 @@ var layers = []layer{
 		"httpapi/credentials",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
-		"httpapi/hub", "httpapi/hub/pending", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",
+		"httpapi/hub", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{

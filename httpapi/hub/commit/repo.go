@@ -99,9 +99,20 @@ func (r Repo) Source(f File) *files.Source {
 // Search fills in the files of wanted, which are zero, from some releases. Releases have no index by hash, so it lists
 // up to most files.
 func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int, among ...*messages.Release) error {
-	missing := len(wanted)
+	missing, total := len(wanted), uint64(0)
+	if missing == 0 || !r.Readable {
+		return nil
+	}
 	for _, release := range among {
-		for after, more := "", r.Readable; more && missing > 0 && most > 0; more = after != "" {
+		total += release.Files
+	}
+	done, err := r.Releases.TakeListingTurn(ctx, total)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for _, release := range among {
+		for after, more := "", true; more && missing > 0 && most > 0; more = after != "" {
 			page, err := r.Releases.ListFiles(ctx, release, &messages.List{After: after, Limit: model.MaxListLimit})
 			if err != nil && !releases.IsGone(err) {
 				return err

@@ -14,7 +14,7 @@ import rig
 def run(directory, server, transfer, calls, token="any", **settings):
     """Runs functions of push_calls.py, and returns their output."""
     env = {name: value for name, value in os.environ.items() if name != "HF_TOKEN"}
-    env.update(settings, HF_ENDPOINT=f"http://{server}/hub", HF_HOME=str(directory / "home"), PUSH_TOKEN=token)
+    env.update(settings, HF_ENDPOINT=server + "/hub", HF_HOME=str(directory / "home"), PUSH_TOKEN=token)
     env.update(HF_HUB_DISABLE_XET=str(int(transfer == "lfs")), HF_HUB_DISABLE_UPDATE_CHECK="1")
     command = [sys.executable, pathlib.Path(__file__).with_name("push_calls.py"), "login", *calls.split()]
     done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True, timeout=900)
@@ -28,9 +28,10 @@ def test_every_call_with_a_token(tmp_path, transfer):
     create = [rig.BINARY, "token", "create", "--file", file, "--name", "w", "--role", "read-write", "--tenant", "acme"]
     token = subprocess.run(create, check=True, capture_output=True, text=True).stdout.strip()
     with contextlib.closing(rig.Node("--auth-tokens", file)) as node:
-        run(tmp_path, node.http, transfer, "commits rejections concurrent_commits folders libraries", token)
+        server = "http://" + node.http
+        run(tmp_path, server, transfer, "commits rejections concurrent_commits folders libraries", token)
         if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
-            url = f"http://{node.http}/api/v1/storage/releases/staging"
+            url = server + "/api/v1/storage/releases/staging"
             assert httpx.get(url, headers={"Authorization": "Bearer " + token}).json()["paths"] == []
 
 
