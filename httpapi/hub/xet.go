@@ -41,6 +41,6 @@ func (c call) findPublished(id pending.OID) (string, error) {
 		return "", err
 	}
 	wanted := map[pending.OID]commit.File{id: {}}
-	err = repo.Search(c.Context(), wanted, maxSearched, repo.Current)
+	err = repo.Search(c.Context(), wanted, minSearched, repo.Current)
 	return wanted[id].Path, err
 }
