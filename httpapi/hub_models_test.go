@@ -117,7 +117,7 @@ func TestHubModels_ShowOnlyWhatTheCallerMayRead(t *testing.T) {
 		require.NoError(t, err)
 		w.server.env.Config.Policies = &tripwire{policies: map[string]*policy.Policy{"models": p}}
 	}
-	deny("s3:GetObject", "models/o/n/README.md")
+	deny("s3:GetObject", hubRepo[1:]+"README.md")
 	assert.NotContains(t, info(), "secret")
 	assert.Contains(t, info(), "fill-mask")
 	assert.Equal(t, 2, strings.Count(info(), `"lfs":{"sha256"`))
