@@ -10,17 +10,17 @@ import (
 
 func TestTarget_NamesRepositoryRevisionAndPath(t *testing.T) {
 	for raw, want := range map[string]target{
-		"/hub/o/n/resolve/main/a/b%20c":          {"models", "o/n", "resolve", "main", "a/b c"},
-		"/hub/n/resolve/v1/a":                    {"models", "n", "resolve", "v1", "a"},
-		"/hub/o/resolve/resolve/v1/a":            {"models", "o/resolve", "resolve", "v1", "a"},
-		"/hub/models/n/resolve/v1/a":             {"models", "models/n", "resolve", "v1", "a"},
-		"/hub/datasets/o/n/resolve/v1/a":         {"datasets", "o/n", "resolve", "v1", "a"},
-		"/hub/api/models/n":                      {"models", "n", "revision", "main", ""},
-		"/hub/api/models/o/n":                    {"models", "o/n", "revision", "main", ""},
-		"/hub/api/models/n/refs":                 {"models", "n", "refs", "main", ""},
-		"/hub/api/models/o/n/revision/refs%2Fpr": {"models", "o/n", "revision", "refs/pr", ""},
-		"/hub/api/datasets/o/n/tree/v1/":         {"datasets", "o/n", "tree", "v1", ""},
-		"/hub/api/datasets/n/tree/v1/a%2Fb/":     {"datasets", "n", "tree", "v1", "a/b"},
+		"/hub/o/n/resolve/main/a/b%20c":          {"models", "o/n", false, "resolve", "main", "a/b c"},
+		"/hub/n/resolve/v1/a":                    {"models", "n", false, "resolve", "v1", "a"},
+		"/hub/o/resolve/resolve/v1/a":            {"models", "o/resolve", false, "resolve", "v1", "a"},
+		"/hub/models/n/resolve/v1/a":             {"models", "models/n", false, "resolve", "v1", "a"},
+		"/hub/datasets/o/n/resolve/v1/a":         {"datasets", "o/n", false, "resolve", "v1", "a"},
+		"/hub/api/models/n":                      {"models", "n", false, "revision", "main", ""},
+		"/hub/api/models/o/n":                    {"models", "o/n", false, "revision", "main", ""},
+		"/hub/api/models/n/refs":                 {"models", "n", false, "refs", "main", ""},
+		"/hub/api/models/o/n/revision/refs%2Fpr": {"models", "o/n", false, "revision", "refs/pr", ""},
+		"/hub/api/datasets/o/n/tree/v1/":         {"datasets", "o/n", false, "tree", "v1", ""},
+		"/hub/api/datasets/n/tree/v1/a%2Fb/":     {"datasets", "n", false, "tree", "v1", "a/b"},
 	} {
 		got, err := parseTarget(raw)
 		assert.NoError(t, err, raw)
