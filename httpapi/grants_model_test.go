@@ -103,9 +103,9 @@ var fileOperations = map[string]string{
 	`POST /hub/api/models/llm/tag/main {}`:        "$D* publish PutObject copies",
 	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
 
-	`GET /hub/api/models/llm/xet-write-token/main`:      "$W",
-	`GET /hub/api/models/llm/xet/s/v1/chunks/default/h`: "$W",
-	`POST /hub/api/models/llm/xet/s/v1/xorbs/default/h`: "$W",
+	`GET /hub/api/models/llm/xet-write-token/main`:       "$W",
+	`GET /hub/api/models/llm/xet/s/v1/chunks/default/$H`: "$W",
+	`POST /hub/api/models/llm/xet/s/v1/xorbs/default/$H`: "$W",
 
 	`PUT /hub/llm/resolve/main/f`:    "$F never",
 	`PATCH /hub/llm/resolve/main/f`:  "$F never",
@@ -136,6 +136,7 @@ var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E",
 	"$S", model.StagingAddress(modelDir, 1), "$T", model.StagingAddress(otherDir, 1), "$U", uploadName+"-1",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
 	"$W", modelDir+"* write,publish PutObject DeleteObject copies", "$L", strings.Repeat("a", 64)+"-1-64",
+	"$H", strings.Repeat("a", 64),
 	"$C", "GetObject GetObjectTagging", "$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
 
 // allFiles is the namespace of the reference model, which decides file by file.

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// minSharedBytes is the least content that is worth a part of its own.
+	// minSharedBytes is the least content that is worth a separate part.
 	minSharedBytes = 1 << 20
 	// hashBufferBytes fits into a core's cache.
 	hashBufferBytes = 256 << 10

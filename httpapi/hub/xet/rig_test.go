@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -72,7 +71,7 @@ func startNode(t *testing.T) *node {
 	})
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
 	return &node{Client: edge.New(edge.Config{
-		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Node:  string(rt.Node()),
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
 		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
 	})}
