@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -64,6 +65,12 @@ func (u *Upload) Stored() (parts int, bytes int64) {
 	return parts, whole.size
 }
 
+// Checksum returns the CRC-32C of the bytes that Stored counts.
+func (u *Upload) Checksum() uint32 {
+	_, whole := u.join(model.MaxComposeParts)
+	return whole.crc
+}
+
 // join sums up the parts from 1 to the first gap, or to last.
 func (u *Upload) join(last int) (count int, whole part) {
 	for ; count < last; count++ {
@@ -102,6 +109,12 @@ func (u *Upload) PutPart(ctx context.Context, number int, src Source) error {
 // Complete makes the file of the parts 1 to last, if the conditions of the options hold. It returns a conflict if
 // another client has replaced one of them. The upload stays open after a refusal.
 func (u *Upload) Complete(ctx context.Context, last int) (api.Receipt, error) {
+	return u.CompleteWithHash(ctx, last, "")
+}
+
+// CompleteWithHash is Complete with a hexadecimal SHA-256, which the server verifies and stores. The server reads the
+// whole file for that.
+func (u *Upload) CompleteWithHash(ctx context.Context, last int, sha256 string) (api.Receipt, error) {
 	o := order{
 		op: "put " + u.path, method: http.MethodPost, path: "/uploads/" + u.id + "/complete", header: http.Header{},
 		repeatable: true,
@@ -110,7 +123,12 @@ func (u *Upload) Complete(ctx context.Context, last int) (api.Receipt, error) {
 	if count < last {
 		return api.Receipt{}, model.Errorf(model.CodeConflict, o.op, "part %d has not been stored", count+1)
 	}
-	o.body = api.UploadCompletion{Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc)}
+	o.body = api.UploadCompletion{
+		Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc), SHA256: sha256,
+	}
+	if sha256 != "" {
+		o.longer = time.Duration(whole.size/copyBytesPerSecond) * time.Second
+	}
 	u.o.setConditions(o.header)
 	return doJSON[api.Receipt](ctx, u.c, o)
 }

@@ -43,6 +43,7 @@ var (
 	TokenFilesDiffer    = declare("token_files_differ", Warning, "tiercel token --help")
 	ReloadFailed        = declare("reload_failed", Warning, "")
 	Unprotected         = declare("unprotected", Warning, "tiercel certs --help")
+	MirrorFailing       = declare("mirror_failing", Warning, "")
 	AuditFailing        = declare("audit_failing", Warning, "")
 	PeerUnreachable     = declare("peer_unreachable", Warning, "")
 	NetworkCut          = declare("network_cut", Warning, "")

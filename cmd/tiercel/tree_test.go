@@ -85,7 +85,7 @@ func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 		"tiercel access", "tiercel access token", "tiercel access key", "tiercel access issuer",
 		"tiercel access principal", "tiercel access ca", "tiercel access join-token",
 		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start",
-		"tiercel release", "tiercel keyring"}
+		"tiercel release", "tiercel keyring", "tiercel hub"}
 	for _, c := range tree(t) {
 		path := c.CommandPath()
 		if !c.Runnable() || strings.HasPrefix(path, "tiercel completion") || slices.Contains(without, path) {

@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/access/policy"
 	"tiercel/httpapi/admission"
+	"tiercel/internal/mirror"
 	"tiercel/messages"
 )
 
@@ -61,6 +62,8 @@ type Config struct {
 	Warnings func() []*messages.Warning
 	// Links serves the links with other clusters; nil: their routes answer not_found.
 	Links Links
+	// Mirror fetches the repositories that the hub lacks; nil: off.
+	Mirror *mirror.Mirror
 	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.
 	Node Node
 	// NodeID identifies this node to clients.

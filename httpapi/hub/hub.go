@@ -21,6 +21,12 @@ func (c call) read() (err error) {
 		return c.sendRefs()
 	}
 	c.step = c.nextStep()
+	if fetch, err := c.findFetch(); err != nil {
+		c.recordStep(c.step, nil, err)
+		return err
+	} else if fetch != nil {
+		return c.sendFetched(fetch)
+	}
 	r, err := c.hub.resolve(c)
 	defer func() { c.recordStep(c.step, r, err) }()
 	if err != nil {

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
@@ -28,6 +29,8 @@ type entry struct {
 	Size uint64    `json:"size"`
 	OID  string    `json:"oid"`
 	LFS  *lfsEntry `json:"lfs,omitempty"`
+	// CRC32C lets a mirror check a file that has no SHA-256. It is not part of the protocol.
+	CRC32C string `json:"crc32c,omitempty"`
 }
 
 // lfsEntry is the protocol's only place for a SHA-256, so a file of any size has one if its hash is known.
@@ -37,11 +40,17 @@ type lfsEntry struct {
 	PointerSize int    `json:"pointerSize"` // of the pointer file that Git would hold
 }
 
+func newLFSEntry(sum string, size uint64) *lfsEntry {
+	const pointer = "version https://git-lfs.github.com/spec/v1\noid sha256:\nsize \n"
+	return &lfsEntry{sum, size, len(pointer) + len(sum) + len(strconv.FormatUint(size, 10))}
+}
+
 func fileEntry(path string, row *messages.FileRow) entry {
 	e := entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
 	if sum := verifiedSHA256(row); sum != "" {
-		const pointer = "version https://git-lfs.github.com/spec/v1\noid sha256:\nsize \n"
-		e.LFS = &lfsEntry{sum, e.Size, len(pointer) + len(sum) + len(strconv.FormatUint(e.Size, 10))}
+		e.LFS = newLFSEntry(sum, e.Size)
+	} else {
+		e.CRC32C = fmt.Sprintf("%08x", row.GetCrc32C())
 	}
 	return e
 }
@@ -60,10 +69,15 @@ func (c call) sendEntries(entries []entry) error {
 	return c.answer(entries)
 }
 
+func (c call) recursive() bool {
+	query := c.HTTP.QueryArgs()
+	return strings.EqualFold(string(query.Peek("recursive")), "true") || query.GetBool("recursive")
+}
+
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.
 func (c call) sendTree(r *messages.Release) error {
 	query := c.HTTP.QueryArgs()
-	recursive := strings.EqualFold(string(query.Peek("recursive")), "true") || query.GetBool("recursive")
+	recursive := c.recursive()
 	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
 	if recursive {
 		req.Delimiter = ""
@@ -127,19 +141,28 @@ func (c call) origin() string {
 	return "http://" + string(c.HTTP.Host())
 }
 
-// sendPathsInfo answers with the entries of the paths in a form. It leaves out those that do not exist.
-func (c call) sendPathsInfo(r *messages.Release) error {
+// readPaths returns the paths of a paths-info request.
+func (c call) readPaths() ([]string, error) {
 	body, err := c.ReadJSON() // applies the limits of a small body
 	if err != nil {
-		return err
+		return nil, err
 	}
 	form, err := url.ParseQuery(string(body))
 	if err != nil || len(form["paths"]) == 0 || len(form["paths"]) > maxPaths {
-		return model.Errorf(model.CodeInvalidArgument, "read paths",
+		return nil, model.Errorf(model.CodeInvalidArgument, "read paths",
 			"the body must be a form with 1 to %d fields paths=PATH", maxPaths)
 	}
+	return form["paths"], nil
+}
+
+// sendPathsInfo answers with the entries of the paths in a form. It leaves out those that do not exist.
+func (c call) sendPathsInfo(r *messages.Release) error {
+	paths, err := c.readPaths()
+	if err != nil {
+		return err
+	}
 	entries := []entry{}
-	for _, path := range form["paths"] {
+	for _, path := range paths {
 		if path = strings.Trim(path, "/"); model.CheckPath(r.Directory+path) != nil {
 			continue
 		}

@@ -26,6 +26,9 @@ func (c call) authorizeChange(ops ...*access.Operation) error {
 			return err
 		}
 	}
+	if err := c.checkNotMirrored(); err != nil {
+		return err
+	}
 	return model.CheckReleaseDirectory(c.directory())
 }
 

@@ -102,6 +102,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	problems = append(problems, checkManaged(&s)...)
 	problems = append(problems, checkAddresses(&s)...)
 	problems = append(problems, checkAccess(&s)...)
+	problems = append(problems, checkHub(&s)...)
 	problems = append(problems, rejectDiscovery(layers)...)
 	if len(problems) > 0 {
 		return s, problems

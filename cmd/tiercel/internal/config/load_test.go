@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/internal/mirror"
 )
 
 func load(t *testing.T, yaml string, environ []string, args ...string) (Server, error) {
@@ -36,6 +38,7 @@ func TestLoad_DefaultsAreThoseOfTheContract(t *testing.T) {
 		HeartbeatInterval: 30 * time.Second, JournalInterval: 2 * time.Second, StallTimeout: 10 * time.Minute,
 		MasterHeartbeatInterval: 500 * time.Millisecond, Failover: true,
 		LogLevel: slog.LevelInfo, LogFormat: "text", Traces: Traces{Share: 0.01},
+		Hub:    mirror.Settings{Tenants: []string{"default"}, MaxBytes: 200 << 30, Refresh: time.Hour},
 		Access: Access{TLSClients: "none", TLSNames: []string{}, TLSLifetime: 90 * 24 * time.Hour},
 	}, s)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	nodenames "tiercel/cluster/names"
+	"tiercel/internal/mirror"
 )
 
 // Server is the validated configuration of `tiercel server`.
@@ -45,6 +46,7 @@ type Server struct {
 	AllowedHosts []string // DNS names under which a node without tokens answers; see Hosts
 	Traces       Traces
 	Audit        Audit
+	Hub          mirror.Settings
 	Access
 
 	marked    bool // see datadir.IsSecure
@@ -199,6 +201,22 @@ var settings = []setting{
 		usage: "`URL` of an OTLP/HTTP receiver for OpenTelemetry traces, such as http://localhost:4318 (default: off)"},
 	{name: "trace-sample", value: "0.01", parse: parseTraceSample,
 		usage: "`FRACTION` of requests that are traced, 0 to 1; a request's traceparent header overrides it"},
+	{name: "hub-upstream", parse: parseHubUpstream,
+		usage: "`URL` of a hub from which /hub fetches missing models, such as https://huggingface.co (default: off)"},
+	{name: "hub-allow", parse: parseHubAllow,
+		usage: "`PATTERN,…` of the repositories that are fetched, such as Qwen/*,datasets/allenai/c4"},
+	{name: "hub-tenants", value: "default", parse: parseHubTenants,
+		usage: "`TENANT,…` whose readers can cause fetches; each has its own copy, within its quota"},
+	{name: "hub-token", usage: "`FILE` with the token for --hub-upstream",
+		parse: func(s *Server, v string) error { return parsePath(&s.Hub.Upstream.TokenFile, v) }},
+	{name: "hub-redirect-hosts",
+		usage: "`HOST,…` to which --hub-upstream may redirect although they are internal or behind a proxy; " +
+			"*.DOMAIN for subdomains",
+		parse: func(s *Server, v string) error { s.Hub.Upstream.RedirectHosts = splitList(v); return nil }},
+	{name: "hub-max-size", value: "200GiB", parse: parseHubMaxSize,
+		usage: "`BYTES` of the largest commit that is fetched"},
+	{name: "hub-refresh", value: "1h", parse: parseHubRefresh,
+		usage: "`DURATION` after which a request for main checks the upstream for a new commit, or never"},
 	{name: "auth-tokens",
 		usage: "`FILE` of bearer tokens, from 'tiercel token create'; if set, every request needs a token",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},

@@ -30,6 +30,7 @@ import (
 	"tiercel/internal/edge"
 	"tiercel/internal/identity"
 	"tiercel/internal/issuers"
+	"tiercel/internal/mirror"
 	"tiercel/internal/sealing"
 	"tiercel/internal/services"
 	"tiercel/internal/version"
@@ -153,7 +154,8 @@ type serving struct {
 	secretsRead chan struct{}
 	notices     atomic.Pointer[[]string] // what operators should know about this node
 	links       *nodeLinks
-	tracer      trace.Tracer // nil: off
+	mirror      *mirror.Mirror // nil: off
+	tracer      trace.Tracer   // nil: off
 	closeTraces func()
 }
 
@@ -234,12 +236,13 @@ func (s *serving) startNode(ctx context.Context) error {
 	}
 	s.registerMetrics()
 	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client.List)
+	s.mirror = mirror.Start(s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
-		Overloaded: s.client.Overloaded, Policies: s.policies,
+		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror,
 	}), s.client)
 	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())
@@ -308,6 +311,7 @@ func (s *serving) close() error {
 		defer cancel()
 		errs = append(errs, s.http.Shutdown(ctx))
 	}
+	s.mirror.Stop()
 	if s.links != nil {
 		s.links.stop()
 	}

@@ -50,7 +50,7 @@ func (s *serving) watchWarnings() func() []*messages.Warning {
 	})
 	return func() []*messages.Warning {
 		out := slices.Concat(*ofFiles.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...))
-		out = append(out, s.issuers.Warnings()...)
+		out = slices.Concat(out, s.issuers.Warnings(), s.mirror.Warnings())
 		if redone := s.notices.Load(); redone != nil {
 			out = append(out, warning.ChangesRedone.Each(*redone...)...)
 		}

@@ -1,0 +1,156 @@
+"""Unmodified libraries against a cluster that mirrors a second one over a slow link."""
+
+import contextlib
+import os
+import pathlib
+import socket
+import socketserver
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import huggingface_hub as hf
+import pytest
+import rig
+from huggingface_hub.errors import HfHubHTTPError
+
+MIB = 1 << 20
+
+
+class Link(socketserver.ThreadingTCPServer):
+    """Relays connections. All responses share one rate, in bytes per second."""
+
+    daemon_threads = True
+
+    def __init__(self, target):
+        super().__init__(("127.0.0.1", 0), None)
+        self.target, self.rate, self.bytes, self.lock = tuple(target.split(":")), MIB, 0, threading.Lock()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, client, _):
+        with socket.create_connection(self.target) as server:
+            threading.Thread(target=self.relay, args=(client, server), daemon=True).start()
+            self.relay(server, client)
+
+    def relay(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(32768):
+                with self.lock:
+                    time.sleep(len(data) / self.rate)
+                    self.bytes += len(data)
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_WR)
+
+
+def tiercel(server, *args):
+    done = subprocess.run([rig.BINARY, *args, "--server", server], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def wait_for(condition):
+    deadline = time.monotonic() + rig.PATIENCE_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.5)
+
+
+def read(directory):
+    return {file.name: file.read_bytes() for file in pathlib.Path(directory).iterdir()}
+
+
+class Sites:
+    def __init__(self, stack, directory):
+        self.dir = directory
+        self.origin = stack.enter_context(contextlib.closing(rig.Node()))
+        self.link = stack.enter_context(Link(self.origin.http))
+        stack.callback(self.link.shutdown)
+        upstream = f"http://127.0.0.1:{self.link.server_address[1]}/hub"
+        with mock.patch.dict(rig.SERVER_ENV, TIERCEL_HUB_UPSTREAM=upstream, TIERCEL_HUB_ALLOW="up/*,datasets/up/*"):
+            self.cluster = stack.enter_context(contextlib.closing(rig.Cluster()))
+        self.nodes = ["http://" + server.removeprefix("http://") for server in self.cluster.servers]
+
+    def publish(self, target, files):
+        source = self.dir / target.strip("/")
+        source.mkdir(parents=True)
+        for name, content in files.items():
+            (source / name).write_bytes(content)
+        tiercel(self.origin.http, "put", source, target, "--release", "v1")
+        return files
+
+    def snapshot(self, node, repo, cache):
+        return read(hf.snapshot_download(repo, endpoint=self.nodes[node] + "/hub", cache_dir=self.dir / cache))
+
+    def await_release(self, node, repo):
+        wait_for(lambda: "upstream-main" in tiercel(self.nodes[node], "release", "ls", "/models/" + repo, "-o", "json"))
+
+
+@pytest.fixture
+def sites(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield Sites(stack, tmp_path)
+
+
+def test_clients_of_all_nodes_share_one_fetch_that_outlives_the_upstream(sites):
+    shards = {f"{n}.safetensors": os.urandom(size * MIB) for n, size in enumerate([34, 3, 3])}
+    files = sites.publish("/models/up/m", {"config.json": b"{}", "empty": b"", **shards})
+    with ThreadPoolExecutor(6) as pool:
+        assert all(pool.map(lambda n: sites.snapshot(n % 3, "up/m", f"cache{n}") == files, range(6)))
+    assert sites.link.bytes < 41 * MIB
+    sites.await_release(0, "up/m")
+    sites.origin.kill()
+    assert sites.snapshot(1, "up/m", "later") == files
+
+
+def test_a_fetch_resumes_after_the_death_of_the_master_that_ran_it(sites):
+    sites.link.rate = 2 * MIB
+    files = sites.publish("/models/up/watched", {"w": os.urandom(20 * MIB)})
+    sites.publish("/models/up/abandoned", {"w": os.urandom(20 * MIB)})
+    for repo in "up/watched", "up/abandoned":
+        hf.HfApi(sites.nodes[0] + "/hub").model_info(repo)
+    wait_for(lambda: sites.link.bytes > 6 * MIB)
+    with ThreadPoolExecutor(1) as pool:
+        load = pool.submit(lambda: sites.snapshot(1, "up/watched", "cache") == files)
+        wait_for(lambda: sites.link.bytes > 24 * MIB)
+        sites.cluster.kill(0)
+        before = sites.link.bytes
+        assert load.result()
+    sites.await_release(2, "up/abandoned")
+    assert sites.link.bytes - before < 36 * MIB
+
+
+def test_a_fetch_is_charged_to_the_quota(sites):
+    sites.publish("/models/up/m", {"w": os.urandom(4 * MIB)})
+    tiercel(sites.nodes[0], "quota", "set", "default", "2MiB")
+    with pytest.raises(HfHubHTTPError, match="507"):
+        sites.snapshot(0, "up/m", "cache")
+
+
+LOAD = """
+import subprocess, sys, datasets, torch, transformers
+binary, origin, directory = sys.argv[1:]
+config = transformers.BertConfig(hidden_size=32, num_hidden_layers=1, num_attention_heads=1, intermediate_size=8)
+saved = transformers.BertModel(config)
+saved.save_pretrained(directory)
+subprocess.run([binary, "put", directory, "/models/up/bert", "--release", "v1", "--server", origin], check=True)
+loaded = transformers.AutoModel.from_pretrained("up/bert")
+assert all(map(torch.equal, saved.parameters(), loaded.parameters()))
+assert list(datasets.load_dataset("up/words")["train"]["word"]) == ["a", "b"]
+"""
+
+
+def test_the_first_load_succeeds_and_can_be_imported(sites):
+    sites.link.rate = MIB / 20  # the model takes longer than all of the client's retries
+    sites.publish("/datasets/up/words", {"train.csv": b"word\na\nb\n", "unused": os.urandom(MIB)})
+    env = {**os.environ, "HF_ENDPOINT": sites.nodes[1] + "/hub", "HF_HOME": str(sites.dir / "home")}
+    subprocess.run([sys.executable, "-c", LOAD, rig.BINARY, sites.origin.http, sites.dir / "bert"], env=env, check=True)
+    origin = f"http://{sites.origin.http}/hub"
+    pin = hf.HfApi(origin).model_info("up/bert").sha
+    with contextlib.closing(rig.Node()) as third:
+        tiercel(third.http, "hub", "import", sites.dir / "home")
+        copy = hf.snapshot_download("up/bert", revision=pin, endpoint=f"http://{third.http}/hub", cache_dir=sites.dir)
+        assert read(copy) == read(sites.dir / "bert")
+        assert "(2 files" in tiercel(third.http, "hub", "import", "datasets/up/words", "--from", origin, "--extend")

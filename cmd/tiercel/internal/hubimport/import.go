@@ -1,0 +1,195 @@
+package hubimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/httpapi/api"
+	"tiercel/internal/upstream"
+)
+
+// Options apply to all snapshots of an import.
+type Options struct {
+	Include, Exclude []string
+	Extend           bool // replace a release of the commit that lacks files
+	Jobs             int
+	Progress         transfer.Progress
+}
+
+// Result describes an imported snapshot.
+type Result struct {
+	Release   api.Release `json:"release"`
+	Existed   bool        `json:"existed"`
+	SentBytes int64       `json:"sent_bytes"`
+	// CommitFiles is the number of files that the commit has upstream; 0: unknown.
+	CommitFiles int `json:"commit_files"`
+}
+
+// ErrEmpty means that a snapshot has no files, or none that the patterns select.
+var ErrEmpty = errors.New("the snapshot has no matching files")
+
+// importer is the state of one Import.
+type importer struct {
+	Snapshot
+	Options
+	c             *tiercel.Client
+	dir, area     string
+	releases      []api.Release // newest first
+	same, current api.Release   // of the commit, and of main; zero: none
+	kept          []api.File    // the files of same
+	sent          atomic.Int64
+}
+
+// Import publishes a snapshot. After a failure, the same call continues where it stopped.
+func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Result, error) {
+	s.files = selected(s.files, o.Include, o.Exclude)
+	if s.err != nil || len(s.files) == 0 {
+		return Result{}, cmp.Or(s.err, ErrEmpty)
+	}
+	m := &importer{Snapshot: s, Options: o, c: c, dir: s.Repo.Directory()}
+	if err := m.inspect(ctx); err != nil {
+		return Result{}, err
+	}
+	res := Result{Release: m.same, Existed: len(m.files) == 0, CommitFiles: s.total}
+	var err error
+	if !res.Existed {
+		if err := m.stage(ctx); err != nil {
+			return res, err
+		}
+		if res.Release, err = m.publish(ctx); err != nil {
+			return res, err
+		}
+	}
+	res.SentBytes = m.sent.Load()
+	res.Release, err = m.setRefs(ctx, res.Release)
+	return res, err
+}
+
+// inspect reads the releases of the directory, and drops the files that the commit's release already has.
+func (m *importer) inspect(ctx context.Context) error {
+	list, err := m.c.Releases(ctx, m.dir)
+	if err != nil {
+		return err
+	}
+	m.releases = list.Releases
+	for _, r := range m.releases {
+		if r.Name == m.Commit {
+			m.same = r
+		}
+		if r.Current {
+			m.current = r
+		}
+	}
+	if len(m.releases) == 0 {
+		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); holds || err != nil {
+			return cmp.Or(err, fmt.Errorf("the import would replace the files in %s; delete them, "+
+				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))
+		}
+	}
+	if m.same.ID == "" {
+		return nil
+	}
+	has := map[string]bool{}
+	for e, err := range m.c.InRelease(m.same.ID).List(ctx, m.dir, "") {
+		if err != nil {
+			return err
+		}
+		m.kept, has[e.File.Path] = append(m.kept, e.File), true
+	}
+	m.files = slices.DeleteFunc(m.files, func(f upstream.File) bool { return has[m.dir+f.Path] })
+	if len(m.files) > 0 && !m.Extend {
+		return fmt.Errorf("the commit was imported without %d of these files, such as %s; --extend adds them",
+			len(m.files), m.files[0].Path)
+	}
+	return nil
+}
+
+// openArea finds the staging area of an earlier attempt, or creates one. An empty upload marks it with the commit.
+func (m *importer) openArea(ctx context.Context) (err error) {
+	marker := ".import-" + m.Commit
+	for u, err := range m.c.Uploads(ctx) {
+		if err != nil {
+			return err
+		}
+		if m.area = model.StagingOf(u.Path); m.area != "" && model.Destination(u.Path) == m.dir+marker {
+			return nil
+		}
+	}
+	if m.area, err = m.c.Stage(ctx, api.StagingRequest{Directory: m.dir}); err == nil {
+		_, err = m.c.BeginUpload(ctx, m.area+marker, "", tiercel.PutOptions{})
+	}
+	return err
+}
+
+// publish creates the release from all staged files. Those of earlier attempts belong to the commit, too.
+func (m *importer) publish(ctx context.Context) (api.Release, error) {
+	staged := int64(0)
+	for _, err := range m.c.List(ctx, m.area, "") {
+		if err != nil {
+			return api.Release{}, err
+		}
+		staged++
+	}
+	if staged < int64(len(m.files)+len(m.kept)) {
+		return api.Release{}, errors.New("another process has changed the staging area; run the command again")
+	}
+	req := api.PublishRequest{
+		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Keep: m.same.Keep,
+		Inactive: !m.same.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
+	}
+	if staged < int64(m.total) {
+		req.Message += fmt.Sprintf(" (%d of %d files)", staged, m.total)
+	}
+	if m.same.ID == "" {
+		return m.c.Publish(ctx, req)
+	}
+	ctx = context.WithoutCancel(ctx) // the commit has no release between these two calls
+	if err := m.c.DeleteRelease(ctx, m.dir, m.same.ID); err != nil {
+		return api.Release{}, err
+	}
+	r, err := m.c.Publish(ctx, req)
+	if err != nil {
+		return r, fmt.Errorf("the old release was deleted, and the new one is still staged; publish it with "+
+			"'tiercel release publish %s %s --from %s' (its tags were: %q): %w",
+			m.dir, m.Commit, m.area, m.same.Tags, err)
+	}
+	return r, nil
+}
+
+// becomesMain reports whether the import activates its release. It never displaces a local release, and a repeated
+// import does not undo a rollback.
+func (m *importer) becomesMain() bool {
+	return slices.Contains(m.refs, mirroring.Main) &&
+		(m.current.ID == "" || m.same.ID == "" && model.IsReleaseID(m.current.Name))
+}
+
+// setRefs makes the snapshot's revisions mean its release, and returns the updated release.
+func (m *importer) setRefs(ctx context.Context, r api.Release) (_ api.Release, err error) {
+	tags := slices.Clone(m.same.Tags)
+	for _, ref := range m.refs {
+		if ref = strings.TrimPrefix(ref, "refs/tags/"); mirroring.IsTag(ref, m.Commit) {
+			tags = append(tags, ref)
+		}
+	}
+	for _, tag := range tags {
+		move := slices.ContainsFunc(m.releases, func(old api.Release) bool {
+			return model.IsReleaseID(old.Name) && slices.Contains(old.Tags, tag)
+		})
+		if err == nil && !slices.Contains(r.Tags, tag) {
+			r, err = m.c.TagRelease(ctx, api.TagRequest{Directory: m.dir, Name: r.ID, Tag: tag, Move: move})
+		}
+	}
+	if err == nil && !r.Current && m.becomesMain() {
+		return m.c.Activate(ctx, api.ActivateRequest{Directory: m.dir, Name: r.ID, IfCurrent: &m.current.ID})
+	}
+	return r, err
+}

@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+const (
+	warningTTL  = time.Hour
+	maxWarnings = 3
+)
+
+type failure struct {
+	at   time.Time
+	text string
+}
+
+// report logs a failure and raises a warning. A nil error clears the warning of the revision.
+func (m *Mirror) report(req Request, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	k := key{req.Tenant, req.Repo, req.Revision}
+	delete(m.failures, k)
+	if err == nil || m.ctx.Err() != nil {
+		return
+	}
+	m.log.Warn("mirror failed", "tenant", req.Tenant, "repository", req.Repo.String(), "error", err.Error())
+	if len(m.failures) == maxWarnings {
+		byTime := func(a, b key) int { return m.failures[a].at.Compare(m.failures[b].at) }
+		delete(m.failures, slices.MinFunc(slices.Collect(maps.Keys(m.failures)), byTime))
+	}
+	m.failures[k] = failure{time.Now(),
+		fmt.Sprintf("%s@%s could not be mirrored: %.300s", req.Repo, req.Revision, messages.FromError(err).Message)}
+}
+
+// Warnings returns the node's latest failures.
+func (m *Mirror) Warnings() []*messages.Warning {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var texts []string
+	for _, f := range m.failures {
+		if time.Since(f.at) < warningTTL {
+			texts = append(texts, f.text)
+		}
+	}
+	slices.Sort(texts)
+	return warning.MirrorFailing.Each(texts...)
+}
+
+// record audits a step of a fetch in the name of the client that caused it.
+func (m *Mirror) record(req Request, commit, step string, err error) {
+	a := req.By
+	a.At, a.Kind, a.Route, a.Method = time.Now().UTC(), api.AuditChange, op, ""
+	a.Name, a.Affected, a.Subject, a.Outcome = cmp.Or(a.Name, "node"), req.Tenant, req.Repo.Directory(), "done"
+	a.Detail = fmt.Sprintf("%s: %s of %s is %s", step, req.Revision, m.settings.Upstream.URL, commit)
+	if err != nil {
+		a.Outcome = string(model.CodeOf(err))
+	}
+	m.audit(a)
+	m.log.Info("mirror", "step", step, "repository", req.Repo.String(), "commit", commit, "outcome", a.Outcome)
+}

@@ -1,0 +1,151 @@
+package upstream
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
+)
+
+const (
+	maxResponseBytes = 16 << 20
+	metadataAttempts = 3
+	// A listing may have so many entries for each allowed file. That leaves room for directories.
+	entriesPerFile = 4
+	pageCost       = 20 // in entries, so that empty pages end
+)
+
+var nextLink = regexp.MustCompile(`<([^>]*)>\s*;\s*rel="?next\b`)
+
+// getPage returns the body of a response, and the URL of the next page or "".
+func (c Client) getPage(ctx context.Context, target string) (page []byte, next string, err error) {
+	err = retry(ctx, metadataAttempts, func() error {
+		resp, err := c.get(ctx, target, 0)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if page, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)); err != nil {
+			return unavailable("the upstream's response was interrupted: %v", err)
+		}
+		if !json.Valid(page) {
+			return invalid("it is not JSON of at most %d bytes; check the upstream's URL", maxResponseBytes)
+		}
+		if link := nextLink.FindStringSubmatch(strings.Join(resp.Header.Values("Link"), ",")); link != nil {
+			u, err := resp.Request.URL.Parse(link[1])
+			if err != nil || !c.cfg.contains(u) {
+				return invalid("the next page is not below the upstream's URL")
+			}
+			next = u.String()
+		}
+		return nil
+	})
+	return page, next, err
+}
+
+// Resolve returns the commit of a branch, a tag or a commit id.
+func (c Client) Resolve(ctx context.Context, repo mirroring.Repo, revision string) (string, error) {
+	page, _, err := c.getPage(ctx, c.apiURL(repo)+"revision/"+url.PathEscape(revision)+"?expand=sha")
+	if err != nil {
+		return "", err
+	}
+	var info struct{ SHA string }
+	if json.Unmarshal(page, &info) != nil || !model.IsReleaseID(info.SHA) ||
+		model.IsReleaseID(revision) && info.SHA != revision {
+		return "", invalid("%.50q is not the commit of the revision", info.SHA)
+	}
+	return info.SHA, nil
+}
+
+func (c Client) apiURL(repo mirroring.Repo) string {
+	return c.cfg.URL.String() + "/api" + repo.Directory()
+}
+
+type entry struct {
+	Type, Path, OID string
+	Size            int64
+	LFS             *struct{ OID string }
+	CRC32C          string // from a Tiercel cluster that has no SHA-256; its oid is not Git's
+}
+
+func (e entry) file(repo mirroring.Repo) (File, error) {
+	f := File{Path: e.Path, Size: e.Size, Algorithm: GitSHA1, Sum: e.OID, ID: e.OID}
+	switch {
+	case e.LFS != nil && strings.HasPrefix(e.LFS.OID, "*"):
+		return f, denied("the upstream hides the hashes of this gated repository; set --hub-token")
+	case e.LFS != nil:
+		f.Algorithm, f.Sum, f.ID = SHA256, e.LFS.OID, e.LFS.OID
+	case e.CRC32C != "":
+		f.Algorithm, f.Sum = CRC32C, e.CRC32C
+	}
+	switch {
+	case e.Type != "file" || !repo.ValidPath(f.Path):
+		return f, invalid("%.200q cannot be a file of a release", f.Path)
+	case f.Size < 0 || f.Size > model.MaxContentBytes:
+		return f, invalid("%q has %d bytes", f.Path, f.Size)
+	case len(f.Sum) != 2*f.newHash().Size() || AlgorithmOf(f.ID) == "" || !isHex(f.Sum):
+		return f, invalid("%q has no valid hash", f.Path)
+	}
+	return f, nil
+}
+
+// Files returns the files of a commit, sorted by path. It returns too_large if there are more than limit.
+func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, limit int) (files []File, err error) {
+	tooMany := model.Errorf(model.CodeTooLarge, op, "the repository has more than %d files", limit)
+	budget := entriesPerFile*limit + pageCost
+	for next := c.apiURL(repo) + "tree/" + commit + "?recursive=true"; next != ""; budget -= pageCost {
+		if budget < 0 {
+			return nil, tooMany
+		}
+		var page []byte
+		if page, next, err = c.getPage(ctx, next); err != nil {
+			return nil, err
+		}
+		entries := json.NewDecoder(bytes.NewReader(page))
+		if open, _ := entries.Token(); open != json.Delim('[') {
+			return nil, invalid("the listing is not an array")
+		}
+		for ; entries.More(); budget-- {
+			var e entry
+			if err := entries.Decode(&e); err != nil {
+				return nil, invalid("%.200v", err)
+			}
+			if e.Type == "directory" {
+				continue
+			}
+			f, err := e.file(repo)
+			if err != nil {
+				return nil, err
+			}
+			if len(files) == limit {
+				return nil, tooMany
+			}
+			files = append(files, f)
+		}
+	}
+	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
+	for i, f := range files {
+		if i > 0 && files[i-1].Path == f.Path || len(WithPrefix(files, f.Path+"/")) > 0 {
+			return nil, invalid("%q is listed twice", f.Path)
+		}
+	}
+	if len(files) == 0 {
+		return nil, model.Errorf(model.CodeNotFound, op, "the upstream's commit has no files")
+	}
+	return files, nil
+}
+
+// WithPrefix returns those of the sorted files whose path begins with prefix.
+func WithPrefix(files []File, prefix string) []File {
+	byPath := func(f File, path string) int { return strings.Compare(f.Path, path) }
+	from, _ := slices.BinarySearchFunc(files, prefix, byPath)
+	to, _ := slices.BinarySearchFunc(files, prefix+"\xff", byPath)
+	return files[from:to]
+}
