@@ -70,7 +70,9 @@ func TestPutAndGet_SayWhatTheyDid(t *testing.T) {
 	assert.Equal(t, "me", f.Meta.Get("X-Meta-Owner"))
 
 	o = c.run("put", "--quiet", dir+"/", "/d")
-	assert.Equal(t, outcome{}, o, "quiet means quiet")
+	skipped := "tiercel: skipped 1 symlink; --follow stores what they point to\n"
+	assert.Equal(t, outcome{stderr: skipped}, o,
+		"quiet reports only what is missing")
 
 	var sum struct {
 		Files   int64

@@ -79,6 +79,16 @@ class MinimalGrants(unittest.TestCase):
         self.cli(self.token("read"), f"get {self.dir} v1 --release v1")
         self.assertEqual(self.stored(), FILES)
 
+    def test_releases_through_the_file_system(self):
+        d = self.dir
+        with self.assertRaises(tiercel.PermissionDenied), self.client("read,write").release(d, "v1"):
+            self.fail("the block has run without the permission to publish")
+        with self.client("write,publish").release(d, "v1") as staging:
+            self.filesystem("write").pipe_file(staging.url + "icon@2x", b"x")
+        self.assertEqual(self.filesystem("read").cat_file(d + "@v1/icon@2x"), b"x")
+        for self.dir in (d + "@v1", d + "-other"):  # the directory of the next grant
+            self.assertRaises(tiercel.PermissionDenied, self.filesystem("read").cat_file, d + "@v1/icon@2x")
+
     def test_the_client(self):
         d, writer, reader = self.dir, self.client("write"), self.client("read")
         writer.put(d + "/one", b"1")

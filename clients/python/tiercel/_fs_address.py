@@ -31,7 +31,7 @@ class View(NamedTuple):
 
 
 class Addresses:
-    """Resolves a name or a tag each time, because fsspec keeps a file system for good. With `once` it keeps them."""
+    """Resolves a name or a tag each time, because fsspec caches file systems. With `once` it keeps them."""
 
     def __init__(self, client: Client, once: bool = False) -> None:
         self._client, self.once = client, once

@@ -43,11 +43,7 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 	if err := r.chooseBase(run, items); err != nil {
 		return Summary{}, err
 	}
-	request := api.StagingRequest{Directory: r.dir}
-	if !r.repeat {
-		request.Name, request.IfCurrent = name, o.IfCurrent
-	}
-	if r.staging, err = c.Stage(run, request); err != nil {
+	if r.staging, err = r.begin(run); err != nil {
 		return Summary{}, err
 	}
 	r.stage(run, items)
@@ -73,6 +69,16 @@ type publisher struct {
 	dir, name, staging string
 	base               *tiercel.Client // reads the release whose files are reused; nil: none
 	repeat             bool            // base has the name of the new release
+	unreadable         bool            // the token may not read dir
+}
+
+// begin returns a staging directory, unless the server already knows that the publish would fail.
+func (r *publisher) begin(ctx context.Context) (string, error) {
+	staging, err := r.c.Stage(ctx, api.StagingRequest{Directory: r.dir, Name: r.name, IfCurrent: r.o.IfCurrent})
+	if model.ReasonOf(err) == "name_exists" && (r.repeat || r.unreadable) { // the publish compares the content
+		return r.c.Stage(ctx, api.StagingRequest{Directory: r.dir})
+	}
+	return staging, err
 }
 
 // kept adds to the error of a publish how to repeat it without another upload.
@@ -161,6 +167,7 @@ func (r *publisher) unlessUnreadable(err error) error {
 	if unlessDenied(err) != nil {
 		return err
 	}
+	r.unreadable = true
 	r.tally.note("this token cannot read %s, so all files are sent, and replace its whole content", shown(r.dir))
 	return nil
 }

@@ -6,10 +6,8 @@ import (
 )
 
 func getCommand() *cli.Command {
-	var (
-		fsync, prune bool
-		past         pastFlags
-	)
+	var fsync, prune bool
+	var past pastFlags
 	cmd := cli.Tenant(&cli.Command{
 		Use:   "get SRC DST",
 		Short: "Fetch a file, or all files below a path",
