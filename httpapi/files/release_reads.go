@@ -24,7 +24,8 @@ func NameRelease(c *request.Call, r *messages.Release) {
 // allowCaching makes a response cacheable if ref is the id of its release, unless it has its own Cache-Control.
 func allowCaching(c *request.Call, r *messages.Release, ref string) {
 	h := &c.HTTP.Response.Header
-	if value := releases.CacheControl(r, ref, c.Who != &model.Anonymous); value != "" && h.Peek("Cache-Control") == nil {
+	value := releases.CacheControl(r, ref, c.Who != &model.Anonymous)
+	if value != "" && h.Peek("Cache-Control") == nil {
 		h.Set("Cache-Control", value)
 	}
 }

@@ -143,7 +143,8 @@ var refusals = map[Reason]refusal{
 		"the staging directory {directory} was published or discarded, has expired, or was not made by " +
 			"POST /releases/staging; stage the files again"},
 	model.ReasonEmptyDirectory: {model.CodeNotFound, "{directory} has no files"},
-	"name_exists":              {model.CodeConflict, "the release {release} exists; choose another name, or delete it first"},
+	"name_exists": {model.CodeConflict,
+		"the release {release} exists; choose another name, or delete it first"},
 	"address_taken": {model.CodeConflict,
 		"{address} would become the address of a release, which would hide the plain files there; " +
 			"move them with 'tiercel mv', or choose a name with another address"},
