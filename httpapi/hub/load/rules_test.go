@@ -43,7 +43,7 @@ func readTraces(t *testing.T) (all []trace) {
 					all = append(all, trace{setup: setup, call: f[2], cache: f[3]})
 					continue
 				}
-				resource, path, _ := strings.Cut(f[1], "/")
+				resource, path, _ := strings.Cut(f[1], ":")
 				r := recorded{Request{strings.Join(f[2:], "; "), resource, path}, f[0] == "404"}
 				all[len(all)-1].requests = append(all[len(all)-1].requests, r)
 			}

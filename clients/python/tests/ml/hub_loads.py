@@ -224,7 +224,8 @@ def record(root, out):
                 load(repo)
             print("#", save.__name__.removeprefix("save_"), name, cache, file=out)
             for request, response in seen:
-                path = str(request.url).split(repo)[1].split("?")[0].replace("/main", "")[1:] or "revision"
+                path = str(request.url).split(repo)[1].split("?")[0]
+                path = path.replace("/main/", ":").removesuffix("/main")[1:] or "revision"
                 print(response.status_code, path, *re.findall(fields, request.headers["user-agent"]), file=out)
 
 
