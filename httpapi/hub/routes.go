@@ -71,7 +71,6 @@ func init() {
 		{"POST", "branch", uploads, call.createBranch},
 
 		{"DELETE", "branch", rejected, unsupported("branches other than main", "use tags")},
-		{"GET", "discussions", rejected, unsupported("pull requests or discussions", "push to main")},
 		{"POST", "discussions", rejected, unsupported("pull requests or discussions", "push to main")},
 		{"PUT", "settings", rejected, unsupported("settings of repositories", "see 'tiercel access'")},
 		{"POST", "super-squash", rejected, unsupported("squashing", "delete commits with 'tiercel release rm'")},

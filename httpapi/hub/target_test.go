@@ -17,6 +17,9 @@ func TestTarget_NamesRepositoryRevisionAndPath(t *testing.T) {
 		"/hub/datasets/o/n/resolve/v1/a":         {"datasets", "o/n", false, "resolve", "v1", "a"},
 		"/hub/api/models/n":                      {"models", "n", false, "revision", "main", ""},
 		"/hub/api/models/o/n":                    {"models", "o/n", false, "revision", "main", ""},
+		"/hub/api/models/o/tag":                  {"models", "o/tag", false, "revision", "main", ""},
+		"/hub/api/models/_/n/tag/v1":             {"models", "n", true, "tag", "v1", ""},
+		"/hub/datasets/o/n" + batchResource:      {"datasets", "o/n", false, batchResource, "main", ""},
 		"/hub/api/models/n/refs":                 {"models", "n", false, "refs", "main", ""},
 		"/hub/api/models/o/n/revision/refs%2Fpr": {"models", "o/n", false, "revision", "refs/pr", ""},
 		"/hub/api/datasets/o/n/tree/v1/":         {"datasets", "o/n", false, "tree", "v1", ""},
@@ -37,12 +40,12 @@ func TestTarget_NeverLeavesItsRepository(t *testing.T) {
 		"/hub/o/n/resolve/main/a%0d%0ab":   model.CodeInvalidArgument,
 		"/hub/api/models/":                 model.CodeInvalidArgument,
 		"/hub/":                            model.CodeNotFound,
-		"/hub/api/models":                  model.CodeNotFound,
+		"/hub/api/spaces":                  model.CodeNotFound,
 		"/hub/api/spaces/o/n":              model.CodeNotFound,
 		// If this succeeded, transformers would send the token to a service that converts weights.
-		"/hub/api/models/o/n/discussions": model.CodeNotFound,
+		"/hub/api/models/o/n/discussions": model.CodeMethodNotAllowed,
 	} {
-		_, err := parseTarget(raw)
+		_, _, err := findRoute([]byte("GET"), []byte(raw))
 		assert.Equal(t, want, model.CodeOf(err), raw)
 	}
 }
