@@ -130,7 +130,7 @@ func (c call) sendFetchedTree(r *messages.Release, all []upstream.File) error {
 	if entries == nil {
 		return c.noEntry(r)
 	}
-	return c.answer(entries)
+	return c.sendEntries(entries)
 }
 
 func (c call) sendFetchedPaths(r *messages.Release, all []upstream.File) error {
@@ -147,7 +147,7 @@ func (c call) sendFetchedPaths(r *messages.Release, all []upstream.File) error {
 			entries = append(entries, directoryEntry(r, path))
 		}
 	}
-	return c.answer(entries)
+	return c.sendEntries(entries)
 }
 
 func (c call) sendFetchedFile(f *mirror.Fetch, file upstream.File) error {

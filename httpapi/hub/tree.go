@@ -59,11 +59,11 @@ func directoryEntry(r *messages.Release, path string) entry {
 	return entry{Type: "directory", Path: path, OID: releases.CommitID(r)}
 }
 
-// sendEntries answers with entries. Only a caller who may read a file gets its SHA-256.
+// sendEntries answers with entries. Only a caller who may read a file gets its checksums.
 func (c call) sendEntries(entries []entry) error {
 	for i, e := range entries {
-		if e.LFS != nil && !c.May(access.Read, access.File, c.directory()+e.Path) {
-			entries[i].LFS = nil
+		if e.Type == "file" && !c.May(access.Read, access.File, c.directory()+e.Path) {
+			entries[i].LFS, entries[i].CRC32C = nil, ""
 		}
 	}
 	return c.answer(entries)
