@@ -16,6 +16,7 @@ import huggingface_hub as hf
 import pytest
 import rig
 from huggingface_hub.errors import HfHubHTTPError
+from huggingface_hub.utils import tqdm
 
 MIB = 1 << 20
 
@@ -97,7 +98,7 @@ def sites(tmp_path):
 def test_clients_of_all_nodes_share_one_fetch_that_outlives_the_upstream(sites):
     shards = {f"{n}.safetensors": os.urandom(size * MIB) for n, size in enumerate([34, 3, 3])}
     files = sites.publish("/models/up/m", {"config.json": b"{}", "empty": b"", **shards})
-    hf.utils.tqdm.get_lock()  # otherwise concurrent snapshots race to create and delete it
+    tqdm.get_lock()  # otherwise concurrent snapshots race to create and delete it
     with ThreadPoolExecutor(6) as pool:
         assert all(pool.map(lambda n: sites.snapshot(n % 3, "up/m", f"cache{n}") == files, range(6)))
     assert sites.link.bytes < 41 * MIB
