@@ -95,7 +95,7 @@ func (b *hubBench) pushes(ctx context.Context, model string) error {
 		seconds, cpu, ratio, peak []float64
 	}{
 		{name: "`put --release`", command: []string{b.binary, "put", model, "/models/acme/llm", "--release", "v1"}},
-		{name: "push by Xet", command: b.script(pushModel, model)},
+		{name: "push by Xet", command: append([]string{"env", "HF_HUB_DISABLE_XET=0"}, b.script(pushModel, model)...)},
 		{name: "push by LFS", command: append([]string{"env", "HF_HUB_DISABLE_XET=1"}, b.script(pushModel, model)...)},
 	}
 	for round := range b.rounds {

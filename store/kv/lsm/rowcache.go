@@ -11,8 +11,8 @@ const (
 	maxRowSlots       = 1 << 14
 )
 
-// rowCache is a two-way set-associative cache of lookups, shared by an index and its views. A lookup in Pebble searches each
-// write buffer and level, so its cost grows with unrelated writes.
+// rowCache is a two-way set-associative cache of lookups, shared by an index and its views. A lookup in Pebble searches
+// each write buffer and level, so its cost grows with unrelated writes.
 //
 // A version is a number of committed batches. A row that was read at one version is valid at another if no batch after
 // the older of the two has written a key of its slot.
