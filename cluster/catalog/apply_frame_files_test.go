@@ -249,8 +249,12 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	}
 	want.Extents, want.Manifest, want.ManifestExtents = content.GetExtents(), content.GetManifest(), 0
 	want.SharedCharge = 0
-	if model.StagingOf(file.Path) != "" && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {
+	if source := t.cmd.GetPutFile().GetShares().GetPath(); model.StagingOf(file.Path) != "" && source != file.Path {
 		want.SharedCharge = content.GetSharedCharge()
+		if want.SharedCharge == 0 && model.InPrivateStaging(source) {
+			t.shareFile(source)
+			except += " " + sharedCharge
+		}
 	}
 	if !inPlace || file.LinkStamp != nil {
 		want.Meta, want.LinkStamp, want.Public = file.Meta, file.LinkStamp, file.Public
