@@ -267,6 +267,19 @@ func TestHub_ThePagesOfATreeAreOfOneRelease(t *testing.T) {
 	}
 }
 
+func TestHub_ExpandedEntriesHaveACommitOnEveryPage(t *testing.T) {
+	w, s := withHub(t, Config{})
+	s.publish(w, "v1", map[string]string{"a": "", "b": "", "c": "", "d": "", "e": ""})
+	const commit = `"lastCommit":{"id":"[0-9a-f]{40}","title":"v1","date":"[^"]+Z"}`
+	for url := hubAPI + "tree/main?expand=True"; url != ""; {
+		r := w.do("GET", url, nil)
+		assert.Regexp(t, commit, string(r.body))
+		url, _, _ = strings.Cut(strings.TrimPrefix(r.header.Get("Link"), "<"), ">")
+	}
+	assert.Regexp(t, commit, string(w.do("POST", hubAPI+"paths-info/main", strings.NewReader("paths=a")).body))
+	assert.NotRegexp(t, commit, string(w.do("GET", hubAPI+"tree/main", nil).body))
+}
+
 func TestHub_PathsInfoLeavesOutWhatIsMissing(t *testing.T) {
 	w, s := withHub(t, Config{})
 	s.publish(w, "v1", map[string]string{"a": "", "d.txt": "", "d/1": ""})

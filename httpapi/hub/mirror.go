@@ -130,7 +130,7 @@ func (c call) sendFetchedTree(r *messages.Release, all []upstream.File) error {
 	if entries == nil {
 		return c.noEntry(r)
 	}
-	return c.sendEntries(entries)
+	return c.sendEntries(r, entries, false)
 }
 
 func (c call) sendFetchedPaths(r *messages.Release, all []upstream.File) error {
@@ -147,7 +147,7 @@ func (c call) sendFetchedPaths(r *messages.Release, all []upstream.File) error {
 			entries = append(entries, directoryEntry(r, path))
 		}
 	}
-	return c.sendEntries(entries)
+	return c.sendEntries(r, entries, false)
 }
 
 func (c call) sendFetchedFile(f *mirror.Fetch, file upstream.File) error {

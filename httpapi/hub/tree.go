@@ -31,6 +31,14 @@ type entry struct {
 	LFS  *lfsEntry `json:"lfs,omitempty"`
 	// CRC32C lets a mirror check a file that has no SHA-256. It is not part of the protocol.
 	CRC32C string `json:"crc32c,omitempty"`
+	// LastCommit is the listed release, because a file has no history. HfFileSystem.modified fails without it.
+	LastCommit *lastCommit `json:"lastCommit,omitempty"`
+}
+
+type lastCommit struct {
+	ID    string `json:"id"`
+	Title string `json:"title"`
+	Date  string `json:"date"`
 }
 
 // lfsEntry is the protocol's only place for a SHA-256, so a file of any size has one if its hash is known.
@@ -60,8 +68,12 @@ func directoryEntry(r *messages.Release, path string) entry {
 }
 
 // sendEntries answers with entries. Only a caller who may read a file gets its checksums.
-func (c call) sendEntries(entries []entry) error {
+func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) error {
+	last := &lastCommit{releases.CommitID(r), r.Name, createdAt(r)}
 	for i, e := range entries {
+		if expand {
+			entries[i].LastCommit = last
+		}
 		if e.Type == "file" && !c.May(access.Read, access.File, c.directory()+e.Path) {
 			entries[i].LFS, entries[i].CRC32C = nil, ""
 		}
@@ -69,15 +81,14 @@ func (c call) sendEntries(entries []entry) error {
 	return c.answer(entries)
 }
 
-func (c call) recursive() bool {
-	query := c.HTTP.QueryArgs()
-	return strings.EqualFold(string(query.Peek("recursive")), "true") || query.GetBool("recursive")
-}
+func isTrue(value string) bool { return strings.EqualFold(value, "true") || value == "1" }
+
+func (c call) recursive() bool { return isTrue(string(c.HTTP.QueryArgs().Peek("recursive"))) }
 
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.
 func (c call) sendTree(r *messages.Release) error {
 	query := c.HTTP.QueryArgs()
-	recursive := c.recursive()
+	recursive, expand := c.recursive(), isTrue(string(query.Peek("expand")))
 	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
 	if recursive {
 		req.Delimiter = ""
@@ -101,10 +112,13 @@ func (c call) sendTree(r *messages.Release) error {
 		if recursive {
 			next.Set("recursive", "true")
 		}
+		if expand {
+			next.Set("expand", "true")
+		}
 		link := c.origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
 		c.HTTP.Response.Header.Set("Link", "<"+link+`>; rel="next"`)
 	}
-	if err = c.sendEntries(entries); err == nil {
+	if err = c.sendEntries(r, entries, expand); err == nil {
 		c.setCacheControl(r)
 	}
 	return err
@@ -181,5 +195,5 @@ func (c call) sendPathsInfo(r *messages.Release) error {
 			entries = append(entries, directoryEntry(r, path))
 		}
 	}
-	return c.sendEntries(entries)
+	return c.sendEntries(r, entries, true)
 }
