@@ -18,9 +18,6 @@ const (
 	lfsPartBytes = 64 << 20
 	// maxURLBytes limits the URLs of all parts in one response.
 	maxURLBytes = 4 << 20
-	// A request looks for its objects among minSearched files of the current release, and among one more for each
-	// bytesPerSearched, so that the search costs less than the transfer that it may save.
-	minSearched, bytesPerSearched = 10_000, 4 << 10
 )
 
 // lfsObject is an object in the request and the response of the batch API of Git LFS.
@@ -96,8 +93,7 @@ func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (
 			wanted[id] = commit.File{}
 		}
 	}
-	most := int(min(minSearched+size/bytesPerSearched, model.MaxReleaseFiles))
-	err := repo.Search(c.BaseContext(), wanted, most, repo.Current)
+	err := repo.SearchCurrent(c.BaseContext(), wanted, size)
 	maps.DeleteFunc(wanted, func(_ pending.OID, f commit.File) bool { return f.Row != nil })
 	return wanted, err
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet"
 )
 
@@ -31,16 +30,6 @@ func (c call) serveXet() error {
 	if err := c.authorizePush(); err != nil {
 		return err
 	}
-	return xet.NewSession(c.pending(), c.revision).Serve(c.Call, c.path, c.findPublished)
-}
-
-// findPublished is the xet.FindFile of the current release.
-func (c call) findPublished(id pending.OID) (string, error) {
-	repo, err := c.beginPush(mainRevision)
-	if err != nil {
-		return "", err
-	}
-	wanted := map[pending.OID]commit.File{id: {}}
-	err = repo.Search(c.Context(), wanted, minSearched, repo.Current)
-	return wanted[id].Path, err
+	current := func() (commit.Repo, error) { return c.beginPush(mainRevision) }
+	return xet.NewSession(c.pending(), c.revision).Serve(c.Call, c.path, current)
 }

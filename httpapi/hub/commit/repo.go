@@ -19,6 +19,9 @@ const (
 	// Parallel is the number of files on which one request works at a time.
 	Parallel   = 16
 	retryPause = 250 * time.Millisecond
+	// A request looks for its objects among minSearched files of the current release, and among one more for each
+	// bytesPerSearched, so that the search costs less than the transfer that it may save.
+	minSearched, bytesPerSearched = 10_000, 4 << 10
 )
 
 // Repo is a repository as one caller sees it during one request. It is safe for concurrent use.
@@ -94,6 +97,11 @@ func (r Repo) Stat(ctx context.Context, path string) (File, error) {
 // Source returns a reader of a file.
 func (r Repo) Source(f File) *files.Source {
 	return &files.Source{Gateway: r.Pending.Gateway, Tenant: r.Pending.Tenant, Path: f.Path, Row: f.Row}
+}
+
+// SearchCurrent is Search in the current release, with an effort that suits the total size of the wanted files.
+func (r Repo) SearchCurrent(ctx context.Context, wanted map[pending.OID]File, size int64) error {
+	return r.Search(ctx, wanted, int(min(minSearched+size/bytesPerSearched, model.MaxReleaseFiles)), r.Current)
 }
 
 // Search fills in the files of wanted, which are zero, from some releases. Releases have no index by hash, so it lists

@@ -12,6 +12,8 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -21,16 +23,19 @@ import (
 // heartbeat keeps clients and load balancers waiting for a shard, and detects that they have left.
 const heartbeat = 5 * time.Second
 
+// OpenRepo returns the repository at its current release, as the caller sees it.
+type OpenRepo func() (commit.Repo, error)
+
 // Serve answers an authorized request. resource is its path below the session's URL.
-func (s *Session) Serve(c *request.Call, resource string, published FindFile) error {
+func (s *Session) Serve(c *request.Call, resource string, current OpenRepo) error {
 	dir, name := path.Split(resource)
 	switch post := c.HTTP.IsPost(); {
 	case post && (resource == "v2/shards" || resource == "v1/shards" || resource == "shards"):
-		return s.serveShard(c, resource == "v2/shards")
+		return s.serveShard(c, resource == "v2/shards", current)
 	case post && path.Dir(path.Clean(dir)) == "v1/xorbs":
 		return s.serveXorb(c, name)
 	case !post && path.Dir(path.Clean(dir)) == "v1/chunks":
-		return s.serveChunk(c, name, published)
+		return s.serveChunk(c, name, current)
 	}
 	return model.Errorf(model.CodeNotFound, "route request",
 		"%q is not served: Tiercel uses Xet only for uploads", parse.Clip(resource))
@@ -66,25 +71,36 @@ func (s *Session) serveXorb(c *request.Call, name string) error {
 	return c.AnswerValue(map[string]bool{"was_inserted": true})
 }
 
-func (s *Session) serveChunk(c *request.Call, name string, published FindFile) error {
+func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) error {
 	hash, err := wire.ParseHash(name)
 	if err != nil {
 		return err
 	}
-	list, err := s.Offer(c.Context(), hash, published)
+	list, err := s.Offer(c.Context(), hash, func(id pending.OID) (string, error) {
+		repo, err := current()
+		if err != nil {
+			return "", err
+		}
+		wanted := map[pending.OID]commit.File{id: {}}
+		err = repo.SearchCurrent(c.Context(), wanted, 0)
+		return wanted[id].Path, err
+	})
 	if err != nil {
 		return errUnknownChunk // the client then sends the file, and does not wait for retries
 	}
 	return files.Send(c, list)
 }
 
-func (s *Session) serveShard(c *request.Call, streamed bool) error {
+func (s *Session) serveShard(c *request.Call, streamed bool, current OpenRepo) error {
 	var name string
 	err := s.receive(c, func(ctx context.Context, size int64, body io.Reader) (err error) {
 		name, err = s.PutShard(ctx, size, body)
 		return err
 	})
 	if err != nil {
+		return err
+	}
+	if s.repo, err = current(); err != nil {
 		return err
 	}
 	ctx, log, held := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}

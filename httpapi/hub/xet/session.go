@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/messages"
@@ -29,6 +30,7 @@ const (
 // Session is one push of one principal to one repository. All its state is in the cluster.
 type Session struct {
 	objects pending.Objects // where the files go
+	repo    commit.Repo     // whose files StoreFiles skips; the zero value has none
 	scratch pending.Objects
 	root    string // within scratch, whose id is too short to keep a client that chooses session ids out of others
 }

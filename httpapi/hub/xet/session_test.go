@@ -16,8 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -121,6 +123,31 @@ func TestAnOfferedFileIsNotSentAgainEvenIfItIsDeleted(t *testing.T) {
 	edited := file{}.with(base, 0, 3).with(added, 0, 1).with(base, 4, 18)
 	require.NoError(t, c.sendShard(shardOf([]xorb{added}, file{}.with(base, 0, 18), edited)))
 	c.requireStored(old, edited)
+}
+
+func TestAPublishedFileDoesNotBecomePending(t *testing.T) {
+	n, ctx := startNode(t), t.Context()
+	c := n.client(t, "ann", repo, "1")
+	x := c.sendXorb(20)
+	same, added := file{}.with(x, 0, 18), file{}.with(x, 18, 20)
+	service, id := releases.Service{Store: n, Tenant: model.DefaultTenant, StepTimeout: time.Minute}, same.id()
+	from, err := service.Stage(ctx, repo)
+	require.NoError(t, err)
+	_, err = n.Put(ctx, &model.PutRequest{
+		Tenant: model.DefaultTenant, Path: from + "f", Size: -1, Body: bytes.NewReader(same.content),
+		Digests: model.Digests{SHA256: id[:]},
+	})
+	require.NoError(t, err)
+	current, err := service.Commit(ctx, releases.Commit{Directory: repo, From: from})
+	require.NoError(t, err)
+
+	c.repo = commit.Repo{Releases: service, Current: current, Readable: true}
+	require.NoError(t, c.sendShard(shardOf([]xorb{x}, same, added)))
+	c.requireStored(added)
+	assert.True(t, c.isEmpty(c.objects.Path(id)) && c.isEmpty(c.scratch.Area))
+
+	c.repo.Readable = false
+	assert.ErrorContains(t, c.sendShard(shardOf(nil, same)), "has not sent")
 }
 
 func TestPlan_CoversTheFileWithinTheLimitAndSharesOnlyWholeExtents(t *testing.T) {

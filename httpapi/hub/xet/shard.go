@@ -32,8 +32,8 @@ const (
 
 	// retryTime covers a failover. A client retries, too, but from its second retry on it waits for minutes.
 	retryTime = time.Minute
-	// Estimates of memory: for each file in progress, for a source and each of its extents, and for a span.
-	workerBytes, extentBytes, spanBytes = 1 << 20, 256, 64
+	// Estimates of memory: for each file in progress, for a source and each of its extents, for a span and a row.
+	workerBytes, extentBytes, spanBytes, rowBytes = 1 << 20, 256, 64, 1 << 10
 )
 
 // job is the work on one shard.
@@ -133,7 +133,30 @@ func (j *job) storeFiles(ctx context.Context) (shard wire.Shard, err error) {
 	if err := j.reserve(workerBytes * int64(min(len(shard.Files), commit.Parallel))); err != nil {
 		return shard, err
 	}
-	return shard, commit.Each(ctx, retryTime, shard.Files, j.storeFile)
+	published, err := j.findPublished(ctx, shard.Files)
+	if err != nil {
+		return shard, err
+	}
+	return shard, commit.Each(ctx, retryTime, shard.Files, func(ctx context.Context, f *wire.File) error {
+		if published[pending.OID(f.SHA256)].Row != nil {
+			return nil
+		}
+		return j.storeFile(ctx, f)
+	})
+}
+
+// findPublished looks for files in the current release. They must not become pending: a client leaves unchanged files
+// out of its commit, so nothing would free them.
+func (j *job) findPublished(ctx context.Context, all []wire.File) (map[pending.OID]commit.File, error) {
+	if err := j.reserve(rowBytes * int64(len(all))); err != nil {
+		return nil, err
+	}
+	found, size := map[pending.OID]commit.File{}, int64(0)
+	for _, f := range all {
+		found[pending.OID(f.SHA256)], size = commit.File{}, size+f.Bytes
+	}
+	_ = j.repo.SearchCurrent(ctx, found, size) // after an error, the remaining files are stored
+	return found, nil
 }
 
 func (j *job) storeFile(ctx context.Context, f *wire.File) error {
