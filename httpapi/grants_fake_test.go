@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 
 	"tiercel/cluster/access/policy"
@@ -15,6 +16,7 @@ const (
 	modelFile  = modelDir + "f"
 	otherDir   = "/models/llm2/"
 	otherFile  = otherDir + "f"
+	datasetDir = "/datasets/llm/"
 	uploadName = "up0123456789abcdef0123456789abcdef"
 )
 
@@ -45,6 +47,14 @@ func (g *tripwire) List(_ context.Context, req *messages.List) (*messages.ListRe
 		return &messages.ListReply{Prefixes: []string{model.StagingAddress(modelDir, 1)}}, nil
 	case messages.List_RELEASE_DIRECTORIES:
 		return &messages.ListReply{Prefixes: []string{modelDir}}, nil
+	case messages.List_CURRENT_RELEASES: // without an id, so no metadata is read
+		page := &messages.ListReply{}
+		for _, dir := range []string{modelDir, datasetDir} {
+			if strings.HasPrefix(dir, req.Prefix) {
+				page.Releases = append(page.Releases, &messages.Release{Directory: dir})
+			}
+		}
+		return page, nil
 	case messages.List_UPLOADS:
 		return &messages.ListReply{Uploads: []*messages.ListedUpload{{
 			Ref: &messages.MultipartRef{Name: uploadName},

@@ -14,6 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/batch"
 	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/hub"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
@@ -90,6 +91,12 @@ var fileOperations = map[string]string{
 	`GET /hub/llm/resolve/main/f`:              "$D* read; $F read GetObject",
 	`HEAD /hub/llm/resolve/main/f`:             "$D* read; $F read GetObject",
 	`GET /hub/api/models/llm/refs`:             "$D* read ListBucket",
+	`GET /hub/api/models/llm`:                  "$D* read ListBucket",
+	`GET /hub/api/models/llm/tree/main`:        "$D* read ListBucket",
+	`GET /hub/api/models/llm/commits/main`:     "$D* read ListBucket",
+	`GET /hub/api/models/llm/auth-check`:       "$D* read ListBucket",
+	`GET /hub/api/models`:                      "$D* read ListBucket",
+	`GET /hub/api/datasets`:                    datasetDir + "* read", // its bucket has no policy
 	`POST /hub/api/models/llm/paths-info/main`: "$D* read ListBucket",
 
 	`POST /hub/api/repos/create {"name":"llm"}`:   "$W",
@@ -163,7 +170,7 @@ func referenceAllows(needs string, grants []model.Grant, deny *denial) bool {
 	for need := range strings.SplitSeq(needs, ";") {
 		words := strings.Fields(need)
 		paths, some, all := strings.TrimRight(words[0], "*?"), false, true
-		for _, file := range allFiles {
+		for _, file := range append(allFiles, datasetDir+"f") {
 			if file != paths && (paths == words[0] || !strings.HasPrefix(file, paths)) {
 				continue
 			}
@@ -213,7 +220,8 @@ func (s *grantedServer) gets(t *testing.T, op string) (got bool, response string
 		method, target, batch.TypeNDJSON, len(body), body))}
 	require.NoError(t, s.http.ServeConn(conn))
 	response = conn.Out.String()
-	learns := strings.Contains(response, modelDir) && !strings.Contains(target+body, "llm")
+	named := strings.Contains(response, modelDir) || strings.Contains(response, `"id":"llm"`)
+	learns := named && !strings.Contains(target+body, "llm")
 	return s.gw.reached.Swap(false) || learns, response
 }
 
@@ -231,11 +239,14 @@ func (s *grantedServer) compare(t *testing.T, deny *denial, grants ...model.Gran
 
 func TestGrants_EveryRouteForFilesIsInTheModel(t *testing.T) {
 	s, listed := newGrantedServer(), map[*request.Route]bool{}
+	var requests [][2]string
 	for op := range fileOperations {
 		method, target, _ := splitOperation(op)
 		path, _, _ := strings.Cut(target, "?")
 		listed[s.routeOf(method, []byte(path))] = true
+		requests = append(requests, [2]string{method, path})
 	}
+	assert.Empty(t, hub.Unreached(requests), "add these routes of the hub to fileOperations")
 	for _, rt := range s.routes {
 		assert.Equal(t, rt.Needs.Paths(), listed[rt], "add %s %s to fileOperations", rt.Method, rt.Pattern)
 	}

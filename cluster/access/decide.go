@@ -52,7 +52,7 @@ type Request struct {
 // S3Request is a request in the terms of policies.
 type S3Request struct {
 	Action        string
-	VersionAction string // if the request names a version
+	VersionAction string // if the request names a version or a release
 	Resource      string
 	Session       *policy.Policy // Who.SessionPolicy, if the caller has parsed it already
 	Purpose       Purpose
@@ -137,7 +137,7 @@ func (d Decision) Reason(r *Request) string {
 	case d.cause == byBucketPolicy && d.Allowed:
 		return "the policy of the bucket allows it"
 	case d.cause == byPrivateStaging:
-		return "this staging area has the uploads of an unfinished push, and can only be discarded"
+		return "this staging area belongs to an unfinished push or fetch, and can only be discarded"
 	case d.cause == byACL:
 		return "the ACL public-read allows it"
 	case r.Who == nil:

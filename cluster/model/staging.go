@@ -64,8 +64,8 @@ func Destination(path string) string {
 	return area[:len(area)-len(stagingMark)-stagingSumEnd] + path[len(area):]
 }
 
-// privateStagingBits are set in the id of a private staging area. The server derives the rest of the id from an owner,
-// so that every node finds the area. Clients can discard it, but can neither read nor write its files.
+// privateStagingBits are set in the id of a private staging area. The rest is random, or derived from an owner so that
+// every node finds the area. Clients can discard it, but can neither read nor write its files.
 const privateStagingBits = 0xffff << 48
 
 // PrivateStaging returns the address of an owner's private staging area.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/internal/upstream/upstreamtest"
 )
 
@@ -132,6 +134,10 @@ func (c *mirrorShell) streams() {
 	start := make([]byte, 124<<10+1)
 	_, err := io.ReadFull(whole.Body, start)
 	require.NoError(c.t, err)
+	areas := pusher{t: c.t, node: "http://" + c.node}.stagings()
+	areas = slices.DeleteFunc(areas, func(area string) bool { return model.Destination(area) != c.dir+"/" })
+	require.Len(c.t, areas, 1)
+	assert.True(c.t, model.InPrivateStaging(areas[0]), "no writer can replace a verified file")
 	resume()
 	for from, resp := range map[int]*http.Response{len(start): whole, 20000: rest} {
 		got, err := io.ReadAll(resp.Body)

@@ -65,6 +65,7 @@ func aFailedPushChangesNothing(t *testing.T, p pusher) {
 	for _, bad := range []string{
 		"{", smallLine("../x", ""), smallLine(".git/config", ""), pushLine("deletedFolder", "", ""),
 		pushLine("other", "x", ""), pushLine("file", "x", `,"content":"text"`), largeLine("x", "never sent"),
+		pushLine("file", "x", `,"encoding":"base64","summary":"`+"\xff"+`"`),
 		pushLine("lfsFile", "x", `,"size":1,"oid":"`+pushedOID("weights")+`"`),
 	} {
 		p.commit(400, "", good, bad)
@@ -78,6 +79,10 @@ func aFailedPushChangesNothing(t *testing.T, p pusher) {
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /hub/api/models/acme/%s/commit/main HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer %s\r\n"+
 		"Content-Length: 9000000\r\n\r\n"+`{"key":"header"}`+"\n%s", p.name, p.token, good)
+	require.Eventually(t, func() bool { return len(p.stagings()) == 2 }, time.Minute, 10*time.Millisecond)
+	for _, area := range p.stagings() {
+		p.do(403, "PUT", "/api/v1/storage/files"+area+"injected", "")
+	}
 	require.NoError(t, conn.(*net.TCPConn).CloseWrite())
 	_, _ = io.Copy(io.Discard, conn) // until the server has ended the request
 	assert.Eventually(t, func() bool { return len(p.stagings()) == 1 }, 3*time.Minute, 10*time.Millisecond)

@@ -104,6 +104,19 @@ func ClassOf(method, path []byte) Class {
 	return r.class
 }
 
+// Unreached returns the routes for files that none of some requests has. A request is a method and a path.
+func Unreached(requests [][2]string) (names []string) {
+	for _, r := range routes {
+		if r.class.Needs.Paths() && !slices.ContainsFunc(requests, func(req [2]string) bool {
+			found, _, _ := findRoute([]byte(req[0]), []byte(req[1])) // after an error, it equals no route
+			return found.method == r.method && found.resource == r.resource
+		}) {
+			names = append(names, r.method+" "+r.resource)
+		}
+	}
+	return names
+}
+
 // Serve answers a request below Prefix.
 func (h *Hub) Serve(rc *request.Call) error {
 	r, t, err := findRoute(rc.HTTP.Method(), rc.Path)

@@ -139,9 +139,11 @@ type limited[T any] []T
 
 // UnmarshalJSON implements json.Unmarshaler. It allocates nothing for items beyond the limit.
 func (l *limited[T]) UnmarshalJSON(text []byte) error {
-	var first [maxListed + 1]json.RawMessage
-	if err := json.Unmarshal(text, &first); err != nil || first[maxListed] != nil {
-		return cmp.Or(err, fmt.Errorf("a list has more than %d items", maxListed))
+	if len(text) > 2*maxListed { // counting has a fixed cost, and a body can repeat a field with a short list
+		var first [maxListed + 1]json.RawMessage
+		if err := json.Unmarshal(text, &first); err != nil || first[maxListed] != nil {
+			return cmp.Or(err, fmt.Errorf("a list has more than %d items", maxListed))
+		}
 	}
 	return json.Unmarshal(text, (*[]T)(l))
 }

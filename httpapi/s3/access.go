@@ -335,7 +335,11 @@ func (r *request) decideWithPolicies(q *access.Request, n need, o *object, b *re
 	if o.key != "" || n.action == deleteObject {
 		q.S3.Resource += "/" + policyKey(o.bucket, o.key)
 	}
-	if o.version != "" && n.versionAction != "" {
+	// A release keeps files that were overwritten or deleted, so policies treat it like a version.
+	if o.address != nil && n.action == listBucket {
+		n.versionAction = listVersions
+	}
+	if (o.version != "" || o.address != nil) && n.versionAction != "" {
 		q.S3.VersionAction = "s3:" + n.versionAction
 	}
 	q.Fact = func(key string) (string, bool) {

@@ -50,6 +50,8 @@ func TestAddress_PoliciesSeeTheRealKey(t *testing.T) {
 	for _, c := range [][]string{
 		{says(deny, "*", "GetObject", "/shut/*"), "GET /pail/shut@v1/a"},
 		{says(deny, "*", "GetObject", "/shut/*"), "PUT /pail/b", source},
+		{says(deny, "*", "GetObjectVersion", "/shut/*"), "GET /pail/shut@v1/a"},
+		{says(deny, "*", "GetObjectVersion", "/shut/*"), "PUT /pail/b", source},
 		{says(deny, "*", "PutObject", "/*", copied), "PUT /pail/b", source},
 		{says(deny, "*", "ListBucket", "", prefix), "GET /pail?prefix=shut@v1/"},
 		{says(deny, "*", "ListBucket", "", prefix), "GET /pail?prefix=shut@v1"},
@@ -66,7 +68,7 @@ func TestAddress_AccessToTheAddressGivesNoneToTheRelease(t *testing.T) {
 	for key, prefix := range map[string]string{"real": "/pail/shut/", "literal": "/pail/shut@v1/"} {
 		s.keys[key] = model.Principal{Grants: []model.Grant{{Prefix: prefix, Actions: model.ActionRead}}}
 	}
-	s.setPolicy(says(allow, "*", "GetObject", "/shut@*"))
+	s.setPolicy(says(allow, "*", "GetObjectVersion", "/shut@*"))
 	for _, key := range []string{"literal", ""} {
 		s.want("AccessDenied", key, "GET /pail/shut@v1/a", "")
 		s.want("AccessDenied", key, "GET /pail?prefix=shut@v1/", "")
@@ -80,7 +82,7 @@ func TestAddress_AccessToTheAddressGivesNoneToTheRelease(t *testing.T) {
 
 func TestAddress_OnlyAnIDIsCacheable(t *testing.T) {
 	s, store := releasedSite(t)
-	s.setPolicy(says(allow, "*", "GetObject", "/shut/*"))
+	s.setPolicy(says(allow, "*", "GetObjectVersion", "/shut/*"))
 	header := func(code, key, rest string) string {
 		return string(s.answers(code, s.request(key, "GET /pail/shut@"+rest, "")).Header.Peek("Cache-Control"))
 	}
@@ -98,4 +100,17 @@ func TestAddress_LookupsAreFewAndOnlyForDirectoriesWithAnAt(t *testing.T) {
 	assert.Zero(t, store.lookups)
 	s.want("", "writer", "PUT /pail/"+strings.Repeat("a@b/", 100)+"c", "")
 	assert.Equal(t, 4, store.lookups)
+}
+
+func TestAddress_APolicyMustAllowVersions(t *testing.T) {
+	for _, c := range []struct{ plain, versions, resource, request string }{
+		{"GetObject", "GetObjectVersion", "/*", "GET /pail/shut@v1/a"},
+		{"ListBucket", "ListBucketVersions", "", "GET /pail?prefix=shut@v1/"},
+	} {
+		s, _ := releasedSite(t)
+		s.setPolicy(says(allow, "*", c.plain, c.resource))
+		s.want("AccessDenied", "", c.request, "")
+		s.setPolicy(says(allow, "*", c.versions, c.resource))
+		s.want("", "", c.request, "")
+	}
 }

@@ -215,7 +215,7 @@ func (f *Fetch) begin(ctx context.Context) error {
 		return err
 	}
 	service := f.m.releases(f.req.Tenant)
-	area, err := service.Stage(ctx, f.req.Repo.Directory())
+	area, err := service.StagePrivately(ctx, f.req.Repo.Directory())
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -175,6 +176,14 @@ func (s Service) Stage(ctx context.Context, dir string) (string, error) {
 func (s Service) StageFor(ctx context.Context, dir, name string, ifCurrent *string) (string, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
 		&messages.ChangeRelease{Name: name, IfCurrent: ifCurrent})
+	return res.GetDetails()["path"], err
+}
+
+// StagePrivately is Stage for files that the server writes and publishes. A client with only the action write could
+// otherwise add to them, or replace one that was verified.
+func (s Service) StagePrivately(ctx context.Context, dir string) (string, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
+		&messages.ChangeRelease{From: model.PrivateStaging(model.AsDirectory(dir), rand.Uint64())})
 	return res.GetDetails()["path"], err
 }
 

@@ -19,6 +19,7 @@ const (
 	maxDepth      = 32
 	nodeBytes     = 8 // what a node counts toward MaxBytes, without its text
 	smallBytes    = 4 << 10
+	maxExpansion  = 64 // of the text, by aliases
 )
 
 // ErrTooLarge means that metadata exceeds a limit. It may be valid.
@@ -27,7 +28,7 @@ var ErrTooLarge = errors.New("the metadata is too large or too deeply nested to 
 var (
 	opening = regexp.MustCompile(`^---[ \t]*[\r\n]`)
 	closing = regexp.MustCompile(`\n---[ \t]*(\r?\n|$)`)
-	// parsingLarge is held while more than smallBytes are parsed, which bounds the memory of all parsers.
+	// parsingLarge is held while aliases or more than smallBytes are parsed, which bounds the memory of all parsers.
 	parsingLarge sync.Mutex
 )
 
@@ -44,7 +45,7 @@ func Parse(readme []byte) (map[string]any, error) {
 	if end == nil || countIndicators(text[:end[0]]) > maxIndicators {
 		return nil, ErrTooLarge
 	}
-	if end[0] > smallBytes {
+	if end[0] > smallBytes || bytes.IndexByte(text[:end[0]], '&') >= 0 {
 		parsingLarge.Lock()
 		defer parsingLarge.Unlock()
 	}
@@ -53,7 +54,8 @@ func Parse(readme []byte) (map[string]any, error) {
 	if err := yaml.Unmarshal(text[:end[0]+1], &document); err != nil {
 		return nil, fmt.Errorf("the metadata is not valid: %.200s", err.Error())
 	}
-	value, err := new(expansion).value(document.Content[0], 0)
+	e := expansion{limit: min(MaxBytes, maxExpansion*end[0])}
+	value, err := e.value(document.Content[0], 0)
 	if err != nil {
 		return nil, err
 	}
@@ -73,11 +75,11 @@ func countIndicators(text []byte) (n int) {
 
 // expansion converts nodes to JSON values. The library's decoder takes quadratic time for the keys of a mapping, does
 // not limit the bytes that aliases repeat, and returns values that JSON lacks.
-type expansion struct{ bytes int }
+type expansion struct{ bytes, limit int }
 
 func (e *expansion) value(n *yaml.Node, depth int) (_ any, err error) {
 	e.bytes += nodeBytes + len(n.Value)
-	if e.bytes > MaxBytes || depth > maxDepth {
+	if e.bytes > e.limit || depth > maxDepth {
 		return nil, ErrTooLarge
 	}
 	switch n.Kind {

@@ -42,6 +42,7 @@ func TestParse_RejectsMalformedAndExcessiveMetadata(t *testing.T) {
 	for name, text := range map[string]string{
 		"nested aliases":  laughs,
 		"a repeated text": "a: &a " + strings.Repeat("x", 10_000) + "\nb: [" + strings.Repeat("*a,", 200) + "]",
+		"a short text":    laughs[:strings.Index(laughs, "a5:")],
 		"a cycle":         "a: &a [*a]",
 		"depth":           "a: " + strings.Repeat("[", 100) + strings.Repeat("]", 100),
 		"nodes":           "a: [" + strings.Repeat("1,", maxIndicators) + "]",

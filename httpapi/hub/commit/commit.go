@@ -109,7 +109,7 @@ func Create(ctx context.Context, s releases.Service, objects pending.Objects, au
 
 func (a *applying) open(ctx context.Context) error {
 	return Retry(ctx, a.timeout, func(ctx context.Context) (err error) {
-		a.commit.From, err = a.Releases.Stage(ctx, a.commit.Directory)
+		a.commit.From, err = a.Releases.StagePrivately(ctx, a.commit.Directory)
 		return err
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
@@ -50,7 +51,7 @@ func (r *lines) next() (l line, err error) {
 	if err != nil && (err != io.EOF || len(bytes.TrimSpace(r.text)) == 0) {
 		return l, err
 	}
-	if json.Unmarshal(r.text, &l) != nil {
+	if !utf8.Valid(r.text) || json.Unmarshal(r.text, &l) != nil { // each invalid byte would be decoded as three
 		return l, invalid(`line %d of the commit is not a JSON object with "key" and "value"`, r.count)
 	}
 	return l, nil
