@@ -21,7 +21,7 @@ type call struct {
 	step     loadStep
 }
 
-// ref returns the request's revision as package releases names it.
+// ref returns the request's revision in the form that package releases accepts.
 func (c call) ref() string {
 	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
 	if ref == mainRevision {
