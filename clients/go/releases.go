@@ -36,12 +36,15 @@ func (c *Client) Discard(ctx context.Context, staging string) error {
 	})
 }
 
+// publishTimePerFile extends the timeout of Publish. An idle node needs 0.2 ms, and a saturated one more than 1 ms.
+const publishTimePerFile = 10 * time.Millisecond
+
 // Publish creates a release atomically and makes it the current one. It returns conflict if the name exists with other
 // content, and precondition_failed if a condition fails. A repeat succeeds and changes nothing.
 func (c *Client) Publish(ctx context.Context, r api.PublishRequest) (api.Release, error) {
 	o := order{op: "publish " + r.Directory, method: http.MethodPost, path: "/releases", body: r, repeatable: true}
 	if r.ExpectFiles != nil { // the server reports no progress
-		o.longer = time.Duration(*r.ExpectFiles) * time.Millisecond
+		o.longer = time.Duration(*r.ExpectFiles) * publishTimePerFile
 	}
 	return doJSON[api.Release](ctx, c, o)
 }

@@ -20,7 +20,10 @@ func (n *Node) BackOff(address string, d time.Duration) {
 }
 
 // BulkUp reports whether there is a bulk connection to an address.
-func (n *Node) BulkUp(address string) bool { return n.bulkPeer(address).lanes[0].up.Load() }
+func (n *Node) BulkUp(address string) bool {
+	p := n.bulkPeer(address) // nil once the node has learned of its removal
+	return p != nil && p.lanes[0].up.Load()
+}
 
 // NewMailbox is the mailbox of every actor.
 var NewMailbox = newMailbox
