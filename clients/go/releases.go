@@ -29,6 +29,12 @@ func (c *Client) Stage(ctx context.Context, r api.StagingRequest) (string, error
 	return staging.Path, err
 }
 
+// Stagings returns the staging directories that the caller may discard, including those of unfinished pushes.
+func (c *Client) Stagings(ctx context.Context) ([]string, error) {
+	list, err := get[api.StagingList](ctx, c, "list staging areas", "/releases/staging", nil)
+	return list.Paths, err
+}
+
 // Discard removes a directory that Stage has returned, with its files.
 func (c *Client) Discard(ctx context.Context, staging string) error {
 	return c.delete(ctx, &call{

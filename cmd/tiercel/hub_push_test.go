@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,7 @@ func TestHubPush_FollowsTheProtocol(t *testing.T) {
 	environ := []string{"TIERCEL_SERVER=" + node, "TIERCEL_TOKEN=" + strings.TrimSpace(token)}
 	for name, test := range map[string]func(*testing.T, pusher){
 		"commits": commitsAreReleases, "failures": aFailedPushChangesNothing, "hashes": aHashGivesNoContent,
+		"hints": errorsReachTheUser, "stray": aStrayFileIsNamedToReaders, "commands": commandsShowPushes,
 		"tickets": aTicketServesOneObject, "parts": partsAreVerifiedInAnyOrder, "quota": aPushIsChargedOnce,
 		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap, "xet": aRecordedXetUploadIsCommitted,
 	} {
@@ -213,4 +215,44 @@ func repositoriesDoNotOverlap(t *testing.T, p pusher) {
 	p.commit(404, "", smallLine("a", "a"))
 	p.do(200, "POST", create, p.repoJSON())
 	p.read(200, "main", ".gitattributes")
+}
+
+func aStrayFileIsNamedToReaders(t *testing.T, p pusher) {
+	const stray = "/models/acme/stray/eval/notes"
+	p.do(201, "PUT", "/api/v1/storage/files"+stray, "x")
+	assert.Contains(t, p.commit(409, "", smallLine("a", "a")), stray)
+	assert.NotContains(t, p.as("blind", "write,publish").commit(409, "", smallLine("a", "a")), "notes")
+	p.do(201, "PUT", "/api/v1/storage/files/models/plain/f", "x")
+	assert.Contains(t, p.do(400, "POST", "/hub/api/repos/create", `{"name":"plain"}`), "/models/plain/f")
+}
+
+func commandsShowPushes(t *testing.T, p pusher) {
+	const dir = "/models/acme/commands"
+	user := &shell{t: t, environ: []string{"TIERCEL_SERVER=" + p.node, "TIERCEL_TOKEN=" + p.token}}
+	id := p.commit(200, "", smallLine("a", "a"))
+	assert.Contains(t, user.must("release", "ls", dir), id[:8])
+	p.do(200, "PUT", p.urlFor("abandoned"), "abandoned")
+	area := p.stagings()[0]
+	assert.Contains(t, user.must("uploads"), area+"  an unfinished push")
+	user.must("uploads", "abort", area)
+	assert.Contains(t, user.must("uploads"), "no uploads")
+
+	snapshot := filepath.Join(t.TempDir(), "models--acme--commands", "snapshots", id)
+	require.NoError(t, os.MkdirAll(snapshot, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(snapshot, "a"), []byte("a"), 0o600))
+	p.commit(200, "", smallLine("b", "b"))
+	assert.Contains(t, user.must("hub", "import", snapshot), dir+"/ "+id[:12], "the cache is from this cluster")
+	user.must("release", "rm", dir, id)
+	assert.Contains(t, user.run("hub", "import", snapshot).stderr, "release id of this cluster")
+	assert.Empty(t, p.stagings(), "nothing is sent in vain")
+}
+
+func errorsReachTheUser(t *testing.T, p pusher) {
+	assert.Contains(t, p.do(404, "POST", "/api/repos/create", p.repoJSON()), "HF_ENDPOINT must end with /hub")
+	req, err := http.NewRequestWithContext(t.Context(), "POST", p.node+"/hub/api/models/a/b/xet/S/v2/shards", nil)
+	require.NoError(t, err)
+	response, err := http.DefaultClient.Do(req)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	assert.Contains(t, response.Status, "HF_TOKEN", "hf_xet shows only the status line")
 }

@@ -1,9 +1,12 @@
 package hub
 
 import (
+	"bytes"
+	"errors"
 	"strconv"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
@@ -33,11 +36,25 @@ func AppendError(c *request.Call, dst []byte, e *model.Error) []byte {
 	}
 	message = headerText(message)
 	c.HTTP.Response.Header.Set("X-Error-Message", message)
+	if bytes.Contains(c.Path, []byte("/xet/")) { // hf_xet shows only the status line
+		c.HTTP.Response.Header.SetStatusMessage([]byte(message))
+	}
 	dst = render.AppendJSONString(append(dst, `{"error":`...), message)
 	if url := e.Details[detailURL]; url != "" {
 		dst = render.AppendJSONString(append(dst, `,"url":`...), url)
 	}
 	return append(dst, "}\n"...)
+}
+
+// nameUnpublished adds the plain file that blocks a commit to its error, if the caller may read the whole repository.
+func (c call) nameUnpublished(err error) error {
+	var e *model.Error
+	if model.ReasonOf(err) != model.ReasonUnpublishedFiles || !errors.As(err, &e) ||
+		!c.May(access.CopyFrom, access.Tree, c.directory()) || !c.May(access.List, access.Tree, c.directory()) {
+		return err
+	}
+	return model.Errorf(e.Code, "commit", "%q was written outside a release: %s",
+		c.directory()+e.Details["path"], e.Message)
 }
 
 // headerText escapes all but printable ASCII.

@@ -67,7 +67,7 @@ func (c call) createRepo() (err error) {
 	case model.ReasonOf(err) == model.ReasonIfCurrent:
 		return exists
 	case model.CodeOf(err) == model.CodeConflict: // a client would take it for an existing repository
-		return invalid("%s", parse.MessageOf(err))
+		return invalid("%s", parse.MessageOf(c.nameUnpublished(err)))
 	case err != nil:
 		return err
 	}

@@ -140,7 +140,7 @@ func (c call) commit() error {
 			"parent_commit is not the head of main; read the repository again, and repeat the change")
 	}
 	if err != nil {
-		return cmp.Or(body.Failure(), err)
+		return cmp.Or(body.Failure(), c.nameUnpublished(err))
 	}
 	c.recordStep(c.nextStep(), r, nil)
 	id := releases.CommitID(r)

@@ -66,7 +66,7 @@ func NoRoute(c *Call) error {
 		return ErrNoPath()
 	}
 	return model.Errorf(model.CodeNotFound, "route request",
-		"there is nothing at %q; files are under %s, and /openapi.json lists the rest",
+		"there is nothing at %q; files are under %s, HF_ENDPOINT must end with /hub, and /openapi.json lists the rest",
 		parse.Clip(string(c.Path)), FilesPrefix)
 }
 

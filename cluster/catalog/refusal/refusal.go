@@ -138,7 +138,7 @@ var refusals = map[Reason]refusal{
 	model.ReasonStagingSealed: {model.CodeConflict,
 		"the staging area {directory} is being published, and cannot change"},
 	"stagings_full": {model.CodeConflict,
-		"the tenant has {limit} staging areas; GET /releases/staging lists them, and DELETE discards one"},
+		"the tenant has {limit} staging areas; 'tiercel uploads' lists them, and can abort one"},
 	model.ReasonNoStaging: {model.CodeNotFound,
 		"the staging directory {directory} was published or discarded, has expired, or was not made by " +
 			"POST /releases/staging; stage the files again"},
@@ -169,7 +169,7 @@ var refusals = map[Reason]refusal{
 	"name_is_id": {model.CodeConflict,
 		"{release} is a release id of this cluster or of a linked one, so it cannot be a name; choose another one"},
 	model.ReasonAmbiguousRef: {model.CodeConflict,
-		"{release} matches several releases; use a full id, which 'tiercel release ls --json' shows"},
+		"{release} matches several releases; use a full id, which 'tiercel release ls DIR --output json' shows"},
 	model.ReasonNoEntry: {model.CodeNotFound,
 		"{path} cannot be deleted, because the current release does not have it; nothing was committed"},
 	"too_many_deletions": {model.CodeTooLarge,

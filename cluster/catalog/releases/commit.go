@@ -95,7 +95,7 @@ func (c *State) checkFolders(a *activation, f *messages.ListedFile, deleted rele
 }
 
 // checkPublished rejects a plain file that a commit would delete or revert although it does not name it. The refusal
-// omits the path, because the client may lack the right to list the directory.
+// has the path only as a detail, because the client may lack the right to list the directory.
 func (c *State) checkPublished(a *activation, f *messages.ListedFile) *messages.CommandResult {
 	if c.inSource(a, f.Path) || f.Row.VersionID() > a.Began {
 		return nil
@@ -106,5 +106,5 @@ func (c *State) checkPublished(a *activation, f *messages.ListedFile) *messages.
 		base.Tier != f.Row.Tier) {
 		return nil
 	}
-	return refusal.New(model.ReasonUnpublishedFiles, "directory", a.Request.Directory)
+	return refusal.New(model.ReasonUnpublishedFiles, "directory", a.Request.Directory, "path", f.Path)
 }

@@ -59,6 +59,9 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	if err := m.inspect(ctx); err != nil {
 		return Result{}, err
 	}
+	if i := slices.IndexFunc(m.releases, func(r api.Release) bool { return r.ID == s.Commit }); i >= 0 {
+		return Result{Release: m.releases[i], Existed: true, CommitFiles: s.total}, nil // it came from this cluster
+	}
 	res := Result{Release: m.same, Existed: len(m.files) == 0, CommitFiles: s.total}
 	var err error
 	if !res.Existed {
@@ -124,7 +127,11 @@ func (m *importer) openArea(ctx context.Context) (err error) {
 			return nil
 		}
 	}
-	if m.area, err = m.c.Stage(ctx, api.StagingRequest{Directory: m.dir}); err == nil {
+	req := api.StagingRequest{Directory: m.dir}
+	if m.same.ID == "" {
+		req.Name = m.Commit // checks the name and the permission before the upload
+	}
+	if m.area, err = m.c.Stage(ctx, req); err == nil {
 		_, err = m.c.BeginUpload(ctx, m.area+marker, "", tiercel.PutOptions{})
 	}
 	return err

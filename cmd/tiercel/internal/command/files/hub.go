@@ -130,7 +130,7 @@ func (f *importFlags) importOne(c *cli.Call, s hubimport.Snapshot) error {
 		text += fmt.Sprintf("\n  partial: %d of %d files; --extend adds others later", r.Files, res.CommitFiles)
 	}
 	if !r.Current {
-		text += fmt.Sprintf("\n  to serve it as main: tiercel release activate %s %.12s", r.Directory, r.Name)
+		text += fmt.Sprintf("\n  to serve it as main: tiercel release activate %s %.12s", r.Directory, s.Commit)
 	}
 	return c.Result(res, err, "%s\n", text)
 }

@@ -107,7 +107,7 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 		if err != nil || c.JSON || len(list.Releases) == 0 {
 			return c.Result(list, err, "%s has no releases; see 'tiercel release --help'.\n", c.Args[0])
 		}
-		const header = "NAME\tCREATED (UTC)\tFILES\tSIZE\tSTATE\tTAGS\tAUTHOR\tMESSAGE"
+		const header = "NAME\tCOMMIT\tCREATED (UTC)\tFILES\tSIZE\tSTATE\tTAGS\tAUTHOR\tMESSAGE"
 		for row, r := range cli.Table(c, header, list.Releases) {
 			var state []string
 			if r.Current {
@@ -117,7 +117,12 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 				state = append(state, "keep")
 			}
 			title, _, _ := strings.Cut(r.Message, "\n")
-			row(r.Name, r.CreatedAt.Time().UTC().Format(time.DateTime), r.Files, cli.Bytes(r.SizeBytes),
+			commit := r.ID // as the hub shows it
+			if model.IsReleaseID(r.Name) {
+				commit = r.Name
+			}
+			row(r.Name, fmt.Sprintf("%.8s", commit),
+				r.CreatedAt.Time().UTC().Format(time.DateTime), r.Files, cli.Bytes(r.SizeBytes),
 				cmp.Or(strings.Join(state, ", "), "-"), cmp.Or(strings.Join(r.Tags, " "), "-"), cmp.Or(r.Author, "-"),
 				fmt.Sprintf("%.72s", cmp.Or(strings.Join(strings.Fields(title), " "), "-")))
 		}
