@@ -96,7 +96,8 @@ var layers = []layer{
 	{dir: "httpapi/hub/xet", may: []string{
 		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",
 		"httpapi/hub/commit", "httpapi/request", "internal/credit", "internal/multipart",
-	}, tests: []string{"actors", "internal/edge", "store/vfs"}, outside: anyModule, never: frameless},
+	}, tests: []string{"actors", "internal/edge", "internal/releases", "store/vfs"},
+		outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release", "httpapi/audit",
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",

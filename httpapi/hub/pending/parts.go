@@ -104,6 +104,9 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 		}
 	}
 	_, err = u.PutPart(ctx, multipart.PartName(int32(part)), req)
+	if model.CodeOf(err) == model.CodeQuotaExceeded { // the next push sends all parts again
+		_ = u.Abort(ctx) // or else it expires
+	}
 	return retryIfEnded(err)
 }
 

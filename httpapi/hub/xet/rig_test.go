@@ -32,9 +32,15 @@ type node struct {
 	*edge.Client
 	written      atomic.Int64 // bytes of content
 	failsCompose atomic.Bool  // once
+	overQuota    atomic.Bool
 }
 
+var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
+
 func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	if n.overQuota.Load() {
+		return nil, errOverQuota
+	}
 	reply, err := n.Client.Put(ctx, req)
 	n.written.Add(int64(reply.GetRow().GetSizeBytes()))
 	return reply, err

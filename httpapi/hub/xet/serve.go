@@ -50,11 +50,7 @@ func (s *Session) receive(c *request.Call, store func(ctx context.Context, size 
 	body := c.OpenBody(size)
 	defer body.Close()
 	err = store(c.Within(files.PutTime(c, size)), size, body)
-	if model.CodeOf(err) == model.CodeQuotaExceeded { // a client would retry its status 507 for many minutes
-		_ = s.end(c.Context()) // otherwise it expires
-		err = model.Errorf(model.CodeTooLarge, "push", "%s", parse.MessageOf(err))
-	}
-	return cmp.Or(body.Failure(), err)
+	return cmp.Or(body.Failure(), s.endIfOverQuota(c.Context(), err))
 }
 
 func (s *Session) serveXorb(c *request.Call, name string) error {

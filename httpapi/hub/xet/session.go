@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/httpapi/parse"
 	"tiercel/messages"
 )
 
@@ -95,6 +96,21 @@ func (s *Session) end(ctx context.Context) error {
 		Tenant: s.objects.Tenant, Action: messages.ChangeRelease_DISCARD, From: s.scratch.Area,
 	})
 	return err
+}
+
+// endIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
+// writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
+func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
+	mark, message := s.listName(sha256.Sum256([]byte(s.root))), "the push has exceeded the quota; see 'tiercel quota'"
+	if model.CodeOf(err) == model.CodeQuotaExceeded {
+		message = parse.MessageOf(err)
+		_ = s.end(ctx) // makes room for the mark, which is pruned with the chunk lists
+		_ = s.lists().PutFile(ctx, mark, &model.PutRequest{Body: readSpans(ctx)})
+	} else if page, _ := s.list(ctx, s.lists().Area+mark, ""); len(page.GetFiles()) == 0 {
+		return err
+	}
+	_ = s.end(ctx)
+	return model.Errorf(model.CodeTooLarge, "push", "%s", message) // a client would retry 507 for many minutes
 }
 
 func invalid(format string, args ...any) error {

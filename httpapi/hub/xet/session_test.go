@@ -19,6 +19,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/multipart"
 	"tiercel/internal/releases"
 	"tiercel/messages"
 )
@@ -148,6 +149,23 @@ func TestAPublishedFileDoesNotBecomePending(t *testing.T) {
 
 	c.repo.Readable = false
 	assert.ErrorContains(t, c.sendShard(shardOf(nil, same)), "has not sent")
+}
+
+func TestAPushOverTheQuotaKeepsNoUnfinishedContent(t *testing.T) {
+	n, ctx := startNode(t), t.Context()
+	failed, other := n.client(t, "ann", repo, "1"), n.client(t, "ann", repo, "2")
+	for _, result := range []error{errOverQuota, nil} { // the second xorb was in flight
+		failed.sendXorb(1)
+		assert.Equal(t, model.CodeTooLarge, model.CodeOf(failed.endIfOverQuota(ctx, result)))
+		assert.True(t, failed.isEmpty(failed.scratch.Area))
+	}
+	assert.NoError(t, other.endIfOverQuota(ctx, nil))
+
+	lfs, layout, part := other.objects, pending.Layout{SizeBytes: 128, PartBytes: 64}, make([]byte, 64)
+	require.NoError(t, lfs.PutPart(ctx, layout, 1, bytes.NewReader(part)))
+	n.overQuota.Store(true)
+	require.ErrorIs(t, lfs.PutPart(ctx, layout, 2, bytes.NewReader(part)), errOverQuota)
+	assert.ErrorIs(t, lfs.Abort(ctx, layout), multipart.ErrNoUpload)
 }
 
 func TestPlan_CoversTheFileWithinTheLimitAndSharesOnlyWholeExtents(t *testing.T) {
