@@ -239,7 +239,7 @@ func (c *releaseShell) manage() {
 		lines(c.must("release", "diff", c.dir, "one")))
 	c.must("release", "activate", c.dir, "one")
 	c.must("release", "keep", c.dir, "two")
-	assert.Regexp(c.t, `\ntwo .* keep\none .* current\n`, c.must("release", "ls", c.dir))
+	assert.Regexp(c.t, `\ntwo .* keep .*\none .* current .*\n`, c.must("release", "ls", c.dir))
 	assert.Equal(c.t, c.dir+"/a\n"+c.dir+"/c\n", c.must("ls", c.dir, "--release", "two"))
 	assert.Equal(c.t, "22", c.must("get", c.dir+"/a", "-", "--release", "two"))
 	assert.Contains(c.t, c.must("__complete", "release", "rm", c.dir, ""), "two\t2 files")
