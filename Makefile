@@ -35,7 +35,8 @@ OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # lock at every start.
 RACED    := ./actors/runtime ./actors/runtime/sim ./internal/edge/... ./store/... ./clients/go \
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3 \
-	./httpapi/s3/sts ./internal/identity ./internal/issuers ./internal/sealing ./cmd/tiercel/internal/login
+	./httpapi/s3/sts ./internal/identity ./internal/issuers ./internal/sealing ./cmd/tiercel/internal/login \
+	./httpapi/hub ./httpapi/hub/xet ./internal/releases ./internal/upstream
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci soak drills-gate drills-soak drills-s3 openapi golangci planted race drill-partitions \

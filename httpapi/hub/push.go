@@ -91,7 +91,7 @@ func (f *plannedFile) compare(ctx context.Context, repo commit.Repo) error {
 	case f.Size >= minLargeBytes:
 		f.OID = verifiedSHA256(old.Row)
 	default:
-		sum := sha1.New() //nolint:gosec // see the import
+		sum := sha1.New()
 		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
 		if repo.Source(old).CopyTo(ctx, sum) == nil { // an unreadable file is sent again
 			f.OID = hex.EncodeToString(sum.Sum(nil))

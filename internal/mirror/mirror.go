@@ -165,7 +165,8 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 func (m *Mirror) Find(ctx context.Context, req Request) (*Fetch, error) {
 	var forward bool
 	req.Via, forward = mirroring.Forward(req.Via, m.id)
-	if !forward || req.Revision != mirroring.Main && model.CheckReleaseName(req.Revision) != nil {
+	wellFormed := req.Revision == mirroring.Main || model.CheckReleaseName(req.Revision) == nil
+	if !forward || !wellFormed {
 		return nil, nil
 	}
 	r, err := m.release(ctx, req, req.Revision)

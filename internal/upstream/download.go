@@ -58,7 +58,7 @@ func (d *download) interrupted(err error) error {
 }
 
 func (d *download) connect() error {
-	resp, err := d.client.get(d.ctx, d.url, d.at)
+	resp, err := d.client.get(d.ctx, d.url, d.at) //nolint:bodyclose // Close closes d.body
 	if err != nil {
 		return err
 	}

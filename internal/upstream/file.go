@@ -56,7 +56,7 @@ func (f File) Mismatch() error {
 func (f File) newHash() hash.Hash {
 	switch f.Algorithm {
 	case GitSHA1:
-		h := sha1.New() //nolint:gosec // Git's hash
+		h := sha1.New()
 		fmt.Fprintf(h, "blob %d\x00", f.Size)
 		return h
 	case CRC32C:

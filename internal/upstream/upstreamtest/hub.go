@@ -48,7 +48,7 @@ func ObjectID(path, content string) string {
 	if strings.HasSuffix(path, ".bin") {
 		return fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
 	}
-	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(content), content))) //nolint:gosec // Git's
+	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(content), content)))
 }
 
 // Commit moves a revision of [datasets/]ORG/NAME to a new commit, and returns its id.
