@@ -216,7 +216,7 @@ func (c *mirrorShell) rejections() {
 		assert.Equal(c.t, "RevisionNotFound", code(c.repo+"/revision/typo"))
 		assert.Contains(c.t, c.load("main", "w.bin"), "--hub-max-size")
 	}
-	assert.Len(c.t, c.hub.Requests(c.repo), 4)
+	assert.Len(c.t, c.hub.Requests(c.repo), 5)
 	assert.Empty(c.t, c.hub.Requests(id))
 }
 

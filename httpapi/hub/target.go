@@ -38,12 +38,16 @@ const batchResource = ".git/info/lfs/objects/batch"
 
 // parseTarget reads a path as it is on the wire. A revision may hold an escaped slash, so the path is split first.
 func parseTarget(raw string) (t target, err error) {
-	if whole := strings.TrimPrefix(raw, Prefix); isResource(whole) {
+	whole := strings.TrimPrefix(raw, Prefix)
+	if strings.HasPrefix(whole, "//") { // the client's endpoint ends with a slash
+		whole = whole[1:]
+	}
+	if isResource(whole) {
 		return target{resource: whole}, nil
 	}
 	unknown := model.Errorf(model.CodeNotFound, "route request",
 		"%q is not served: Tiercel has only the files, commits and tags of models and datasets", parse.Clip(raw))
-	rest, isAPI := strings.CutPrefix(strings.TrimPrefix(raw, Prefix), "/api/")
+	rest, isAPI := strings.CutPrefix(whole, "/api/")
 	rest, isBatch := strings.CutSuffix(rest, batchResource)
 	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
 	follows := func(segment string) bool { return !isBatch && isResource(segment) && isAPI != (segment == "resolve") }

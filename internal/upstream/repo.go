@@ -39,15 +39,28 @@ func (c Client) getPage(ctx context.Context, target string) (page []byte, next s
 			return invalid("it is not JSON of at most %d bytes; check the upstream's URL", maxResponseBytes)
 		}
 		if link := nextLink.FindStringSubmatch(strings.Join(resp.Header.Values("Link"), ",")); link != nil {
-			u, err := resp.Request.URL.Parse(link[1])
-			if err != nil || !c.cfg.contains(u) {
-				return invalid("the next page is not below the upstream's URL")
-			}
-			next = u.String()
+			next, err = c.nextPage(target, resp.Request.URL, link[1])
 		}
-		return nil
+		return err
 	})
 	return page, next, err
+}
+
+// nextPage returns the URL of the page after target, always below the upstream's URL. A proxy may pass on the link of
+// the hub behind it. Only the query of such a link is used.
+func (c Client) nextPage(target string, base *url.URL, link string) (string, error) {
+	u, err := base.Parse(link)
+	if err == nil && c.cfg.contains(u) {
+		return u.String(), nil
+	}
+	listing, query, _ := strings.Cut(target, "?")
+	if err != nil || !strings.HasSuffix(u.Path, strings.TrimPrefix(listing, c.cfg.URL.String())) {
+		return "", invalid("the next page is not below the upstream's URL")
+	}
+	if u.RawQuery == query {
+		return "", invalid("it repeats a page; use an upstream that passes query parameters on")
+	}
+	return listing + "?" + u.RawQuery, nil
 }
 
 // Resolve returns the commit of a branch, a tag or a commit id.
@@ -139,7 +152,21 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 	if len(files) == 0 {
 		return nil, model.Errorf(model.CodeNotFound, op, "the upstream's commit has no files")
 	}
+	if stated := c.countSiblings(ctx, repo, commit); len(files) < stated {
+		return nil, invalid("it lists %d of %d files; use an upstream that passes query parameters and Link headers on",
+			len(files), stated)
+	}
 	return files, nil
+}
+
+// countSiblings returns the number of files in the description of a commit, or 0 if that is not available.
+func (c Client) countSiblings(ctx context.Context, repo mirroring.Repo, commit string) int {
+	var info struct{ Siblings []struct{} }
+	page, _, err := c.getPage(ctx, c.apiURL(repo)+"revision/"+commit+"?expand=siblings")
+	if err != nil || json.Unmarshal(page, &info) != nil {
+		return 0
+	}
+	return len(info.Siblings)
 }
 
 // WithPrefix returns those of the sorted files whose path begins with prefix.

@@ -125,3 +125,34 @@ func TestFiles_RejectsHostileListings(t *testing.T) {
 	assert.ErrorContains(t, list("?endless"), "more than 3")
 	assert.ErrorContains(t, list("http://"+hub.CDNHost+"/x"), "next page")
 }
+
+func TestFiles_RequestsAllPagesFromAProxyThatKeepsTheLinksOfItsHub(t *testing.T) {
+	hub := upstreamtest.New(t)
+	list := func(lastCursor string) ([]File, error) {
+		hub.Handle("/tree/", func(w http.ResponseWriter, r *http.Request) {
+			cursor := r.URL.Query().Get("cursor")
+			if cursor != lastCursor {
+				w.Header().Set("Link", "<https://hub.invalid"+r.URL.Path+`?cursor=2>; rel="next"`)
+			}
+			fmt.Fprintf(w, `[{"type":"file","path":"a%s","oid":"%040d"}]`, cursor, 0)
+		})
+		return clientOf(t, hub).Files(t.Context(), repo, "c", 100)
+	}
+	files, err := list("2")
+	require.NoError(t, err)
+	assert.Len(t, files, 2)
+	_, err = list("never")
+	assert.ErrorContains(t, err, "repeats a page")
+}
+
+func TestFiles_RejectsAnIncompleteListing(t *testing.T) {
+	hub := upstreamtest.New(t)
+	c := clientOf(t, hub)
+	hub.Handle("/revision/", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"siblings":[{"rfilename":"a"},{"rfilename":"d/b"}]}`)
+	})
+	_, err := c.Files(t.Context(), repo, hub.Commit("o/n", "main", map[string]string{"a": "", "d/b": ""}), 100)
+	require.NoError(t, err)
+	_, err = c.Files(t.Context(), repo, hub.Commit("o/n", "main", map[string]string{"a": ""}), 100)
+	assert.ErrorContains(t, err, "lists 1 of 2 files")
+}
