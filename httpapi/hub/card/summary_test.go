@@ -149,8 +149,8 @@ func TestCache_IsBoundedAndSharedBetweenTenants(t *testing.T) {
 		}
 		synctest.Wait()
 		assert.Less(t, len(c.entries), maxQueued)
-		large := release{"README.md": block("a: &a " + strings.Repeat("x", 10_000) + "\nb: [" +
-			strings.Repeat("*a,", 99) + "]")}
+		large := release{"README.md": block("a: &a " + strings.Repeat("x", 20_000) + "\nb: [" +
+			strings.Repeat("*a,", 49) + "]")}
 		for i := range 40 {
 			assert.NotEmpty(t, c.Start(t.Context(), Key{ID: fmt.Sprint(i)}, large).Wait(anyFile).Card)
 		}
