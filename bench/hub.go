@@ -25,7 +25,7 @@ for i in range(int(sys.argv[2])):
 	// Argument: directory.
 	pushModel = `
 import huggingface_hub as hub, sys
-hub.create_repo("acme/llm")
+hub.create_repo("acme/llm", exist_ok=True)
 hub.upload_folder(repo_id="acme/llm", folder_path=sys.argv[1])`
 	// Arguments: directory, files.
 	writeDataset = `
@@ -89,19 +89,24 @@ func (b *hubBench) pushes(ctx context.Context, model string) error {
 	if err := runClient(ctx, b.script(writeWeights, model, b.shards, int(b.size)/b.shards)); err != nil {
 		return err
 	}
+	put := []string{b.binary, "put", model, "/models/acme/llm", "--release", "v1"}
+	xet := append([]string{"env", "HF_HUB_DISABLE_XET=0"}, b.script(pushModel, model)...)
+	lfs := append([]string{"env", "HF_HUB_DISABLE_XET=1"}, b.script(pushModel, model)...)
 	ways := []struct {
 		name                      string
-		command                   []string
+		commands                  [][]string
 		seconds, cpu, ratio, peak []float64
 	}{
-		{name: "`put --release`", command: []string{b.binary, "put", model, "/models/acme/llm", "--release", "v1"}},
-		{name: "push by Xet", command: append([]string{"env", "HF_HUB_DISABLE_XET=0"}, b.script(pushModel, model)...)},
-		{name: "push by LFS", command: append([]string{"env", "HF_HUB_DISABLE_XET=1"}, b.script(pushModel, model)...)},
+		{name: "`put --release`", commands: [][]string{put}},
+		{name: "push by Xet", commands: [][]string{xet}},
+		{name: "push by LFS", commands: [][]string{lfs}},
+		{name: "unchanged after `put`, by Xet", commands: [][]string{put, xet}},
+		{name: "unchanged after `put`, by LFS", commands: [][]string{put, lfs}},
 	}
 	for round := range b.rounds {
 		for i := range ways {
 			w := &ways[i]
-			cost, err := b.measure(ctx, w.command)
+			cost, err := b.measure(ctx, w.commands...)
 			if err != nil {
 				return fmt.Errorf("%s: %w", w.name, err)
 			}
@@ -167,11 +172,27 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 			if err = cmp.Or(err, unknown); err != nil {
 				return err
 			}
-			cost = clientCost{time.Since(began).Seconds(), (cpuOf(cluster) - cpu).Seconds(), float64(peak >> 20)}
+			seconds := time.Since(began).Seconds()
+			cost = clientCost{seconds, (cpuWhenIdle(cluster) - cpu).Seconds(), float64(peak >> 20)}
 		}
 		return nil
 	})
 	return cost, err
+}
+
+// cpuWhenIdle is cpuOf after the work that follows an upload, such as the verification of a full volume. A slower
+// client would otherwise be charged for more of it. It waits for at most a minute.
+func cpuWhenIdle(c *procs.Cluster) time.Duration {
+	const idleEach = 30 * time.Millisecond // in a second
+	used := cpuOf(c)
+	for range 60 {
+		time.Sleep(time.Second)
+		before := used
+		if used = cpuOf(c); used-before < idleEach*time.Duration(len(c.Nodes)) {
+			break
+		}
+	}
+	return used
 }
 
 func runClient(ctx context.Context, command []string, env ...string) error {

@@ -10,10 +10,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/hub/card"
 	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/hub/xet"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/releases"
 )
@@ -27,6 +29,7 @@ const minLargeBytes = 1 << 20
 type plannedFile struct {
 	Path   string `json:"path"`
 	Size   uint64 `json:"size"`
+	Sample []byte `json:"sample,omitempty"` // its first bytes; only in the request
 	Mode   string `json:"uploadMode"`
 	Ignore bool   `json:"shouldIgnore"`
 	OID    string `json:"oid,omitempty"` // of the current file; a client leaves out an equal one
@@ -51,7 +54,7 @@ func (c call) preupload() error {
 	}
 	planned, buffer := []plannedFile{}, uint64(0)
 	for _, f := range req.Files {
-		f.Mode, f.OID = "lfs", ""
+		f.Mode, f.OID, buffer = "lfs", "", max(buffer, xet.NoteBytes)
 		if f.Size < minLargeBytes {
 			f.Mode, buffer = "regular", max(buffer, f.Size)
 		}
@@ -66,9 +69,7 @@ func (c call) preupload() error {
 	if err := c.memory.Take(int64(buffer) * int64(min(len(planned), commit.Parallel))); err != nil {
 		return err
 	}
-	if err := commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
-		return f.compare(ctx, repo)
-	}); err != nil {
+	if err := c.compareAll(repo, planned); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(planned, func(f plannedFile) bool { return !f.Ignore }); i >= 0 && c.mustCommit() {
@@ -82,9 +83,33 @@ func (c call) mustCommit() bool {
 	return !strings.Contains(c.spelling(), "/") || strings.Contains(string(c.HTTP.UserAgent()), "hf_hub/0.")
 }
 
+// compareAll compares files with those of the current release. A client uploads a large file before it looks at its
+// OID, so the index must let LFS and Xet recognize an unchanged one. After an error of the index, it is sent again.
+func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
+	index := xet.IndexOf(repo.Pending)
+	var added atomic.Int64
+	err := commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
+		old, err := repo.Stat(ctx, f.Path)
+		if err != nil {
+			return err
+		}
+		f.compare(ctx, repo, old)
+		if f.Size >= minLargeBytes {
+			if stored, _ := index.Note(ctx, f.Path, old, f.Sample); stored {
+				added.Add(1)
+			}
+		}
+		f.Sample = nil
+		return nil
+	})
+	if n := added.Load(); n > 0 {
+		_ = index.Prune(c.Context(), int(n)) // the next push tries again
+	}
+	return err
+}
+
 // compare sets the fields that depend on the current file.
-func (f *plannedFile) compare(ctx context.Context, repo commit.Repo) error {
-	old, err := repo.Stat(ctx, f.Path)
+func (f *plannedFile) compare(ctx context.Context, repo commit.Repo, old commit.File) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
 	case old.Row == nil || old.Row.SizeBytes != f.Size:
@@ -97,7 +122,6 @@ func (f *plannedFile) compare(ctx context.Context, repo commit.Repo) error {
 			f.OID = hex.EncodeToString(sum.Sum(nil))
 		}
 	}
-	return err
 }
 
 // gitIgnore returns the .gitignore of the push, or else that of the repository.

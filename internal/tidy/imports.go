@@ -95,8 +95,8 @@ var layers = []layer{
 	}, outside: anyModule, never: frameless},
 	{dir: "httpapi/hub/xet", may: []string{
 		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",
-		"httpapi/hub/commit", "httpapi/request", "internal/credit", "internal/multipart",
-	}, tests: []string{"actors", "internal/edge", "internal/releases", "store/vfs"},
+		"httpapi/hub/commit", "httpapi/request", "internal/credit", "internal/multipart", "internal/releases",
+	}, tests: []string{"actors", "internal/edge", "store/vfs"},
 		outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release", "httpapi/audit",

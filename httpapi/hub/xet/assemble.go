@@ -118,11 +118,19 @@ func (p part) store(ctx context.Context, u *multipart.Upload, name string, sum i
 		return err
 	}
 	crc, from := crc32.New(castagnoli), p.spans[0]
-	if _, err := io.CopyBuffer(io.MultiWriter(sum, crc), content, buf); err != nil {
+	shared := &messages.SharedPart{
+		Name: name, Source: &messages.SharedContent{Path: from.path, VersionId: from.row.VersionID()},
+		FirstExtent: uint64(p.first), Extents: uint32(p.extents), SizeBytes: uint64(p.bytes), Crc32C: from.row.Crc32C,
+	}
+	partial := p.bytes < from.size() // most parts are a whole xorb, whose checksum is known
+	if partial {
+		sum = io.MultiWriter(sum, crc)
+	}
+	if _, err := io.CopyBuffer(sum, content, buf); err != nil {
 		return err
 	}
-	return u.SharePart(ctx, &messages.SharedPart{
-		Name: name, Source: &messages.SharedContent{Path: from.path, VersionId: from.row.VersionID()},
-		FirstExtent: uint64(p.first), Extents: uint32(p.extents), SizeBytes: uint64(p.bytes), Crc32C: crc.Sum32(),
-	})
+	if partial {
+		shared.Crc32C = crc.Sum32()
+	}
+	return u.SharePart(ctx, shared)
 }

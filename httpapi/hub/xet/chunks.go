@@ -2,32 +2,23 @@ package xet
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 )
 
 // A client asks for the first chunk of each file before it sends any. The response is the chunk list of an earlier file
-// that began with that chunk: a shard that presents runs of this base as xorbs. The chunk hashes are unverified, so a
-// list is offered only to the principal that has sent it.
+// that began with that chunk: a shard that presents runs of this base as xorbs. A list is taken from the shard of the
+// push that sent the base, or else computed from its content (scan.go).
 const (
-	// minListedBytes is the size below which a file costs less to send again than to look up.
-	minListedBytes = 1 << 20
 	// minAverageChunkBytes limits the size of a list. Only the last chunk of a real file has less than 8 KiB.
 	minAverageChunkBytes = 4 << 10
-	listLifetime         = 7 * 24 * time.Hour
-	metaBase             = model.MetaHidden + "base" // of a list: the SHA-256 of its file
 
 	runMark     = "tiercel\x00"
 	baseIDBytes = 12
@@ -54,63 +45,43 @@ func parseRun(name wire.Hash) (run, bool) {
 		string(name[12+baseIDBytes:]) == runMark && offset <= model.MaxContentBytes
 }
 
-// lists returns the area with the chunk lists. All repositories of a kind share one, because areas are limited.
-func (s *Session) lists() pending.Objects {
-	lists := s.objects
-	kind, _, _ := strings.Cut(lists.Area[1:], "/")
-	lists.Area = model.PrivateStaging("/"+kind+"/", 0)
-	return lists
-}
-
-func (s *Session) listName(firstChunk wire.Hash) string {
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(s.objects.Area+firstChunk.String())))
-}
-
-// FindFile returns the stored path of a file of the repository that has a hash and that the caller may read, or "".
-type FindFile func(pending.OID) (string, error)
-
-// Offer returns the chunk list of a pending or published file that begins with a chunk, or not_found. It first copies
-// both into the session, so the push succeeds even if they are deleted.
-func (s *Session) Offer(ctx context.Context, chunk wire.Hash, published FindFile) (*files.Source, error) {
-	list, err := openSource(ctx, s.objects, s.lists().Area+s.listName(chunk))
+// offer returns the xorbs of the chunk list of a base, and computes the list if its entry has none. It first copies
+// base and list into the session, so the push succeeds even if they are deleted.
+func (s *Session) offer(ctx context.Context, e *entry, base commit.File, reserve func(int64) error) ([]byte, error) {
+	if !e.listed {
+		if err := s.index.scan(ctx, e, base, true, reserve); err != nil {
+			return nil, err
+		}
+	}
+	name := baseName(e.id[:])
+	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, base, e.id)); err != nil {
+		return nil, err
+	}
+	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.area.Area+e.name, s.path(listsDir+name))); err != nil {
+		return nil, err
+	}
+	list, err := openSource(ctx, s.scratch, s.path(listsDir+name))
 	if err != nil {
 		return nil, err
 	}
-	id, err := pending.ParseOID(list.row.Meta[metaBase])
-	if err != nil {
-		return nil, err
-	}
-	base := s.objects.Path(id)
-	row, err := s.objects.Find(ctx, id)
-	if row == nil && err == nil {
-		base, err = published(id)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if base == "" {
+	size := list.size() - wire.HeadBytes - wire.TailBytes
+	if list.row.Meta[metaSHA256] != e.id.String() || size <= 0 { // another push has just replaced the entry
 		return nil, errUnknownChunk
 	}
-	if _, err := s.adopt(ctx, base, basesDir+baseName(id[:])); err != nil {
+	if err := reserve(size); err != nil {
 		return nil, err
 	}
-	if list, err = s.adopt(ctx, list.path, listsDir+baseName(id[:])); err != nil {
-		return nil, err
-	}
-	if list.row.Meta[metaBase] != id.String() { // another push has just replaced the list
-		return nil, errUnknownChunk
-	}
-	return &files.Source{Gateway: s.objects.Gateway, Tenant: s.objects.Tenant, Path: list.path, Row: list.row}, nil
+	return list.readAt(ctx, wire.HeadBytes, size)
 }
 
 var errUnknownChunk = model.Errorf(model.CodeNotFound, "find chunk", "no known file begins with this chunk")
 
-// adopt copies a file into the session. It keeps an earlier copy, on which the client may rely.
-func (s *Session) adopt(ctx context.Context, from, name string) (*source, error) {
-	if err := copyTo(ctx, s.scratch, from, s.path(name), false); err != nil && model.CodeOf(err) != model.CodeConflict {
-		return nil, err
+// keepEarlier ignores that the target of a copy exists. The client may rely on that earlier copy.
+func keepEarlier(err error) error {
+	if code := model.CodeOf(err); code == model.CodeConflict || code == model.CodePreconditionFailed {
+		return nil
 	}
-	return openSource(ctx, s.scratch, s.path(name))
+	return err
 }
 
 // saveList stores the chunk list of a file, unless a shard that describes some of its chunks has not arrived.
@@ -133,8 +104,7 @@ func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]p
 	if err != nil {
 		return err
 	}
-	return j.lists().PutFile(ctx, j.listName(first[0].Hash),
-		&model.PutRequest{Size: -1, Body: r, Meta: map[string]string{metaBase: f.SHA256.String()}})
+	return j.index.save(ctx, &entry{name: j.index.nameOf(first[0].Hash), id: pending.OID(f.SHA256)}, r)
 }
 
 // listReader produces the chunk list of a file, with a run for each term.
@@ -192,20 +162,4 @@ func (r *listReader) Read(p []byte) (int, error) {
 	n := copy(p, r.unread)
 	r.unread, r.size = r.unread[n:], r.size+int64(n)
 	return n, nil
-}
-
-// pruneLists deletes old lists among those that follow a random name. It deletes more than a shard has added.
-func (s *Session) pruneLists(ctx context.Context, added int) error {
-	area, left := s.lists().Area, 16+2*added
-	page, err := s.list(ctx, area, "")
-	if page.GetNext() != "" {
-		page, err = s.list(ctx, area, fmt.Sprintf("%s%x", area, sha256.Sum256([]byte(rand.Text()))))
-	}
-	for _, f := range page.GetFiles() {
-		if err == nil && left > 0 && time.Since(time.UnixMilli(f.Row.ModifiedUnixMs)) > listLifetime {
-			_, err = s.objects.Gateway.Delete(ctx, s.objects.Tenant, f.Path, nil)
-			left--
-		}
-	}
-	return err
 }

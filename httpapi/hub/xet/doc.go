@@ -1,8 +1,11 @@
 // Package xet turns uploads by the Xet protocol into pending objects (docs/decisions/0079-xet-uploads.md).
 //
 // A session keeps the decoded xorbs of one push in a private staging area. When a shard arrives, each of its files is
-// hashed and composed of the xorbs' records, and the area ends. Chunk lists (chunks.go) let the next push refer to
-// those files. The package makes no access decisions, and serves no content.
+// hashed and composed of the xorbs' records, and the area ends. The package makes no access decisions, and serves no
+// content.
 //
-// Read first: session.go, shard.go, assemble.go.
+// An Index lets a push refer to stored files: by their chunk lists with Xet (chunks.go), and by their SHA-256 with LFS
+// (compare.go). Missing hashes are computed on demand (scan.go).
+//
+// Read first: session.go, shard.go, assemble.go, index.go.
 package xet

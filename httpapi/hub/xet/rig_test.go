@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"io"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -18,9 +19,11 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/internal/edge"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -30,8 +33,9 @@ const repo = "/models/o/n/"
 // node is a live node in this process.
 type node struct {
 	*edge.Client
-	written      atomic.Int64 // bytes of content
-	failsCompose atomic.Bool  // once
+	written      atomic.Int64 // bytes of content, without copies that share records
+	read         atomic.Int64
+	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
 }
 
@@ -42,8 +46,15 @@ func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutRep
 		return nil, errOverQuota
 	}
 	reply, err := n.Client.Put(ctx, req)
-	n.written.Add(int64(reply.GetRow().GetSizeBytes()))
+	if req.CopyOf == nil {
+		n.written.Add(int64(reply.GetRow().GetSizeBytes()))
+	}
 	return reply, err
+}
+
+func (n *node) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
+	n.read.Add(int64(to - from))
+	return n.Client.OpenExtents(ctx, extents, from, to)
 }
 
 func (n *node) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
@@ -126,7 +137,7 @@ func (f file) with(x xorb, first, end uint32) file {
 func (f file) id() pending.OID       { return sha256.Sum256(f.content) }
 func (f file) firstChunk() wire.Hash { return sha256.Sum256(f.content[:chunkBytes]) }
 
-func entry(h wire.Hash, fields [4]uint32) []byte {
+func encodeEntry(h wire.Hash, fields [4]uint32) []byte {
 	for word := range slices.Chunk(h[:], 8) {
 		slices.Reverse(word)
 	}
@@ -137,11 +148,11 @@ func entry(h wire.Hash, fields [4]uint32) []byte {
 func shardOf(xorbs []xorb, files ...file) []byte {
 	out, bookend := wire.AppendHead(nil)[:wire.EntryBytes], wire.AppendHead(nil)[wire.EntryBytes:]
 	for _, f := range files {
-		out = append(out, entry(wire.Hash{}, [4]uint32{1 << 30, uint32(len(f.terms))})...)
+		out = append(out, encodeEntry(wire.Hash{}, [4]uint32{1 << 30, uint32(len(f.terms))})...)
 		for _, t := range f.terms {
-			out = append(out, entry(t.Xorb, [4]uint32{0, t.Bytes, t.First, t.End})...)
+			out = append(out, encodeEntry(t.Xorb, [4]uint32{0, t.Bytes, t.First, t.End})...)
 		}
-		out = append(out, entry(wire.Hash(f.id()), [4]uint32{})...)
+		out = append(out, encodeEntry(wire.Hash(f.id()), [4]uint32{})...)
 	}
 	out = append(out, bookend...)
 	for _, x := range xorbs {
@@ -171,7 +182,57 @@ func (c client) read(path string) (*messages.FileRow, []byte) {
 }
 
 func (c client) isEmpty(area string) bool {
-	page, err := c.list(c.t.Context(), area, "")
+	page, err := list(c.t.Context(), c.objects, area, "")
 	require.NoError(c.t, err)
 	return len(page.Files) == 0
+}
+
+// publish commits files, with or without their SHA-256, and returns the repository as a reader sees it.
+func (n *node) publish(t *testing.T, hashed bool, files map[string][]byte) commit.Repo {
+	service := releases.Service{Store: n, Tenant: model.DefaultTenant, StepTimeout: time.Minute}
+	from, err := service.Stage(t.Context(), repo)
+	require.NoError(t, err)
+	for path, content := range files {
+		req := &model.PutRequest{
+			Tenant: model.DefaultTenant, Path: from + path, Size: -1, Body: bytes.NewReader(content),
+		}
+		if id := sha256.Sum256(content); hashed {
+			req.Digests.SHA256 = id[:]
+		}
+		_, err = n.Put(t.Context(), req)
+		require.NoError(t, err)
+	}
+	current, err := service.Commit(t.Context(), releases.Commit{Directory: repo, From: from})
+	require.NoError(t, err)
+	store := pending.Objects{Gateway: n, Tenant: model.DefaultTenant}
+	return commit.Repo{Releases: service, Pending: store, Current: current, Readable: true}
+}
+
+// query returns the xorbs that the session offers for the first chunk of a file, or nil.
+func (c client) query(r commit.Repo, firstChunk wire.Hash) []byte {
+	ctx := c.t.Context()
+	e, err := c.index.find(ctx, c.index.nameOf(firstChunk))
+	require.NoError(c.t, err)
+	if e == nil {
+		return nil
+	}
+	base, err := c.index.locate(ctx, r, e)
+	require.NoError(c.t, err)
+	if base.Row == nil {
+		return nil
+	}
+	xorbs, err := c.offer(ctx, e, base, unlimited)
+	require.NoError(c.t, err)
+	return xorbs
+}
+
+// termsOf returns the terms of the whole base that xorbs describe.
+func termsOf(xorbs []byte) (terms []wire.Term) {
+	for len(xorbs) > 0 {
+		chunks, size := binary.LittleEndian.Uint32(xorbs[36:]), binary.LittleEndian.Uint32(xorbs[40:])
+		name := wire.ParseChunk([wire.EntryBytes]byte(xorbs)).Hash
+		terms = append(terms, wire.Term{Xorb: name, Bytes: size, End: chunks})
+		xorbs = xorbs[wire.EntryBytes*(1+chunks):]
+	}
+	return terms
 }

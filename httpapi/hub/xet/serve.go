@@ -4,8 +4,11 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"path"
 	"sync"
 	"time"
@@ -13,14 +16,13 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
 )
 
-// heartbeat keeps clients and load balancers waiting for a shard, and detects that they have left.
+// heartbeat keeps clients and load balancers waiting for a response, and detects that they have left.
 const heartbeat = 5 * time.Second
 
 // OpenRepo returns the repository at its current release, as the caller sees it.
@@ -72,19 +74,88 @@ func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) err
 	if err != nil {
 		return err
 	}
-	list, err := s.Offer(c.Context(), hash, func(id pending.OID) (string, error) {
-		repo, err := current()
-		if err != nil {
-			return "", err
-		}
-		wanted := map[pending.OID]commit.File{id: {}}
-		err = repo.SearchCurrent(c.Context(), wanted, 0)
-		return wanted[id].Path, err
-	})
-	if err != nil {
-		return errUnknownChunk // the client then sends the file, and does not wait for retries
+	// After any error the client gets 404. It then sends the file, and does not wait for retries.
+	e, _ := s.index.find(c.Context(), s.index.nameOf(hash))
+	if e == nil {
+		return errUnknownChunk
 	}
-	return files.Send(c, list)
+	repo, err := current()
+	if err != nil {
+		return errUnknownChunk
+	}
+	base, _ := s.index.locate(c.Context(), repo, e)
+	if base.Row == nil {
+		return errUnknownChunk
+	}
+	ctx, log, held := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}
+	stream(c, "application/octet-stream", func(w *bufio.Writer) {
+		defer held.share.Close()
+		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([]byte, error) {
+			return s.offer(ctx, e, base, held.reserve)
+		}))
+	})
+	return nil
+}
+
+// sendList writes a shard with the xorbs that work returns. Until then it writes xorbs of a chunk that no file has. The
+// shard is valid even if work fails, because an invalid one would fail the push.
+func sendList(
+	ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work func(context.Context) ([]byte, error),
+) error {
+	size := int64(0)
+	send := func(p []byte) error {
+		size += int64(len(p))
+		_, _ = w.Write(p) // Flush returns its error
+		return w.Flush()
+	}
+	filler := func() error {
+		name := wire.Hash(sha256.Sum256([]byte(rand.Text())))
+		return send(wire.AppendXorb(nil, name, []wire.Chunk{{Hash: name, Bytes: 1}}))
+	}
+	if err := cmp.Or(send(wire.AppendHead(nil)), filler()); err != nil {
+		return err
+	}
+	var xorbs []byte
+	err := keepAlive(ctx, ticks, filler, func(ctx context.Context) (err error) {
+		xorbs, err = work(ctx)
+		return err
+	})
+	if err == nil {
+		err = send(xorbs)
+	}
+	return cmp.Or(err, send(wire.AppendTail(nil, size)))
+}
+
+// stream answers with a body that write produces after the handler has returned. write must not use c.
+func stream(c *request.Call, contentType string, write func(*bufio.Writer)) {
+	c.HTTP.SetContentType(contentType)
+	c.HTTP.Response.Header.Set("X-Accel-Buffering", "no")
+	c.HTTP.SetBodyStreamWriter(write)
+}
+
+// keepAlive returns the result of work, and calls beat for each tick until then. It cancels work if beat fails, because
+// the client has left.
+func keepAlive(ctx context.Context, ticks <-chan time.Time, beat func() error, work func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error)
+	go func() { done <- work(ctx) }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-ticks:
+			if beat() != nil {
+				cancel()
+			}
+		}
+	}
+}
+
+func logSkipped(ctx context.Context, log *slog.Logger, err error) {
+	if err != nil && ctx.Err() == nil {
+		log.Info("a pushed file was not compared with the stored one, and is sent again", "error", err.Error())
+	}
 }
 
 func (s *Session) serveShard(c *request.Call, streamed bool, current OpenRepo) error {
@@ -105,9 +176,7 @@ func (s *Session) serveShard(c *request.Call, streamed bool, current OpenRepo) e
 		return s.StoreFiles(ctx, name, held.reserve, log)
 	}
 	if streamed {
-		c.HTTP.SetContentType("application/x-ndjson")
-		c.HTTP.Response.Header.Set("X-Accel-Buffering", "no")
-		c.HTTP.SetBodyStreamWriter(func(w *bufio.Writer) { report(ctx, w, time.Tick(heartbeat), work) })
+		stream(c, "application/x-ndjson", func(w *bufio.Writer) { report(ctx, w, time.Tick(heartbeat), work) })
 		return nil
 	}
 	if err := work(ctx); err != nil {
@@ -116,27 +185,15 @@ func (s *Session) serveShard(c *request.Call, streamed bool, current OpenRepo) e
 	return c.AnswerValue(map[string]int{"result": 1})
 }
 
-// report runs work, and writes an event for each tick and for the result. It cancels work if the client has left.
+// report runs work, and writes an event for each tick and for the result.
 func report(ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work func(context.Context) error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	done := make(chan error)
-	go func() { done <- work(ctx) }()
-	for finished := false; !finished; {
-		event := map[string]any{"type": "validating", "verified": 0, "total": 1}
-		select {
-		case <-ticks:
-		case err := <-done:
-			event, finished = map[string]any{"type": "result"}, true
-			if err != nil {
-				event["type"], event["retryable"] = "error", Retryable(err)
-				event["message"] = parse.MessageOf(err)
-			}
-		}
-		if cmp.Or(json.NewEncoder(w).Encode(event), w.Flush()) != nil {
-			cancel()
-		}
+	send := func(event map[string]any) error { return cmp.Or(json.NewEncoder(w).Encode(event), w.Flush()) }
+	beat := func() error { return send(map[string]any{"type": "validating", "verified": 0, "total": 1}) }
+	result := map[string]any{"type": "result"}
+	if err := keepAlive(ctx, ticks, beat, work); err != nil {
+		result = map[string]any{"type": "error", "retryable": Retryable(err), "message": parse.MessageOf(err)}
 	}
+	_ = send(result) // the client repeats a request without a result
 }
 
 // memory is a request.Share for concurrent use.

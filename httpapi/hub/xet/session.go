@@ -32,6 +32,7 @@ const (
 type Session struct {
 	objects pending.Objects // where the files go
 	repo    commit.Repo     // whose files StoreFiles skips; the zero value has none
+	index   Index
 	scratch pending.Objects
 	root    string // within scratch, whose id is too short to keep a client that chooses session ids out of others
 }
@@ -39,7 +40,7 @@ type Session struct {
 // NewSession returns the session with an id that uploads to objects. It begins with its first write.
 func NewSession(objects pending.Objects, id string) *Session {
 	sum := sha256.Sum256([]byte(objects.Area + id))
-	s := &Session{objects: objects, scratch: objects, root: fmt.Sprintf("%.16x/", sum)}
+	s := &Session{objects: objects, index: IndexOf(objects), scratch: objects, root: fmt.Sprintf("%.16x/", sum)}
 	s.scratch.Area = model.PrivateStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]))
 	return s
 }
@@ -59,9 +60,9 @@ func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) e
 	return s.put(ctx, offsetsDir+hash.String(), int64(len(xorb.Offsets())), bytes.NewReader(xorb.Offsets()))
 }
 
-func (s *Session) list(ctx context.Context, prefix, after string) (*messages.ListReply, error) {
-	return s.objects.Gateway.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: s.objects.Tenant, Prefix: prefix, After: after,
+func list(ctx context.Context, store pending.Objects, prefix, after string) (*messages.ListReply, error) {
+	return store.Gateway.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: store.Tenant, Prefix: prefix, After: after,
 		Limit: model.MaxListLimit,
 	})
 }
@@ -69,7 +70,7 @@ func (s *Session) list(ctx context.Context, prefix, after string) (*messages.Lis
 // each calls visit with the name of each file in a directory of the session, until it returns an error.
 func (s *Session) each(ctx context.Context, dir string, visit func(name string) error) error {
 	for after := ""; ; {
-		page, err := s.list(ctx, s.path(dir), after)
+		page, err := list(ctx, s.scratch, s.path(dir), after)
 		for _, f := range page.GetFiles() {
 			if err := visit(strings.TrimPrefix(f.Path, s.path(dir))); err != nil {
 				return err
@@ -81,13 +82,33 @@ func (s *Session) each(ctx context.Context, dir string, visit func(name string) 
 	}
 }
 
-// copyTo copies a file to a path in an area. The copy shares the records if the rules allow it.
-func copyTo(ctx context.Context, area pending.Objects, from, to string, overwrite bool) error {
+// copyTo copies a file to a new path in an area. The copy shares the records if the rules allow it.
+func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 	if err := area.Open(ctx); err != nil {
 		return err
 	}
-	reply, err := area.Gateway.Copy(ctx, area.Tenant, from, to, overwrite)
+	reply, err := area.Gateway.Copy(ctx, area.Tenant, from, to, false)
 	return cmp.Or(err, reply.GetResult().Err("copy"))
+}
+
+// copyVerified is copyTo for a file whose SHA-256 the server has computed. The row of the copy has that hash, even if
+// that of the original has none.
+func copyVerified(ctx context.Context, area pending.Objects, name string, from commit.File, id pending.OID) error {
+	original, err := openSource(ctx, area, from.Path)
+	if err != nil {
+		return err
+	}
+	row := original.row
+	if row.VersionID() != from.Row.VersionID() {
+		return moved(errUnknownChunk)
+	}
+	content := readSpans(ctx, span{original, 0, original.size()})
+	defer content.close()
+	return area.PutFile(ctx, name, &model.PutRequest{
+		MustNotExist: true, CopyOf: &model.Source{Path: from.Path, VersionID: row.VersionID()},
+		Size: original.size(), Checksum: &row.Crc32C, Body: content, Inherited: row.Encryption.Request(),
+		Digests: model.Digests{SHA256: id[:]},
+	})
 }
 
 // end removes all files of the session.
@@ -101,12 +122,13 @@ func (s *Session) end(ctx context.Context) error {
 // endIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
 // writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
 func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
-	mark, message := s.listName(sha256.Sum256([]byte(s.root))), "the push has exceeded the quota; see 'tiercel quota'"
+	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.root)))}
+	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
 		message = parse.MessageOf(err)
-		_ = s.end(ctx) // makes room for the mark, which is pruned with the chunk lists
-		_ = s.lists().PutFile(ctx, mark, &model.PutRequest{Body: readSpans(ctx)})
-	} else if page, _ := s.list(ctx, s.lists().Area+mark, ""); len(page.GetFiles()) == 0 {
+		_ = s.end(ctx) // makes room for the mark, which is pruned with the other entries
+		_ = s.index.save(ctx, mark, readSpans(ctx))
+	} else if found, _ := s.index.find(ctx, mark.name); found == nil {
 		return err
 	}
 	_ = s.end(ctx)

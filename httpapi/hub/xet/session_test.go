@@ -6,7 +6,6 @@ import (
 	"context"
 	"hash/crc32"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -20,7 +19,6 @@ import (
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/internal/multipart"
-	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -57,8 +55,7 @@ func TestASessionLastsUntilShardsHaveDescribedAllXorbs(t *testing.T) {
 	require.NoError(t, c.sendShard(shardOf([]xorb{b}, f)))
 	c.requireStored(f)
 	assert.True(t, c.isEmpty(c.scratch.Area))
-	_, err := c.Offer(t.Context(), f.firstChunk(), nil)
-	assert.NoError(t, err, "the list combines both shards")
+	assert.Len(t, termsOf(c.query(commit.Repo{}, f.firstChunk())), 2, "the list combines both shards")
 }
 
 func TestAFalseShardStoresNothingAndEndsItsSession(t *testing.T) {
@@ -92,10 +89,9 @@ func TestKnowingHashesAndTheSessionGivesNothing(t *testing.T) {
 		assert.ErrorContains(t, c.sendShard(shard), "has not sent")
 	}
 	require.NoError(t, ann.sendShard(shard))
+	published := n.publish(t, true, map[string][]byte{"f": f.content})
 	for _, c := range others {
-		found := func(id pending.OID) (string, error) { return ann.objects.Path(id), nil }
-		_, err := c.Offer(t.Context(), f.firstChunk(), found)
-		assert.Equal(t, model.CodeNotFound, model.CodeOf(err))
+		assert.Nil(t, c.query(published, f.firstChunk()))
 		forged := file{}.with(xorb{runName(wire.Hash(f.id()), 0, 0), x.content}, 0, 16)
 		assert.ErrorContains(t, c.sendShard(shardOf(nil, forged)), "has not sent")
 	}
@@ -107,45 +103,36 @@ func TestAnOfferedFileIsNotSentAgainEvenIfItIsDeleted(t *testing.T) {
 	x := c.sendXorb(20)
 	old := file{}.with(x, 2, 20)
 	require.NoError(t, c.sendShard(shardOf([]xorb{x}, old)))
-	_, err := n.Move(ctx, model.DefaultTenant, c.objects.Path(old.id()), repo+"f", false)
+	published := n.publish(t, true, map[string][]byte{"f": old.content})
+	_, err := n.Delete(ctx, model.DefaultTenant, c.objects.Path(old.id()), nil)
 	require.NoError(t, err)
 
 	c = n.client(t, "ann", repo, "2")
-	_, err = c.Offer(ctx, old.firstChunk(), func(pending.OID) (string, error) { return "", nil })
-	require.Equal(t, model.CodeNotFound, model.CodeOf(err), "the caller may not read it")
-	offer, err := c.Offer(ctx, old.firstChunk(), func(pending.OID) (string, error) { return repo + "f", nil })
+	unreadable := published
+	unreadable.Readable = false
+	require.Nil(t, c.query(unreadable, old.firstChunk()))
+	offered := termsOf(c.query(published, old.firstChunk()))
+	n.publish(t, true, map[string][]byte{"f": {1}})
+	_, err = n.ChangeRelease(ctx, &messages.ChangeRelease{
+		Tenant: model.DefaultTenant, Action: messages.ChangeRelease_DELETE, Directory: repo,
+		Name: published.Current.Name,
+	})
 	require.NoError(t, err)
-	_, err = n.Delete(ctx, model.DefaultTenant, repo+"f", nil)
-	require.NoError(t, err)
-	_, raw := c.read(offer.Path)
-	list, err := wire.ReadShard(bytes.NewReader(raw), unlimited)
-	require.NoError(t, err)
-	base, added := xorb{slices.Collect(maps.Keys(list.Xorbs))[0], old.content}, c.sendXorb(1)
+	base, added := xorb{offered[0].Xorb, old.content}, c.sendXorb(1)
 	edited := file{}.with(base, 0, 3).with(added, 0, 1).with(base, 4, 18)
 	require.NoError(t, c.sendShard(shardOf([]xorb{added}, file{}.with(base, 0, 18), edited)))
 	c.requireStored(old, edited)
 }
 
 func TestAPublishedFileDoesNotBecomePending(t *testing.T) {
-	n, ctx := startNode(t), t.Context()
+	n := startNode(t)
 	c := n.client(t, "ann", repo, "1")
 	x := c.sendXorb(20)
 	same, added := file{}.with(x, 0, 18), file{}.with(x, 18, 20)
-	service, id := releases.Service{Store: n, Tenant: model.DefaultTenant, StepTimeout: time.Minute}, same.id()
-	from, err := service.Stage(ctx, repo)
-	require.NoError(t, err)
-	_, err = n.Put(ctx, &model.PutRequest{
-		Tenant: model.DefaultTenant, Path: from + "f", Size: -1, Body: bytes.NewReader(same.content),
-		Digests: model.Digests{SHA256: id[:]},
-	})
-	require.NoError(t, err)
-	current, err := service.Commit(ctx, releases.Commit{Directory: repo, From: from})
-	require.NoError(t, err)
-
-	c.repo = commit.Repo{Releases: service, Current: current, Readable: true}
+	c.repo = n.publish(t, true, map[string][]byte{"f": same.content})
 	require.NoError(t, c.sendShard(shardOf([]xorb{x}, same, added)))
 	c.requireStored(added)
-	assert.True(t, c.isEmpty(c.objects.Path(id)) && c.isEmpty(c.scratch.Area))
+	assert.True(t, c.isEmpty(c.objects.Path(same.id())) && c.isEmpty(c.scratch.Area))
 
 	c.repo.Readable = false
 	assert.ErrorContains(t, c.sendShard(shardOf(nil, same)), "has not sent")

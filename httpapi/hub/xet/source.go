@@ -28,7 +28,12 @@ func openSource(ctx context.Context, store pending.Objects, path string) (*sourc
 	if err != nil {
 		return nil, err
 	}
-	s := &source{store: store, path: path, row: stat.Row, bounds: []int64{0}}
+	return sourceOf(ctx, store, path, stat.Row)
+}
+
+// sourceOf is openSource for a row that has its extents, unlike those of a listing.
+func sourceOf(ctx context.Context, store pending.Objects, path string, row *messages.FileRow) (_ *source, err error) {
+	s := &source{store: store, path: path, row: row, bounds: []int64{0}}
 	if s.extents, err = store.Gateway.Extents(ctx, store.Tenant, path, s.row); err != nil {
 		return nil, moved(err)
 	}

@@ -6,6 +6,7 @@ import itertools
 import os
 import socket
 import socketserver
+import subprocess
 import threading
 import urllib.request
 
@@ -87,6 +88,26 @@ def test_only_new_content_is_sent(hub, tmp_path):
     for at in (30 * MIB, 70 * MIB):
         large = large[:at] + b"inserted" + large[at:]
         assert hub.push(tmp_path, {"large": large, "renamed": files["tied"]}) < 2 * MIB
+
+
+@pytest.mark.parametrize("xet", [True, False], ids=["xet", "lfs"])
+@pytest.mark.parametrize("origin", ["put", "lfs"])
+def test_unchanged_files_are_not_sent_whoever_has_stored_them(hub, tmp_path, monkeypatch, origin, xet):
+    files = {"large": weights(80 * MIB), "edited": os.urandom(20 * MIB), "zeros": bytes(40 * MIB + 1)}
+    if origin == "put":  # large files then have no SHA-256
+        for name, content in files.items():
+            (tmp_path / name).write_bytes(content)
+        command = [rig.BINARY, "put", tmp_path, "/models/acme/xet", "--release", "v1"]
+        subprocess.run([*command, "--server", hub.cluster.servers[0]], check=True)
+    else:
+        monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_XET", True)
+        assert hub.push(tmp_path, files) > 140 * MIB
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_XET", not xet)
+    files["edited"] = files["edited"][:-6] + b"edited"
+    assert hub.push(tmp_path, files) < (1 if xet else 21) * MIB
+    commits = hub.api.list_repo_commits("acme/xet")
+    assert hub.push(tmp_path, files) < MIB
+    assert hub.api.list_repo_commits("acme/xet") == commits
 
 
 def test_the_cache_of_the_client_does_not_refer_to_deleted_content(hub, tmp_path):

@@ -170,6 +170,9 @@ func (r *shardReader) readFile(flags, terms uint32) (f File) {
 // A response to a deduplication query is a shard without files and lookup tables. It consists of AppendHead, any number
 // of AppendXorb, and AppendTail.
 
+// The sizes of what AppendHead and AppendTail append.
+const HeadBytes, TailBytes = 2 * EntryBytes, EntryBytes + 8*footerWords
+
 // AppendHead appends what precedes the first xorb.
 func AppendHead(dst []byte) []byte {
 	dst = appendEntry(dst, Hash([]byte(shardTag)).swapped(), [4]uint32{shardVersion, 0, 8 * footerWords})

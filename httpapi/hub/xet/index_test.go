@@ -1,0 +1,169 @@
+package xet
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"hash/crc32"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/hub/commit"
+	"tiercel/httpapi/hub/pending"
+	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/httpapi/request"
+	"tiercel/internal/credit"
+)
+
+func randomBytes(n int) []byte {
+	content := make([]byte, n)
+	_, _ = rand.Read(content)
+	return content
+}
+
+func firstChunkOf(content []byte) wire.Hash {
+	_, chunk, _ := wire.SplitChunks(content, true)
+	return wire.NewChunkHasher().Sum(chunk)
+}
+
+// preupload announces files, and returns how many entries that has stored.
+func (c client) preupload(r commit.Repo, files map[string][]byte) (added int) {
+	for path, content := range files {
+		old, err := r.Stat(c.t.Context(), path)
+		require.NoError(c.t, err)
+		stored, err := c.index.Note(c.t.Context(), path, old, content[:512])
+		require.NoError(c.t, err)
+		if stored {
+			added++
+		}
+	}
+	return added
+}
+
+// batch offers contents by LFS, and reports for each whether it need not be sent.
+func (c client) batch(r commit.Repo, contents ...[]byte) []bool {
+	sizes, found := map[pending.OID]int64{}, make([]bool, len(contents))
+	for _, content := range contents {
+		sizes[sha256.Sum256(content)] = int64(len(content))
+	}
+	if m := c.index.Compare(c.t.Context(), r, sizes); m != nil {
+		share := request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared}
+		require.NoError(c.t, m.run(c.t.Context(), share))
+		for i, content := range contents {
+			found[i] = m.Found(sha256.Sum256(content))
+		}
+	}
+	return found
+}
+
+func TestAStoredFileIsReadOnceAndNotSentByXet(t *testing.T) {
+	n := startNode(t)
+	for principal, hashed := range map[string]bool{"ann": false, "bob": true} {
+		content := randomBytes(wire.MaxXorbBytes + 1<<20)
+		files := map[string][]byte{"f": content}
+		r, c := n.publish(t, hashed, files), n.client(t, principal, repo, "1")
+		require.Nil(t, c.query(r, firstChunkOf(content)), "no push has named its path")
+		require.Equal(t, 1, c.preupload(r, files))
+		n.read.Store(0)
+		n.written.Store(0)
+
+		f := file{termsOf(c.query(r, firstChunkOf(content))), content}
+		require.Len(t, f.terms, 2)
+		require.Zero(t, c.preupload(r, files), "the list stays")
+		require.NotNil(t, n.client(t, principal, repo, "2").query(r, firstChunkOf(content)))
+		require.NoError(t, c.sendShard(shardOf(nil, f)))
+		assert.InDelta(t, len(content), n.read.Load(), 1<<20)
+		assert.Less(t, n.written.Load(), int64(1<<20))
+		c.requireStored(f)
+	}
+}
+
+func TestAComputedListLocatesEachChunk(t *testing.T) {
+	n := startNode(t)
+	content := randomBytes(2 << 20)
+	files := map[string][]byte{"f": content}
+	r, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
+	c.preupload(r, files)
+	xorbs := c.query(r, firstChunkOf(content))
+	third := wire.ParseChunk([wire.EntryBytes]byte(xorbs[3*wire.EntryBytes:]))
+	want := content[third.Offset:][:third.Bytes]
+	assert.Equal(t, wire.NewChunkHasher().Sum(want), third.Hash)
+	f := file{[]wire.Term{{Xorb: termsOf(xorbs)[0].Xorb, Bytes: third.Bytes, First: 2, End: 3}}, want}
+	require.NoError(t, c.sendShard(shardOf(nil, f)))
+	c.requireStored(f)
+}
+
+func TestAStoredFileWithoutAHashIsReadOnceAndNotSentByLFS(t *testing.T) {
+	const size = 8 << 20
+	n := startNode(t)
+	same, old, other := randomBytes(size), randomBytes(size), randomBytes(size)
+	edited := slices.Concat(old[:size-1], []byte{^old[size-1]})
+	r := n.publish(t, false, map[string][]byte{"same": same, "edited": old, "replaced": other, "unnamed": other[1:]})
+	c, replaced := n.client(t, "ann", repo, "1"), randomBytes(size)
+	require.Equal(t, 2, c.preupload(r, map[string][]byte{"same": same, "edited": edited, "replaced": replaced}))
+	n.read.Store(0)
+	n.written.Store(0)
+	for range 2 {
+		assert.Equal(t, []bool{true, false, false, false}, c.batch(r, same, edited, replaced, other[1:]))
+	}
+	assert.Equal(t, int64(2*size), n.read.Load())
+	assert.Zero(t, n.written.Load())
+	c.requireStored(file{content: same})
+	assert.True(t, c.isEmpty(c.objects.Path(sha256.Sum256(old))), "nothing would free it")
+}
+
+// withOwnCRC returns content that ends with its CRC. All such files of one size have the same CRC.
+func withOwnCRC(content []byte) []byte {
+	sum := crc32.Checksum(content, castagnoli)
+	return append(slices.Clip(content), byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24))
+}
+
+func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
+	n := startNode(t)
+	head := randomBytes(1 << 20)
+	old, later := withOwnCRC(slices.Concat(head, []byte("old"))), withOwnCRC(slices.Concat(head, []byte("new")))
+	files := map[string][]byte{"f": old}
+	r, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
+	c.preupload(r, files)
+	require.NotNil(t, c.query(r, firstChunkOf(old))) // the entry now has the SHA-256
+
+	unreadable := r
+	unreadable.Readable = false
+	assert.Zero(t, n.client(t, "bob", repo, "1").preupload(unreadable, files))
+	replaced := n.publish(t, false, map[string][]byte{"f": later})
+	for _, r := range []commit.Repo{unreadable, replaced} {
+		c = n.client(t, "ann", repo, "2")
+		assert.Nil(t, c.query(r, firstChunkOf(old)))
+		assert.Equal(t, []bool{false}, c.batch(r, old))
+		assert.True(t, c.isEmpty(c.objects.Area) && c.isEmpty(c.scratch.Area))
+	}
+	assert.Equal(t, 1, c.preupload(replaced, files))
+	assert.Equal(t, []bool{false, true}, c.batch(replaced, old, later))
+}
+
+func TestSendList_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
+	offered := wire.AppendXorb(nil, wire.Hash{1}, []wire.Chunk{{Bytes: 1}})
+	for _, failure := range []error{nil, errUnknownChunk} {
+		var out bytes.Buffer
+		ticks := make(chan time.Time)
+		err := sendList(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([]byte, error) {
+			ticks <- time.Time{}
+			return offered, failure
+		})
+		assert.Equal(t, failure, err)
+		body := int64(out.Len() - wire.TailBytes)
+		assert.Equal(t, wire.AppendTail(nil, body), out.Bytes()[body:])
+		shard, err := wire.ReadShard(&out, unlimited)
+		require.NoError(t, err)
+		_, has := shard.Xorbs[wire.Hash{1}]
+		assert.Equal(t, failure == nil, has)
+		delete(shard.Xorbs, wire.Hash{1})
+		assert.Len(t, shard.Xorbs, 2)
+	}
+}
