@@ -92,7 +92,7 @@ func TestXorbReader_RejectsMalformedAndOversizedXorbs(t *testing.T) {
 
 func TestUngroup_RestoresEveryLength(t *testing.T) {
 	var want []byte
-	for n := range 100 {
+	for n := range 256 {
 		want = append(want, byte(n))
 		grouped, got := slices.Clone(want), make([]byte, n+1)
 		slices.SortStableFunc(grouped, func(a, b byte) int { return int(a%4) - int(b%4) })

@@ -163,36 +163,3 @@ func decompress(dst, frame []byte) bool {
 	}
 	return false
 }
-
-// ungroup reverses byte grouping, in which group k holds the bytes at the offsets k, k+4, k+8 and so on.
-func ungroup(dst, grouped []byte) {
-	var groups [4][]byte
-	for k := range groups {
-		n := (len(dst) + 3 - k) / 4
-		groups[k], grouped = grouped[:n], grouped[n:]
-	}
-	le, whole := binary.LittleEndian, len(dst)/32*8
-	g0, g1, g2, g3 := groups[0][:whole], groups[1][:whole], groups[2][:whole], groups[3][:whole]
-	for i := 0; i <= whole-8; i += 8 { // transposes two squares of 4 × 4 bytes
-		a, b := exchange(le.Uint64(g0[i:i+8]), le.Uint64(g1[i:i+8]), 8, 0x00ff00ff00ff00ff)
-		c, d := exchange(le.Uint64(g2[i:i+8]), le.Uint64(g3[i:i+8]), 8, 0x00ff00ff00ff00ff)
-		a, c = exchange(a, c, 16, 0x0000ffff0000ffff)
-		b, d = exchange(b, d, 16, 0x0000ffff0000ffff)
-		a, b = exchange(a, b, 32, 0x00000000ffffffff)
-		c, d = exchange(c, d, 32, 0x00000000ffffffff)
-		out := dst[4*i : 4*i+32 : 4*i+32]
-		le.PutUint64(out, a)
-		le.PutUint64(out[8:], c)
-		le.PutUint64(out[16:], b)
-		le.PutUint64(out[24:], d)
-	}
-	for i := 4 * whole; i < len(dst); i++ {
-		dst[i] = groups[i%4][i/4]
-	}
-}
-
-// exchange swaps the bits mask<<shift of a with the bits mask of b.
-func exchange(a, b uint64, shift uint, mask uint64) (uint64, uint64) {
-	differ := (a>>shift ^ b) & mask
-	return a ^ differ<<shift, b ^ differ
-}
