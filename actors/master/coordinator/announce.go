@@ -42,6 +42,9 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 	if ready == c.ready && reason == c.reason {
 		return
 	}
+	if ready && !c.ready { // clients' commands arrive from now on, usually before the first housekeeping
+		c.measureMetadata(ctx.Now())
+	}
 	c.ready, c.reason = ready, reason
 	c.announce(ctx)
 }

@@ -194,9 +194,6 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 			}
 		}
 	}
-	if old == nil && !c.ready {
-		c.measureMetadata(ctx.Now())
-	}
 	if old == nil && (!c.ready || len(c.short) > 0) || old != nil && old.Report.AcceptsWrites != m.AcceptsWrites {
 		c.volumes.Reconcile(ctx)
 	} else if old == nil && !c.newcomers {
