@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"regexp"
 	"testing"
 	"time"
 
@@ -8,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -85,4 +88,22 @@ func TestCopyRecord_EndsWhateverBudgetTheOrderNames(t *testing.T) {
 	r.world.Run(recordStepTimeout.Default + time.Second)
 	reply, _ := answerTo[*messages.CopyRecordReply](r, order.Header.Request)
 	assert.True(t, reply.GetUnread(), "the order still blocks all others")
+}
+
+// A primary reports progress only every checkEvery. With a shorter timeout, a record whose replication takes longer
+// than that timeout could never be moved.
+func TestCopyRecord_WaitsForASlowAppendEvenWithTheLeastTimeout(t *testing.T) {
+	knob, seed := recordStepTimeout, uint64(1)
+	options := sim.Options{Knobs: regexp.MustCompile(knob.Name)}
+	for sim.NewWorld(seed, options).Knob(knob.Name, int64(knob.Default), int64(knob.Min)) != int64(knob.Min) {
+		seed++
+	}
+	r := newRigWith(t, seed, options)
+	follower := r.addWorker(followerNode)
+	r.openOn(follower, 1, model.TierCritical)
+	e := r.write(1).Extent
+	follower.node.HangDisk(2 * knob.Min) // shorter than the timeout of appends
+	reply := ask[*messages.CopyRecordReply](r, workerPath, r.copying(e, workerNode))
+	require.Nil(t, reply.Error)
+	assert.Equal(t, []string{workerNode, followerNode}, reply.DurableOn)
 }

@@ -9,8 +9,9 @@ import (
 
 var (
 	maxRecordCopies = runtime.NewKnob("worker.maxRecordCopies", 128, 2)
-	// recordStepTimeout frees the place of an order whose source or primary makes no progress.
-	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, 200*time.Millisecond)
+	// recordStepTimeout frees the place of an order whose source or primary makes no progress. It must exceed
+	// checkEvery, the interval at which a primary reports progress.
+	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, checkEvery.Default*6/5)
 	// windowMessages limits the unacknowledged messages of each volume in a pipeline. maxLagBytes limits their size.
 	windowMessages = runtime.NewKnob("worker.windowMessages", 256, 1)
 	// maxMergedBytes limits a message that merges queued batches.
@@ -19,7 +20,7 @@ var (
 	maxLagBytes = runtime.NewKnob[uint64]("worker.maxLagBytes", 32<<20, 1)
 	// resendTimeout is how long a pipeline keeps resending one batch to a follower that responds.
 	resendTimeout = runtime.NewKnob("worker.resendTimeout", 15*time.Second, time.Second)
-	// checkEvery is how often disks and followers are checked for timeouts.
+	// checkEvery is how often disks and followers are checked for timeouts, and how often their progress is reported.
 	checkEvery      = runtime.NewKnob("worker.checkEvery", 250*time.Millisecond, 20*time.Millisecond)
 	scanPageRecords = runtime.NewKnob("worker.scanPageRecords", 256, 1)
 	// maxPieceBytes limits one read from the source of a copy.

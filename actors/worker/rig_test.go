@@ -36,9 +36,11 @@ func (f actorFunc) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
 const workerNode, workerPath, masterPath = "w", "worker", "coordinator"
 
-func newRig(t *testing.T, seed uint64) *rig {
+func newRig(t *testing.T, seed uint64) *rig { return newRigWith(t, seed, sim.Options{}) }
+
+func newRigWith(t *testing.T, seed uint64, options sim.Options) *rig {
 	t.Cleanup(sim.DeterministicRand(seed))
-	r := &rig{t: t, world: sim.NewWorld(seed, sim.Options{}), term: 5, timeout: time.Second}
+	r := &rig{t: t, world: sim.NewWorld(seed, options), term: 5, timeout: time.Second}
 	r.node = r.world.AddNode(workerNode, vfs.NewMemFS(seed), 1, r.boot)
 	r.master = r.world.Client("m")
 	_, err := r.master.Runtime().SpawnRoot(masterPath, func() runtime.Actor {
