@@ -1135,6 +1135,51 @@ func (x *SlowDisks) GetNodes() []string {
 	return nil
 }
 
+// Coordinator -> membership: unhealthy workers that have just reported, and without which writes are rejected.
+type ReadmitWorkers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadmitWorkers) Reset() {
+	*x = ReadmitWorkers{}
+	mi := &file_messages_worker_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadmitWorkers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadmitWorkers) ProtoMessage() {}
+
+func (x *ReadmitWorkers) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadmitWorkers.ProtoReflect.Descriptor instead.
+func (*ReadmitWorkers) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReadmitWorkers) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
 // Membership -> coordinator: warnings about the nodes' clocks.
 type WrongClocks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1145,7 +1190,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1202,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1215,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+	return file_messages_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -1199,7 +1244,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1256,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1269,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{13}
+	return file_messages_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -1296,7 +1341,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1353,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1366,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{14}
+	return file_messages_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -1371,7 +1416,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1428,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1441,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{15}
+	return file_messages_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -1436,7 +1481,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1493,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1506,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{16}
+	return file_messages_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -1550,7 +1595,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1607,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1620,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{17}
+	return file_messages_worker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -1700,7 +1745,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1757,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1770,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{18}
+	return file_messages_worker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -1808,7 +1853,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1865,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1878,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{19}
+	return file_messages_worker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -1899,7 +1944,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1956,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +1969,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{20}
+	return file_messages_worker_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -1983,7 +2028,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2040,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2053,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{21}
+	return file_messages_worker_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -2060,7 +2105,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2117,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2130,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{22}
+	return file_messages_worker_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -2145,7 +2190,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2202,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2215,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{23}
+	return file_messages_worker_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -2221,7 +2266,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2278,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2291,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{24}
+	return file_messages_worker_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -2298,7 +2343,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2355,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2368,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{25}
+	return file_messages_worker_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -2374,7 +2419,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2431,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2444,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{26}
+	return file_messages_worker_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -2441,7 +2486,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2498,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2511,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{27}
+	return file_messages_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -2498,7 +2543,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2555,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2568,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{28}
+	return file_messages_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -2574,7 +2619,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2631,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2644,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{29}
+	return file_messages_worker_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -2651,7 +2696,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2708,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2721,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{30}
+	return file_messages_worker_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -2724,7 +2769,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2781,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2794,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{31}
+	return file_messages_worker_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -2825,7 +2870,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2882,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2895,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{32}
+	return file_messages_worker_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -2877,7 +2922,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2934,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +2947,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{33}
+	return file_messages_worker_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -2973,7 +3018,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3030,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3043,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{34}
+	return file_messages_worker_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -3092,7 +3137,7 @@ type CopyRecord struct {
 
 func (x *CopyRecord) Reset() {
 	*x = CopyRecord{}
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3149,7 @@ func (x *CopyRecord) String() string {
 func (*CopyRecord) ProtoMessage() {}
 
 func (x *CopyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3162,7 @@ func (x *CopyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecord.ProtoReflect.Descriptor instead.
 func (*CopyRecord) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{35}
+	return file_messages_worker_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CopyRecord) GetHeader() *Header {
@@ -3204,7 +3249,7 @@ type CopyRecordReply struct {
 
 func (x *CopyRecordReply) Reset() {
 	*x = CopyRecordReply{}
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3261,7 @@ func (x *CopyRecordReply) String() string {
 func (*CopyRecordReply) ProtoMessage() {}
 
 func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3274,7 @@ func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecordReply.ProtoReflect.Descriptor instead.
 func (*CopyRecordReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{36}
+	return file_messages_worker_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CopyRecordReply) GetHeader() *Header {
@@ -3289,7 +3334,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3346,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3359,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{37}
+	return file_messages_worker_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -3370,7 +3415,7 @@ type VolumeFilled struct {
 
 func (x *VolumeFilled) Reset() {
 	*x = VolumeFilled{}
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3427,7 @@ func (x *VolumeFilled) String() string {
 func (*VolumeFilled) ProtoMessage() {}
 
 func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3440,7 @@ func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFilled.ProtoReflect.Descriptor instead.
 func (*VolumeFilled) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{38}
+	return file_messages_worker_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VolumeFilled) GetVolume() uint64 {
@@ -3426,7 +3471,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3483,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3496,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{22, 0}
+	return file_messages_worker_proto_rawDescGZIP(), []int{23, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -3620,6 +3665,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\"!\n" +
 	"\tSlowDisks\x12\x14\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"&\n" +
+	"\x0eReadmitWorkers\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\")\n" +
 	"\vWrongClocks\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xef\x01\n" +
@@ -3876,7 +3923,7 @@ func file_messages_worker_proto_rawDescGZIP() []byte {
 	return file_messages_worker_proto_rawDescData
 }
 
-var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_messages_worker_proto_goTypes = []any{
 	(*AppendRecords)(nil),          // 0: tiercel.v1.AppendRecords
 	(*AppendItem)(nil),             // 1: tiercel.v1.AppendItem
@@ -3890,100 +3937,101 @@ var file_messages_worker_proto_goTypes = []any{
 	(*MetadataRoom)(nil),           // 9: tiercel.v1.MetadataRoom
 	(*TrimMetadata)(nil),           // 10: tiercel.v1.TrimMetadata
 	(*SlowDisks)(nil),              // 11: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),            // 12: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),             // 13: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),        // 14: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),            // 15: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),       // 16: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),           // 17: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),      // 18: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),             // 19: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),        // 20: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),             // 21: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),        // 22: tiercel.v1.ScanVolumeReply
-	(*DropCopy)(nil),               // 23: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),          // 24: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),            // 25: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),             // 26: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),              // 27: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),             // 28: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),        // 29: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),            // 30: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),       // 31: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),        // 32: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),             // 33: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),        // 34: tiercel.v1.ReadExtentReply
-	(*CopyRecord)(nil),             // 35: tiercel.v1.CopyRecord
-	(*CopyRecordReply)(nil),        // 36: tiercel.v1.CopyRecordReply
-	(*VolumeStopped)(nil),          // 37: tiercel.v1.VolumeStopped
-	(*VolumeFilled)(nil),           // 38: tiercel.v1.VolumeFilled
-	(*ScanVolumeReply_Record)(nil), // 39: tiercel.v1.ScanVolumeReply.Record
-	(*Header)(nil),                 // 40: tiercel.v1.Header
-	(*Encoding)(nil),               // 41: tiercel.v1.Encoding
-	(*FragmentChecksums)(nil),      // 42: tiercel.v1.FragmentChecksums
-	(*Error)(nil),                  // 43: tiercel.v1.Error
-	(*Extent)(nil),                 // 44: tiercel.v1.Extent
-	(*Warning)(nil),                // 45: tiercel.v1.Warning
-	(*FragmentHolder)(nil),         // 46: tiercel.v1.FragmentHolder
-	(*Settings)(nil),               // 47: tiercel.v1.Settings
+	(*ReadmitWorkers)(nil),         // 12: tiercel.v1.ReadmitWorkers
+	(*WrongClocks)(nil),            // 13: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),             // 14: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),        // 15: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),            // 16: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),       // 17: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),           // 18: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),      // 19: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),             // 20: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),        // 21: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),             // 22: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),        // 23: tiercel.v1.ScanVolumeReply
+	(*DropCopy)(nil),               // 24: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),          // 25: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),            // 26: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),             // 27: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),              // 28: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),             // 29: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),        // 30: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),            // 31: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),       // 32: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),        // 33: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),             // 34: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),        // 35: tiercel.v1.ReadExtentReply
+	(*CopyRecord)(nil),             // 36: tiercel.v1.CopyRecord
+	(*CopyRecordReply)(nil),        // 37: tiercel.v1.CopyRecordReply
+	(*VolumeStopped)(nil),          // 38: tiercel.v1.VolumeStopped
+	(*VolumeFilled)(nil),           // 39: tiercel.v1.VolumeFilled
+	(*ScanVolumeReply_Record)(nil), // 40: tiercel.v1.ScanVolumeReply.Record
+	(*Header)(nil),                 // 41: tiercel.v1.Header
+	(*Encoding)(nil),               // 42: tiercel.v1.Encoding
+	(*FragmentChecksums)(nil),      // 43: tiercel.v1.FragmentChecksums
+	(*Error)(nil),                  // 44: tiercel.v1.Error
+	(*Extent)(nil),                 // 45: tiercel.v1.Extent
+	(*Warning)(nil),                // 46: tiercel.v1.Warning
+	(*FragmentHolder)(nil),         // 47: tiercel.v1.FragmentHolder
+	(*Settings)(nil),               // 48: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
-	40, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	41, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	41, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
-	42, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
-	40, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	42, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
+	43, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
+	41, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	3,  // 5: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	43, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	44, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	40, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	40, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	44, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	45, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	41, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	41, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
 	6,  // 10: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
 	8,  // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	43, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	44, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	7,  // 13: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	45, // 14: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	46, // 14: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
 	9,  // 15: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
-	40, // 16: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	40, // 17: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	43, // 18: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 19: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	40, // 20: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	43, // 21: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 22: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	46, // 23: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
-	40, // 24: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	43, // 25: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 26: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	40, // 27: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	43, // 28: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 29: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	40, // 30: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	43, // 31: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	39, // 32: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	40, // 33: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	40, // 34: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	43, // 35: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	40, // 36: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	40, // 37: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	43, // 38: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	40, // 39: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	40, // 40: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	43, // 41: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	47, // 42: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	40, // 43: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	44, // 44: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	40, // 45: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	43, // 46: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	44, // 47: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
-	40, // 48: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	44, // 49: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	46, // 50: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
-	40, // 51: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	43, // 52: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	44, // 53: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	44, // 54: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	44, // 55: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
+	41, // 16: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	41, // 17: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	44, // 18: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	41, // 19: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	41, // 20: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	44, // 21: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	41, // 22: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	47, // 23: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
+	41, // 24: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	44, // 25: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	41, // 26: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	41, // 27: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	44, // 28: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	41, // 29: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	41, // 30: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	44, // 31: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 32: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	41, // 33: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	41, // 34: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	44, // 35: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	41, // 36: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	41, // 37: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	44, // 38: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	41, // 39: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	41, // 40: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	44, // 41: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	48, // 42: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	41, // 43: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	45, // 44: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	41, // 45: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	44, // 46: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	45, // 47: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
+	41, // 48: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	45, // 49: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	47, // 50: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
+	41, // 51: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	44, // 52: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	45, // 53: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	45, // 54: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	45, // 55: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
 	56, // [56:56] is the sub-list for method output_type
 	56, // [56:56] is the sub-list for method input_type
 	56, // [56:56] is the sub-list for extension type_name
@@ -4001,14 +4049,14 @@ func file_messages_worker_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_watch_proto_init()
-	file_messages_worker_proto_msgTypes[33].OneofWrappers = []any{}
+	file_messages_worker_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_worker_proto_rawDesc), len(file_messages_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

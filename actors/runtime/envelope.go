@@ -160,7 +160,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
 	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
 	"tiercel.v1.ScoreWorkers": true, "tiercel.v1.ScoreWorkersReply": true, "tiercel.v1.SuspectWorker": true,
-	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true,
+	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true, "tiercel.v1.ReadmitWorkers": true,
 }
 
 // allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither

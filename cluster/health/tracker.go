@@ -48,10 +48,11 @@ type Tracker struct {
 
 type worker struct {
 	state         messages.WorkerState
-	lastHeartbeat time.Time // last heartbeat, real or inferred from the logged state
+	lastHeartbeat time.Time // last heartbeat, real or inferred from the logged state or a readmission
 	last          time.Time // last real heartbeat; zero if none
 	row           int       // heartbeats in a row
 	excusedUntil  time.Time // see Excuse
+	neededUntil   time.Time // see Readmit
 }
 
 // NewTracker begins at now.
@@ -85,6 +86,16 @@ func (t *Tracker) Follow(node string, state messages.WorkerState, now time.Time)
 func (t *Tracker) Excuse(node string, now time.Time) {
 	if w := t.workers[node]; w != nil {
 		w.excusedUntil = now.Add(RecoverAfter * t.interval)
+	}
+}
+
+// Readmit records that workers have just reported, and that writes are rejected without them. Each is healthy at the
+// next Tick. Its report counts as a heartbeat, because the next real one may be a whole interval away.
+func (t *Tracker) Readmit(nodes []string, now time.Time) {
+	for _, node := range nodes {
+		if w := t.workers[node]; w != nil && w.state != messages.WorkerState_HEALTHY {
+			w.lastHeartbeat, w.neededUntil = now, now.Add(t.interval)
+		}
 	}
 }
 
@@ -158,11 +169,7 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	var out []Transition
 	for node, w := range t.workers {
 		missed, excused := t.Missed(node, now), now.Before(w.excusedUntil)
-		if w.state != messages.WorkerState_HEALTHY && missed == 0 && (w.row >= RecoverAfter || excused && w.row > 0) {
-			cause := fmt.Sprintf("%d heartbeats in a row", w.row)
-			if excused {
-				cause = "it returned from maintenance"
-			}
+		if cause := w.whyRecovered(now); cause != "" && missed == 0 {
 			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: cause})
 			continue
 		}
@@ -181,6 +188,21 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	}
 	slices.SortFunc(out, func(a, b Transition) int { return cmp.Compare(a.Node, b.Node) })
 	return out
+}
+
+// whyRecovered returns why an unhealthy worker that has missed no heartbeat becomes healthy, or "" if it does not.
+func (w *worker) whyRecovered(now time.Time) string {
+	switch {
+	case w.state == messages.WorkerState_HEALTHY:
+		return ""
+	case now.Before(w.excusedUntil) && w.row > 0:
+		return "it returned from maintenance"
+	case now.Before(w.neededUntil):
+		return "it responds, and writes need it"
+	case w.row >= RecoverAfter:
+		return fmt.Sprintf("%d heartbeats in a row", w.row)
+	}
+	return ""
 }
 
 // Brake is the storm brake. When many workers are missing at the same time, a network failure is more likely than many

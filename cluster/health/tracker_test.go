@@ -73,6 +73,26 @@ func TestTracker_ComesBackAfterSeveralHeartbeatsInARow(t *testing.T) {
 	}), "the one before the gap does not count")
 }
 
+func TestTracker_AReadmittedWorkerIsHealthyAtOnceAndFailsAgainAtThreeFiveAndTen(t *testing.T) {
+	for _, state := range []messages.WorkerState{
+		messages.WorkerState_DEGRADED, messages.WorkerState_UNREACHABLE, messages.WorkerState_DECOMMISSIONED,
+	} {
+		tr := NewTracker(interval, begin)
+		tr.Follow("a", state, begin)
+		tr.Readmit([]string{"a", "unknown"}, begin)
+		assert.Equal(t, []string{
+			fmt.Sprintf("0s a %v>HEALTHY 0", state),
+			"3s a HEALTHY>DEGRADED 3", "5s a DEGRADED>UNREACHABLE 5", "10s a UNREACHABLE>DECOMMISSIONED 10",
+		}, run(tr, 0, 20*time.Second, func(at time.Duration) {
+			if at == 2*time.Second {
+				tr.Readmit([]string{"a"}, begin.Add(at)) // a late repeat changes nothing for a healthy worker
+			}
+		}))
+		tr.RecordHeartbeat("a", begin.Add(20*time.Second))
+		assert.Empty(t, tr.Tick(begin.Add(20*time.Second)), "the next return has its probation again")
+	}
+}
+
 func TestTracker_TimeInWhichItStoodStillDoesNotCount(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)

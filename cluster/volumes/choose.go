@@ -74,6 +74,24 @@ func (p *planner) best(t Class) (members []string, judged []placement.Evaluation
 	return members, judged, ""
 }
 
+// readmit plans to end the probation of returned workers, if a tier that has no volume can get one with them. They must
+// pass every filter except health, so they have reported in this round.
+func (p *planner) readmit(t Class) {
+	workers := make([]placement.Worker, len(p.in.Workers))
+	for i := range workers {
+		workers[i] = p.within(t, p.in.Workers[i].Worker)
+		if workers[i].State != messages.WorkerState_LEFT {
+			workers[i].State = messages.WorkerState_HEALTHY
+		}
+	}
+	members, _ := p.pickFrom(workers, t, "", true)
+	if len(members) < p.minCopies(t) {
+		return
+	}
+	healthy := func(node string) bool { return p.byNode[node].State == messages.WorkerState_HEALTHY }
+	p.actions = append(p.actions, Action{Kind: Readmit, Tier: t.Tier, Replicas: slices.DeleteFunc(members, healthy)})
+}
+
 // enough reports whether a tier can do with these members, so that it need not reach for fuller disks. It does with
 // fewer copies than it could have there only if the members have plenty of room.
 func (p *planner) enough(t Class, members []string) bool {

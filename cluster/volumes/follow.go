@@ -28,6 +28,7 @@ func (p *planner) follow() {
 		if len(members) == 0 {
 			if len(p.open[t]) == 0 {
 				p.short[tier] = why
+				p.readmit(t)
 			}
 			p.stay(p.open[t])
 			continue

@@ -24,13 +24,13 @@ type Route struct {
 // Action is one step towards a usable set of volumes.
 type Action struct {
 	Kind       Kind
-	Tier       model.Tier // Create, Open
+	Tier       model.Tier // Create, Open, Readmit
 	Scheme     model.Scheme
 	Volume     uint64
 	Generation uint64   // of the row
 	Start      uint64   // Open: where appends begin
 	Recovered  uint64   // Reopen: intact length of the member
-	Replicas   []string // Open, Seal: all of the row; Create: the chosen ones
+	Replicas   []string // Open, Seal: all of the row; Create, Readmit: the chosen ones
 	Reachable  []string // Seal: members that have a copy and can be fenced
 	Cause      string   // Seal, Create
 	Large      bool     // Create: for large writes
@@ -43,10 +43,11 @@ type Kind uint8
 
 // The kinds of Action.
 const (
-	Create Kind = iota // log CreateVolume
-	Open               // tell the members to open it at the row's generation
-	Reopen             // log ReopenVolume: a new generation after a restart
-	Seal               // fence what is there, then log SealVolume
+	Create  Kind = iota // log CreateVolume
+	Open                // tell the members to open it at the row's generation
+	Reopen              // log ReopenVolume: a new generation after a restart
+	Seal                // fence what is there, then log SealVolume
+	Readmit             // make returned workers healthy now, because the tier has too few others
 )
 
 // causeFull is the cause of an ordinary seal, after which writes continue in the next volume.

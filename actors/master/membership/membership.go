@@ -146,6 +146,8 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 		ms.lag = lagByNode(m)
 	case *messages.SlowDisks:
 		ms.slow = m.Nodes
+	case *messages.ReadmitWorkers:
+		ms.tracker.Readmit(m.Nodes, ctx.Now())
 	}
 }
 

@@ -30,8 +30,12 @@ type stepDue struct{ volume uint64 }
 
 // act starts an action, unless a step for the same volume is in progress.
 func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
-	if a.Kind == rules.Create {
+	switch a.Kind {
+	case rules.Create:
 		k.create(ctx, a)
+		return
+	case rules.Readmit:
+		ctx.Send(ctx.Runtime().Local(messages.MembershipPath), &messages.ReadmitWorkers{Nodes: a.Replicas})
 		return
 	}
 	if k.finished[a.Volume].round == k.number {
