@@ -87,6 +87,30 @@ func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, place
 	return errors.Join(err, f.Close())
 }
 
+// CheckTail returns corrupt if the intact records of a copy are followed by a damaged record. A record that the end of
+// the file cuts off is no damage: an interrupted write leaves one.
+func (v *Store) CheckTail(id model.VolumeID) error {
+	const op = "check volume"
+	vol, f, err := v.openToRead(op, id)
+	if err != nil {
+		return err
+	}
+	end := vol.snapshot().End
+	size, err := f.Size()
+	if err == nil {
+		_, _, err = recordAt(files.NewWindow(f, size), id, int64(end))
+	}
+	switch {
+	case errors.Is(err, errRecordShort):
+		err = nil
+	case isMismatch(err):
+		err = model.Errorf(model.CodeCorrupt, op, "the record at byte %d is damaged: %w", end, err)
+	default:
+		err = files.Unavailable(err, op, "volume %d cannot be read", id)
+	}
+	return closed(f, err)
+}
+
 func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64, Record, Placed) error) error {
 	const op = "scan volume"
 	size, err := f.Size()

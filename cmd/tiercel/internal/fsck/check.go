@@ -128,6 +128,7 @@ type check struct {
 	volumes *volume.Store
 	rows    map[uint64]*messages.VolumeRow
 	states  map[model.VolumeID]volume.State
+	behind  map[model.VolumeID]bool   // copies that are catching up
 	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
 }
 

@@ -6,6 +6,8 @@
 // checks the catalog against its own invariants, the volumes against the catalog, and the content of every file against
 // its checksum.
 //
+// A copy that is still catching up is counted, and is no problem (behind.go).
+//
 // It repairs nothing, and does not check copies on other nodes.
 //
 // Read first: check.go, report.go.

@@ -94,6 +94,9 @@ var errLost = errors.New("the log says that its content is gone; delete it or st
 func (r *reader) file(f oneFile) {
 	sum := content{}
 	err := r.extents(f.row, func(e *messages.Extent) error { return r.extent(&sum, e) })
+	if err == nil && sum.partial {
+		err = errElsewhere
+	}
 	switch {
 	case err == nil:
 		err = sum.compare(f.row, r.c.o.Quick)
@@ -149,8 +152,9 @@ func (r *reader) extents(row *messages.FileRow, fn func(*messages.Extent) error)
 
 // content accumulates the size and checksum of a file.
 type content struct {
-	bytes uint64
-	crc   uint32
+	bytes   uint64
+	crc     uint32
+	partial bool // some extents have not reached this node yet
 }
 
 func (s *content) compare(row *messages.FileRow, quick bool) error {
@@ -181,6 +185,10 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return errElsewhere
 	}
 	end := c.states[id].End
+	if c.behind[id] && e.Offset+e.RecordBytes > end && e.Offset+e.RecordBytes <= fullEnd(row) {
+		sum.partial = true
+		return nil // the file's other extents are still checked
+	}
 	if e.Offset < volume.DataStart || e.Offset+e.RecordBytes > end {
 		return fmt.Errorf("it names bytes %d to %d of volume %d, whose intact records end at %d", e.Offset,
 			e.Offset+e.RecordBytes, id, end)

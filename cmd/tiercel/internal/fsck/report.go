@@ -56,6 +56,8 @@ type Report struct {
 	VolumeBytes     int64  `json:"volume_bytes"`
 	OrphanedBytes   int64  `json:"orphaned_bytes"`    // unreferenced records; compaction frees them
 	TailBytes       int64  `json:"volume_tail_bytes"` // after the last intact record; a start cuts them off
+	BehindVolumes   int    `json:"behind_volumes"`    // copies that are catching up; no damage
+	BehindBytes     int64  `json:"behind_bytes"`      // that they have yet to receive
 	Tenants         int    `json:"tenants"`           // that have files
 	Files           int64  `json:"files"`             // of tenants
 	FileBytes       int64  `json:"file_bytes"`        // of them

@@ -93,16 +93,22 @@ func (r *rig) do(cmd *messages.Command) *messages.CommandResult {
 // put stores a file of one extent for each piece in the volume of a tier.
 func (r *rig) put(tenant, path string, tier uint64, pieces ...string) {
 	r.t.Helper()
+	r.putInto(tier, tenant, path, tier, pieces...)
+}
+
+// putInto is put with the volume id.
+func (r *rig) putInto(id uint64, tenant, path string, tier uint64, pieces ...string) {
+	r.t.Helper()
 	whole := strings.Join(pieces, "")
 	put := &messages.PutFile{File: &messages.FileAttributes{
 		Tenant: tenant, Path: path, Tier: uint32(tier), SizeBytes: uint64(len(whole)),
 		Crc32C: crc32.Checksum([]byte(whole), castagnoli), ModifiedUnixMs: 5,
 	}}
 	for i, piece := range pieces {
-		placed, err := r.writers[tier].AppendBatch([]volume.Record{{Tenant: tenant, Path: path, Session: r.session,
+		placed, err := r.writers[id].AppendBatch([]volume.Record{{Tenant: tenant, Path: path, Session: r.session,
 			Sequence: r.sequence + 1, Part: uint32(i), Parts: uint32(len(pieces)), Body: []byte(piece)}}, true)
 		require.NoError(r.t, err)
-		put.Extents = append(put.Extents, &messages.Extent{Volume: tier, Generation: 1, Offset: placed[0].Offset,
+		put.Extents = append(put.Extents, &messages.Extent{Volume: id, Generation: 1, Offset: placed[0].Offset,
 			RecordBytes: placed[0].RecordBytes, BodyBytes: placed[0].BodyBytes, HeaderCrc32C: placed[0].HeaderCRC})
 	}
 	r.do(&messages.Command{ProposedUnixMs: 1, Kind: &messages.Command_PutFile{PutFile: put}})

@@ -39,7 +39,7 @@ func (c *check) tail(s volume.State) int64 {
 
 // checkVolumes compares the volumes on disk with the catalog's rows.
 func (c *check) checkVolumes() {
-	c.rows = map[uint64]*messages.VolumeRow{}
+	c.rows, c.behind = map[uint64]*messages.VolumeRow{}, map[model.VolumeID]bool{}
 	for _, row := range c.catalog.Volumes() {
 		c.rows[row.Id] = row
 		if !c.holdsReplica(row) {
@@ -47,8 +47,9 @@ func (c *check) checkVolumes() {
 		}
 		id := model.VolumeID(row.Id)
 		state, ok := c.states[id]
+		c.noteBehind(row)
 		if !ok {
-			if row.CommittedEnd > volume.DataStart {
+			if row.CommittedEnd > volume.DataStart && !c.behind[id] {
 				c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 					"the catalog says that this node holds %d bytes of it, but there is no file; "+
 						"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
@@ -76,16 +77,7 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 	wrong := func(format string, args ...any) {
 		c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(format, args...)})
 	}
-	want := row.CommittedEnd
-	if row.State != messages.VolumeState_OPEN {
-		want = max(want, row.SealedEnd)
-	}
-	for _, lost := range row.Lost {
-		if lost.To >= want {
-			want = min(want, lost.From) // logged as gone, and reported with its files
-		}
-	}
-	if state.Damage == "" && state.End < want {
+	if want := fullEnd(row); state.Damage == "" && state.End < want && !c.behind[id] {
 		wrong("its intact records end at byte %d, but %d are committed; if the volume has another copy, "+
 			"a running cluster restores it from that", state.End, want)
 	}

@@ -23,7 +23,8 @@ A lost log is reported first, with what to do. A worker that never voted, or was
 only the voters know which files they belong to.
 
 Exit status: 0 no problems, 1 problems were found or the check failed. Orphaned bytes
-are normal: deletes and replacements leave them behind.`,
+are normal: deletes and replacements leave them behind. A replica that was still catching
+up is normal, too, if the catalog lists other nodes that have the rest.`,
 		Example: `  tiercel fsck --data-dir /srv/tiercel
   tiercel fsck --data-dir /srv/tiercel --quick --output json`,
 	}, func(c *cli.Call) error {
@@ -107,6 +108,10 @@ func fsckTable(c *cli.Call, r *fsck.Report) {
 	}
 	row("volumes", "%d with %s, %s%s behind the last record", r.Volumes, cli.Bytes(r.VolumeBytes), orphaned,
 		cli.Bytes(r.TailBytes))
+	if r.BehindVolumes > 0 {
+		row("behind", "%s still to be copied to %s; start the node to let it catch up",
+			cli.Bytes(r.BehindBytes), cli.Count(int64(r.BehindVolumes), "volume"))
+	}
 	row("files", "%s", fsckFiles(r))
 	if r.ElsewhereFiles+r.OwnElsewhere > 0 {
 		row("elsewhere", "%s, and %d of Tiercel itself, have content on other nodes only",

@@ -1,0 +1,68 @@
+package fsck
+
+import (
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/volume"
+)
+
+// noteBehind counts this node's copy of a volume if it is catching up.
+func (c *check) noteBehind(row *messages.VolumeRow) {
+	id := model.VolumeID(row.Id)
+	state, exists := c.states[id]
+	missing := payload(fullEnd(row)) - payload(state.End)
+	if missing <= 0 || !catchesUp(row, string(c.node.NodeID), state) {
+		return
+	}
+	if exists {
+		// A damaged record also ends the intact ones, so the copy would only seem to be behind.
+		if err := c.volumes.CheckTail(id); err != nil {
+			c.report.add(Problem{Kind: KindRecord, Volume: id, Message: message(err)})
+			return
+		}
+	}
+	c.behind[id] = true
+	c.report.BehindVolumes++
+	c.report.BehindBytes += missing
+}
+
+// catchesUp reports whether a copy that ends before its volume does is in a normal state: it has everything that its
+// node has confirmed, and other members have confirmed the rest. state is the zero value if there is no file.
+func catchesUp(row *messages.VolumeRow, node string, state volume.State) bool {
+	own := row.MemberOn(node)
+	receiving := state.Partial && !own.Verified // a new copy, or the successor of a lost one
+	intact := !own.Damaged && !own.Absent && max(state.End, volume.DataStart) >= confirmedEnd(row, own)
+	source := func(m *messages.VolumeMember) bool {
+		return m != own && !m.Damaged && !m.Absent && confirmedEnd(row, m) >= min(row.CommittedEnd, fullEnd(row))
+	}
+	return state.Damage == "" && (receiving || intact) && row.Tolerates(source) >= 0
+}
+
+// confirmedEnd returns how much of a volume a member has had on disk, according to the catalog.
+func confirmedEnd(row *messages.VolumeRow, m *messages.VolumeMember) uint64 {
+	if m.Verified && row.State != messages.VolumeState_OPEN {
+		return fullEnd(row)
+	}
+	end := m.FencedEnd
+	// A write waits for the primary. In tier 1 and in coded volumes it waits for all original members.
+	original := m.Job == 0 && m.Cause == "" && !row.Recovered
+	awaited := m == row.Members[0] || model.Tier(row.Tier) == model.TierCritical || row.Scheme().Coded()
+	if original && awaited {
+		end = max(end, row.CommittedEnd)
+	}
+	return min(end, fullEnd(row))
+}
+
+// fullEnd returns where a complete copy of a volume ends.
+func fullEnd(row *messages.VolumeRow) uint64 {
+	end := row.CommittedEnd
+	if row.State != messages.VolumeState_OPEN {
+		end = max(end, row.SealedEnd)
+	}
+	for _, lost := range row.Lost {
+		if lost.To >= end {
+			end = min(end, lost.From) // logged as gone, and reported with its files
+		}
+	}
+	return end
+}
