@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -29,7 +31,7 @@ func TestCatchesUp_OnlyIfTheCopyHasLostNothingAndOthersHaveTheRest(t *testing.T)
 		{"a lost copy is being received again", 1, sealed, whole, &member{Damaged: true}, partial, true},
 		{"a follower of tier 2 lags", 2, open, whole, &member{Verified: true}, short, true},
 		{"a follower of tier 2 missed the seal", 2, sealed, whole, &member{}, short, true},
-		{"a member of tier 1 lacks only uncommitted records", 1, sealed, whole, &member{}, volume.State{End: 900}, true},
+		{"a copy of tier 1 lacks only uncommitted records", 1, sealed, whole, &member{}, volume.State{End: 900}, true},
 
 		{"a verified copy is short", 2, sealed, whole, &member{Verified: true}, short, false},
 		{"a verified copy has no file", 2, sealed, whole, &member{Verified: true}, volume.State{}, false},
@@ -115,5 +117,34 @@ func TestCheck_FindsDamageInACopyThatCatchesUp(t *testing.T) {
 		assert.Contains(t, problems(report), "record 4: the record at byte 32 is damaged")
 		assert.Contains(t, problems(report), `file: "/models/first": `)
 		assert.Zero(t, report.BehindVolumes)
+	}
+}
+
+func TestCheck_ACopyMayBeGoneIfAnEntryBeyondTheStoredCommitIndexDropsIt(t *testing.T) {
+	for _, dropped := range []bool{true, false} {
+		r := newRig(t)
+		var err error
+		r.conf, err = proto.Marshal(&raftpb.ConfState{Voters: []uint64{r.dir.Identity().RaftID, 2, 3}})
+		require.NoError(t, err)
+		r.snapshot()
+		r.put("default", "/vectors/x", 2, "vector")
+		r.delete("/vectors/x")
+		r.do(&messages.Command{Kind: &messages.Command_SealVolume{
+			SealVolume: &messages.SealVolume{Volume: 2, Generation: 1},
+		}})
+		r.do(&messages.Command{Kind: &messages.Command_RetireVolume{
+			RetireVolume: &messages.RetireVolume{Volume: 2, Generation: 1, Cause: "no live data"},
+		}})
+		if dropped {
+			r.do(&messages.Command{Kind: &messages.Command_DropVolume{
+				DropVolume: &messages.DropVolume{Volume: 2, Generation: 1},
+			}})
+		}
+		r.stop(true)
+		require.NoError(t, r.fs.Remove("volumes/t2/2.vol"))
+		require.NoError(t, r.fs.Remove("volumes/t2/2.meta"))
+		report := r.check(false)
+		assert.Less(t, report.Applied, report.LogLast)
+		assert.Equal(t, dropped, report.Clean(), problems(report))
 	}
 }

@@ -129,6 +129,7 @@ type check struct {
 	rows    map[uint64]*messages.VolumeRow
 	states  map[model.VolumeID]volume.State
 	behind  map[model.VolumeID]bool   // copies that are catching up
+	removed map[uint64]bool           // copies that the newest log entries remove
 	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
 }
 

@@ -178,6 +178,34 @@ func (c *check) applyEntries(w *wal.Log, meta snapshot.Meta, rec *wal.Recovery) 
 		c.catalog.End()
 		at += uint64(len(entries))
 	}
+	return c.noteRemovals(w, end+1, rec.Last)
+}
+
+// noteRemovals records which of this node's copies the entries first to last remove. They are beyond the stored commit
+// index, but the master may have committed them and had the copies deleted.
+func (c *check) noteRemovals(w *wal.Log, first, last uint64) error {
+	c.removed = map[uint64]bool{}
+	for at := first; at <= last; {
+		entries, err := w.Entries(at, last+1, replayBytes)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			cmd, err := (&messages.LogEntry{Index: e.Index, Kind: uint32(e.Kind), Data: e.Data}).Command()
+			if err != nil {
+				return err
+			}
+			if drop := cmd.GetDropVolume(); drop != nil {
+				c.removed[drop.Volume] = true
+			}
+			for _, member := range cmd.GetChangeMembers().GetRemove() {
+				if member.GetNode() == string(c.node.NodeID) {
+					c.removed[cmd.GetChangeMembers().Volume] = true
+				}
+			}
+		}
+		at += uint64(len(entries))
+	}
 	return nil
 }
 

@@ -99,6 +99,9 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 func payload(end uint64) int64 { return max(0, int64(end)-volume.DataStart) }
 
 func (c *check) holdsReplica(row *messages.VolumeRow) bool {
+	if _, exists := c.states[model.VolumeID(row.Id)]; !exists && c.removed[row.Id] {
+		return false
+	}
 	for _, m := range row.Members {
 		if m.Node == string(c.node.NodeID) {
 			return true
