@@ -18,36 +18,81 @@ func accessCommand(w io.Writer, arguments []string) error {
 	var r rig
 	flags := r.flags("access")
 	old := flags.String("old", "", "the `program` with one token; default: --binary")
-	principals := flags.Uint64("principals", 10_000, "in the log")
+	principals := flags.Uint64("principals", 10_000, "in the log; 0 compares two equal servers")
 	files := flags.Uint64("files", 2000, "on each server")
-	rounds := flags.Int("rounds", 31, "turns of each server")
-	duration := flags.Duration("duration", time.Second, "of one turn")
-	if err := parse(flags, arguments, "principals", "files", "rounds", "duration"); err != nil {
+	pairs := flags.Int("pairs", 3, "of servers, one after the other")
+	rounds := flags.Int("rounds", 15, "of each pair")
+	duration := flags.Duration("duration", time.Second, "for which each server runs in a round")
+	if err := parse(flags, arguments, "files", "pairs", "rounds", "duration"); err != nil {
 		return err
 	}
+	fmt.Fprint(w, machine())
 	base := rig{cmp.Or(*old, r.binary), r.dataDir}
-	return base.withReaders(0, *files, func(one loop) error {
-		return r.withReaders(*principals, *files, func(many loop) error {
-			var cpu [2][]float64
-			var ratios []float64
-			for round := range max(*rounds, minRounds) {
-				for _, i := range []int{round % 2, 1 - round%2} {
-					l := []loop{one, many}[i]
-					l.duration = *duration
-					m, err := l.runWithoutFailures()
-					if err != nil {
-						return err
-					}
-					cpu[i] = append(cpu[i], 1e6*m.ServerCPU.Seconds()/float64(m.Operations))
-				}
-				ratios = append(ratios, cpu[1][round]/cpu[0][round])
-			}
-			fmt.Fprintf(w, "%sCPU of a GET of 4 KiB: %.1f µs with one token, %.1f µs with %d principals: %s\n",
-				machine(), median(cpu[0]), median(cpu[1]), *principals, ratioOf(ratios).change())
-			return nil
-		})
-	})
+	var all accessRounds
+	for range *pairs {
+		var pair accessRounds
+		if err := base.withReaders(0, *files, func(one loop) error {
+			return r.withReaders(*principals, *files, func(many loop) error {
+				return pair.measure([2]loop{one, many}, max(*rounds, minRounds), *duration)
+			})
+		}); err != nil {
+			return err
+		}
+		fmt.Fprintln(w, "CPU of a GET of 4 KiB:", pair.describe(*principals))
+		all[0], all[1] = append(all[0], pair[0]...), append(all[1], pair[1]...)
+	}
+	if *pairs > 1 {
+		fmt.Fprintln(w, "all pairs:", all.describe(*principals))
+	}
+	return nil
 }
+
+// accessRounds has the microseconds of CPU for a request in each round: with one token, and with many.
+type accessRounds [2][]float64
+
+// The speed of a shared machine drifts within a second, so turns are short. A round sums several of them, so that it
+// includes garbage collections.
+const turnsOfARound = 10
+
+func (t *accessRounds) measure(loops [2]loop, rounds int, duration time.Duration) error {
+	for i := range loops {
+		l := &loops[i]
+		for range l.connections {
+			c := newConn(l.addr, time.Minute)
+			defer c.close()
+			l.conns = append(l.conns, c)
+		}
+		l.duration = duration / turnsOfARound
+	}
+	for range rounds {
+		var cpu, operations [2]float64
+		for turn := range turnsOfARound {
+			for _, i := range []int{turn % 2, 1 - turn%2} {
+				loops[i].first += 1 << 32 // seeds the choice of files and principals
+				m, err := loops[i].runWithoutFailures()
+				if err != nil {
+					return err
+				}
+				cpu[i], operations[i] = cpu[i]+1e6*m.ServerCPU.Seconds(), operations[i]+float64(m.Operations)
+			}
+		}
+		t[0], t[1] = append(t[0], cpu[0]/operations[0]), append(t[1], cpu[1]/operations[1])
+	}
+	return nil
+}
+
+func (t *accessRounds) describe(principals uint64) string {
+	ratios := make([]float64, len(t[0]))
+	for round := range ratios {
+		ratios[round] = t[1][round] / t[0][round]
+	}
+	r := ratioOf(ratios)
+	return fmt.Sprintf("%.1f µs with one token, %.1f µs with %d principals: %s (%s to %s)", median(t[0]), median(t[1]),
+		principals, r.change(), ratio{Median: r.Low}.change(), ratio{Median: r.High}.change())
+}
+
+// The client chooses among at least clientLines tokens. Nearly all of so many are used during the warm-up.
+const clientLines, warmUpReads = 10_000, 50_000
 
 // withReaders runs fn with a loop that reads from a new server. Without principals it uses a token of the file.
 func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
@@ -69,7 +114,15 @@ func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 			if err != nil {
 				return err
 			}
-			l.count, l.op = 0, sentBy(get(set, m.stored, 16), readers...)
+			lines := make([]string, max(len(readers), clientLines))
+			for i := range lines { // the client shares the cores, so it must do equal work for both servers
+				lines[i] = strings.Clone(readers[i%len(readers)])
+			}
+			l.count, l.op = warmUpReads, sentBy(get(set, m.stored, 16), lines...)
+			if _, err := l.runWithoutFailures(); err != nil {
+				return err
+			}
+			l.count = 0
 			return fn(l)
 		}, "--auth-tokens", tokens, "--s3", "off")
 	})

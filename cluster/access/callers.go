@@ -3,20 +3,23 @@ package access
 import (
 	"encoding/binary"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// caller is the principal of a credential, as derived from one version of its owner.
+// caller is the principal of a credential, as derived from one version of its owner. With thousands of them, each
+// pointer that a request follows misses the processor's cache, and costs 1 % of a small GET. So a caller holds its own
+// strings and grants if they fit.
 type caller struct {
 	hash       Hash          // of the token, or of the access key
 	generation atomic.Uint64 // of the table that last accepted it
 	model.Principal
-	grants            [8]model.Grant // holds Grants if they fit, which saves a cache miss
+	text              [240]byte
+	grants            [8]model.Grant
 	credential, owner *item
 }
 
@@ -27,8 +30,18 @@ func newCaller(credential, owner *messages.AccessRow) *caller {
 	if len(c.Grants) > 0 {
 		c.Grants = slices.Clip(append(c.grants[:0], c.Grants...))
 	}
-	packStrings(&c.Principal)
+	packStrings(&c.Principal, c.text[:0])
 	return c
+}
+
+// prefetch reads each cache line of a caller, so that the misses overlap. The result keeps the compiler from removing
+// the reads.
+//
+//go:noinline
+func (c *caller) prefetch() int {
+	return int(c.hash[0]) + len(c.Role) + len(c.Credential) + len(c.SessionPolicy) +
+		int(c.text[32]+c.text[96]+c.text[160]) +
+		len(c.grants[0].Prefix) + len(c.grants[2].Prefix) + len(c.grants[5].Prefix) + int(c.grants[7].Actions)
 }
 
 func (c *caller) expired(now time.Time) bool { return !c.Expires.IsZero() && !now.Before(c.Expires) }
@@ -49,7 +62,11 @@ func (cache *callerCache) get(hash Hash, generation uint64, now time.Time) *call
 	set := cache.set(hash)
 	for i := range set {
 		c := set[i].Load()
-		if c != nil && c.hash == hash && c.generation.Load() == generation && !c.expired(now) {
+		if c == nil {
+			continue
+		}
+		c.prefetch()
+		if c.hash == hash && c.generation.Load() == generation && !c.expired(now) {
 			return c
 		}
 	}
@@ -67,18 +84,17 @@ func (cache *callerCache) put(c *caller, generation uint64) {
 	}
 }
 
-// packStrings moves the strings of a principal into one allocation. A decision then reads adjacent memory, and the
-// garbage collector marks fewer objects.
-func packStrings(p *model.Principal) {
+// packStrings moves the strings of a principal into one block, which is room if they fit. room must never change again.
+// A decision then reads adjacent memory, and the garbage collector marks fewer objects.
+func packStrings(p *model.Principal, room []byte) {
 	fields := []*string{&p.Tenant, &p.Name, &p.Credential, (*string)(&p.Role)}
 	for i := range p.Grants {
 		fields = append(fields, &p.Grants[i].Prefix)
 	}
-	var parts []string
 	for _, field := range fields {
-		parts = append(parts, *field)
+		room = append(room, *field...)
 	}
-	text := strings.Join(parts, "")
+	text := unsafe.String(unsafe.SliceData(room), len(room))
 	for _, field := range fields {
 		*field, text = text[:len(*field)], text[len(*field):]
 	}

@@ -120,7 +120,11 @@ func (r *Request) missing() model.Actions {
 	if lacks != 0 && r.Scope == Somewhere {
 		prefix := model.Destination(r.Path)
 		for _, g := range r.Who.Grants {
-			if g.Actions&lacks != 0 && strings.HasPrefix(g.Prefix, prefix) && lacks&^r.Who.Granted(g.Prefix) == 0 {
+			if g.Actions&lacks == 0 || !strings.HasPrefix(g.Prefix, prefix) {
+				continue
+			}
+			// Most requests need only this grant, and no second pass over the others.
+			if lacks&^(g.Actions&model.FileActions) == 0 && g.Prefix != "" || lacks&^r.Who.Granted(g.Prefix) == 0 {
 				return 0
 			}
 		}

@@ -161,7 +161,7 @@ func (t *Table) Principal(tenant, name string) *model.Principal {
 	}
 	if it.who.Load() == nil {
 		who := principalOf(it.peek())
-		packStrings(&who)
+		packStrings(&who, nil)
 		it.who.CompareAndSwap(nil, &who)
 	}
 	return it.who.Load()

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"hash/maphash"
 	"slices"
 	"sync"
 
@@ -31,9 +32,21 @@ type Claim struct {
 	Grant      string // one of these URLs or forms; may be empty
 }
 
-// shares returns the nested shares that c counts against, the widest first. The last ones may be equal.
-func (c Claim) shares() [3]Claim {
-	return [3]Claim{{Class: c.Class, Owner: c.Owner}, {Class: c.Class, Owner: c.Owner, Credential: c.Credential}, c}
+// shares names the nested shares that a claim counts against, the widest first. The last ones may be equal. The names
+// are hashes with a secret seed, so that the gate compares no strings while it is locked.
+type shares [3]uint64
+
+var seed = maphash.MakeSeed()
+
+func (c Claim) shares() (s shares) {
+	name := uint64(c.Class)
+	for i, field := range [...]string{c.Owner, c.Credential, c.Grant} {
+		if i == 0 || field != "" {
+			name = maphash.Comparable(seed, [...]uint64{name, uint64(i), maphash.String(seed, field)})
+		}
+		s[i] = name
+	}
+	return s
 }
 
 // The other classes each get an eighth as many slots as the tenants, and at least leastSlots.
@@ -48,8 +61,8 @@ type Gate struct {
 	preempted func()
 
 	mu      sync.Mutex
-	holders [classes]map[*Session]Claim
-	held    map[Claim]int // by share; no entry is zero
+	holders [classes]map[*Session]shares
+	held    map[uint64]int // by share; no entry is zero
 }
 
 // NewGate returns a gate with tenantSlots for all tenants together. preempted is called for each request that loses
@@ -58,10 +71,10 @@ func NewGate(tenantSlots int, preempted func()) *Gate {
 	small := max(tenantSlots/smallShare, leastSlots)
 	g := &Gate{
 		limits:    [classes]int{Tenant: tenantSlots, Operator: small, Anonymous: small, Admin: small},
-		preempted: preempted, held: make(map[Claim]int),
+		preempted: preempted, held: make(map[uint64]int),
 	}
 	for class := range classes {
-		g.holders[class] = make(map[*Session]Claim)
+		g.holders[class] = make(map[*Session]shares)
 	}
 	return g
 }
@@ -76,11 +89,12 @@ func (g *Gate) Crowded() bool {
 // enter gives s a slot in place of the one that it holds, or returns overloaded. If the owner may take no free slot,
 // a request of a much larger share is disconnected, and its slot is used.
 func (g *Gate) enter(s *Session, c Claim) error {
+	own := c.shares()
 	g.mu.Lock()
 	var victim *Session
 	free := g.limits[c.Class] - len(g.holders[c.Class])
-	if !credit.Allows(int64(g.held[c.shares()[0]]), 1, int64(free)) {
-		if victim = g.victimFor(c); victim == nil {
+	if !credit.Allows(int64(g.held[own[0]]), 1, int64(free)) {
+		if victim = g.victimFor(c.Class, own); victim == nil {
 			g.mu.Unlock()
 			whose := [classes]string{"of this tenant", "with this token", "without credentials", "of admins"}[c.Class]
 			return model.Errorf(model.CodeOverloaded, "admit request",
@@ -89,8 +103,8 @@ func (g *Gate) enter(s *Session, c Claim) error {
 		g.remove(victim)
 	}
 	g.remove(s)
-	g.holders[c.Class][s] = c
-	g.count(c, 1)
+	g.holders[c.Class][s] = own
+	g.count(own, 1)
 	g.mu.Unlock()
 	if victim != nil {
 		g.preempted()
@@ -103,15 +117,15 @@ func (g *Gate) enter(s *Session, c Claim) error {
 // enough to keep others out is in nearly every sample.
 const victimSample = 64
 
-// victimFor returns a request of the largest share, the one that has waited longest for its client. It returns nil if c
-// does not outrank that share, or if the server is working on all of its requests.
-func (g *Gate) victimFor(c Claim) (victim *Session) {
-	var largest Claim
+// victimFor returns a request of the largest share, the one that has waited longest for its client. It returns nil if
+// own does not outrank that share, or if the server is working on all of its requests.
+func (g *Gate) victimFor(class Class, own shares) (victim *Session) {
+	var largest shares
 	var longest int64
 	seen := 0
-	for s, other := range g.holders[c.Class] {
+	for s, other := range g.holders[class] {
 		since := s.waitingSince()
-		if mine, theirs := g.sizes(c, other); theirs > 2*mine { // the factor keeps two shares from taking turns
+		if mine, theirs := g.sizes(own, other); theirs > 2*mine { // the factor keeps two shares from taking turns
 			if best, this := g.sizes(largest, other); victim == nil || this > best || this == best && since < longest {
 				victim, largest, longest = s, other, since
 			}
@@ -128,11 +142,10 @@ func (g *Gate) victimFor(c Claim) (victim *Session) {
 
 // sizes returns the slots that a and b hold in the widest shares in which they differ. It returns zeros if they are
 // equal.
-func (g *Gate) sizes(a, b Claim) (int, int) {
-	others := b.shares()
-	for i, share := range a.shares() {
-		if share != others[i] {
-			return g.held[share], g.held[others[i]]
+func (g *Gate) sizes(a, b shares) (int, int) {
+	for i, share := range a {
+		if share != b[i] {
+			return g.held[share], g.held[b[i]]
 		}
 	}
 	return 0, 0
@@ -147,17 +160,16 @@ func (g *Gate) leave(s *Session) {
 
 func (g *Gate) remove(s *Session) {
 	for _, holders := range g.holders {
-		if c, holds := holders[s]; holds {
+		if own, holds := holders[s]; holds {
 			delete(holders, s)
-			g.count(c, -1)
+			g.count(own, -1)
 			return
 		}
 	}
 }
 
-func (g *Gate) count(c Claim, change int) {
-	shares := c.shares()
-	for _, share := range slices.Compact(shares[:]) {
+func (g *Gate) count(own shares, change int) {
+	for _, share := range slices.Compact(own[:]) {
 		if n := g.held[share] + change; n > 0 {
 			g.held[share] = n
 		} else {
