@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -117,7 +118,15 @@ func TestHubModels_ShowOnlyWhatTheCallerMayRead(t *testing.T) {
 		require.NoError(t, err)
 		w.server.env.Config.Policies = &tripwire{policies: map[string]*policy.Policy{"models": p}}
 	}
+	cardEntry := func() string {
+		return regexp.MustCompile(`\{[^{]*"README.md".*?\}`).FindString(
+			string(w.do("GET", hubModels+"/o/n/tree/main", nil, asJob).body))
+	}
+	contentID := regexp.MustCompile(`"oid":"\w{40}"`).FindString(cardEntry())
+	require.NotEmpty(t, contentID)
 	deny("s3:GetObject", hubRepo[1:]+"README.md")
+	assert.Contains(t, cardEntry(), "README.md")
+	assert.NotContains(t, cardEntry(), contentID, "it would confirm a guess of the content")
 	assert.NotContains(t, info(), "secret")
 	assert.Contains(t, info(), "fill-mask")
 	assert.Equal(t, 2, strings.Count(info(), `"lfs":{"sha256"`))

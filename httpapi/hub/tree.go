@@ -67,7 +67,8 @@ func directoryEntry(r *messages.Release, path string) entry {
 	return entry{Type: "directory", Path: path, OID: releases.CommitID(r)}
 }
 
-// sendEntries answers with entries. Only a caller who may read a file gets its checksums.
+// sendEntries answers with entries. Only a caller who may read a file gets its checksums, or an id that
+// is derived from them.
 func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) error {
 	last := &lastCommit{releases.CommitID(r), r.Name, createdAt(r)}
 	for i, e := range entries {
@@ -75,7 +76,7 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 			entries[i].LastCommit = last
 		}
 		if e.Type == "file" && !c.May(access.Read, access.File, c.directory()+e.Path) {
-			entries[i].LFS, entries[i].CRC32C = nil, ""
+			entries[i].LFS, entries[i].CRC32C, entries[i].OID = nil, "", last.ID
 		}
 	}
 	return c.answer(entries)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/valyala/fasthttp"
@@ -20,6 +21,9 @@ const linkTurns = 24
 
 // releaseListings is the size of Env.ReleaseTurns. It allows a tenant three listings at a time.
 const releaseListings = 4
+
+// leastScans is the size of Env.ScanTurns on a node with few cores. It allows a tenant three scans at a time.
+const leastScans = 4
 
 // Env is what the requests of one server share. A streamed response may keep it after its call has ended.
 type Env struct {
@@ -43,6 +47,7 @@ type Env struct {
 	Spooled   *Memory      // on disk, for the rest
 	anonymous *Memory      // for the bodies of requests without verified credentials
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
+	ScanTurns *credit.Pool // one for each stored file that a push reads in order to recognize it
 
 	ReleaseTurns releases.Pool
 	Leases       *releases.Leases
@@ -60,6 +65,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
 	s.ReleaseTurns, s.Leases = credit.NewPool(releaseListings), releases.NewLeases()
+	s.ScanTurns = credit.NewPool(int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

@@ -1,6 +1,7 @@
 package xet
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -8,7 +9,6 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 )
@@ -45,19 +45,36 @@ func parseRun(name wire.Hash) (run, bool) {
 		string(name[12+baseIDBytes:]) == runMark && offset <= model.MaxContentBytes
 }
 
+// offerAll returns the xorbs of all bases that can be offered, and the first error. A client that has got one of them
+// does not ask for their first chunk again.
+func (s *Session) offerAll(ctx context.Context, bases []base, may budget) (lists [][]byte, failure error) {
+	offered := map[pending.OID]bool{}
+	for _, b := range bases {
+		if offered[b.id] {
+			continue
+		}
+		xorbs, err := s.offer(ctx, b, may)
+		if failure = cmp.Or(failure, err); err == nil {
+			lists, offered[b.id] = append(lists, xorbs), true
+		}
+	}
+	return lists, failure
+}
+
 // offer returns the xorbs of the chunk list of a base, and computes the list if its entry has none. It first copies
 // base and list into the session, so the push succeeds even if they are deleted.
-func (s *Session) offer(ctx context.Context, e *entry, base commit.File, reserve func(int64) error) ([]byte, error) {
-	if !e.listed {
-		if err := s.index.scan(ctx, e, base, true, reserve); err != nil {
+func (s *Session) offer(ctx context.Context, b base, may budget) ([]byte, error) {
+	if !b.listed {
+		if err := s.index.scan(ctx, b, true, may); err != nil {
 			return nil, err
 		}
 	}
-	name := baseName(e.id[:])
-	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, base, e.id)); err != nil {
+	name := baseName(b.id[:])
+	// A rewritten base would add to the quota that the push needs, even if none of its chunks is used.
+	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false)); err != nil {
 		return nil, err
 	}
-	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.area.Area+e.name, s.path(listsDir+name))); err != nil {
+	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.area.Area+b.name, s.path(listsDir+name))); err != nil {
 		return nil, err
 	}
 	list, err := openSource(ctx, s.scratch, s.path(listsDir+name))
@@ -65,10 +82,10 @@ func (s *Session) offer(ctx context.Context, e *entry, base commit.File, reserve
 		return nil, err
 	}
 	size := list.size() - wire.HeadBytes - wire.TailBytes
-	if list.row.Meta[metaSHA256] != e.id.String() || size <= 0 { // another push has just replaced the entry
+	if list.row.Meta[metaSHA256] != b.id.String() || size <= 0 { // another push has just replaced the entry
 		return nil, errUnknownChunk
 	}
-	if err := reserve(size); err != nil {
+	if err := may.reserve(size); err != nil {
 		return nil, err
 	}
 	return list.readAt(ctx, wire.HeadBytes, size)
@@ -104,7 +121,8 @@ func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]p
 	if err != nil {
 		return err
 	}
-	return j.index.save(ctx, &entry{name: j.index.nameOf(first[0].Hash), id: pending.OID(f.SHA256)}, r)
+	id := pending.OID(f.SHA256)
+	return j.index.save(ctx, &entry{name: j.index.nameOf(first[0].Hash, id.String()), id: id}, r)
 }
 
 // listReader produces the chunk list of a file, with a run for each term.

@@ -24,7 +24,7 @@ const (
 )
 
 // Comparison looks for the objects of an LFS push among files whose rows have no SHA-256, such as those that were
-// uploaded in parts. It reads only files that Index.Note has seen and that have a wanted size, each at most once.
+// uploaded in parts. It reads only files that Index.Note has seen and that have a wanted size.
 type Comparison struct {
 	index      Index
 	repo       commit.Repo
@@ -76,33 +76,33 @@ func (m *Comparison) Found(id pending.OID) bool {
 
 // run makes pending objects of the candidates that match. They share the records and the charge of the files. It
 // continues after an error, and returns the first.
-func (m *Comparison) run(ctx context.Context, share request.Share) error {
+func (m *Comparison) run(ctx context.Context, share request.Share, turns *credit.Pool) error {
 	var group errgroup.Group
 	group.SetLimit(parallelScans)
 	for _, e := range m.candidates {
 		group.Go(func() error {
 			held := share
 			defer held.Close()
-			return m.check(ctx, e, held.Take)
+			return m.check(ctx, e, budget{held.Take, turns})
 		})
 	}
 	return group.Wait()
 }
 
-func (m *Comparison) check(ctx context.Context, e *entry, reserve func(int64) error) error {
+func (m *Comparison) check(ctx context.Context, e *entry, may budget) error {
 	if ctx.Err() != nil || !m.mayMatch(e) {
 		return ctx.Err()
 	}
-	base, err := noted(ctx, m.repo, e)
-	if base.Row == nil {
+	file, err := noted(ctx, m.repo, e)
+	if file.Row == nil {
 		return err
 	}
 	if e.id == (pending.OID{}) {
-		if err := m.index.scan(ctx, e, base, false, reserve); err != nil || !m.mayMatch(e) {
+		if err := m.index.scan(ctx, base{e, file}, false, may); err != nil || !m.mayMatch(e) {
 			return err
 		}
 	}
-	if err := keepEarlier(copyVerified(ctx, m.index.objects, e.id.String(), base, e.id)); err != nil {
+	if err := keepEarlier(copyVerified(ctx, m.index.objects, e.id.String(), base{e, file}, true)); err != nil {
 		return err
 	}
 	m.lock.Lock()
@@ -118,15 +118,15 @@ func (m *Comparison) check(ctx context.Context, e *entry, reserve func(int64) er
 // memory. That may take minutes, so it sends white space meanwhile. response runs after the handler has returned.
 // Serve returns false, and does nothing, if memory is short.
 func (m *Comparison) Serve(c *request.Call, responseBytes int64, response func() any) bool {
-	ctx, log, held, empty := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), c.Share(credit.Shared)
+	ctx, env, held, empty := c.BaseContext(), c.Env, c.Share(credit.Shared), c.Share(credit.Shared)
 	if held.Take(responseBytes+rowBytes*int64(len(m.candidates))) != nil {
 		return false
 	}
 	stream(c, "application/json", func(w *bufio.Writer) {
 		defer held.Close()
 		beat := func() error { return cmp.Or(w.WriteByte('\n'), w.Flush()) }
-		work := func(ctx context.Context) error { return m.run(ctx, empty) }
-		logSkipped(ctx, log, keepAlive(ctx, time.Tick(heartbeat), beat, work))
+		work := func(ctx context.Context) error { return m.run(ctx, empty, env.ScanTurns) }
+		logSkipped(ctx, env.Config.Logger, keepAlive(ctx, time.Tick(heartbeat), beat, work))
 		_ = json.NewEncoder(w).Encode(response()) // it fails only if the client has left
 	})
 	return true

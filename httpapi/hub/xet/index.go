@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ const (
 	// minListedBytes is the size below which a file costs less to send again than to look up.
 	minListedBytes = 1 << 20
 	entryLifetime  = 7 * 24 * time.Hour
+	// maxTwins limits the files with one first chunk that a response describes.
+	maxTwins = 64
 	// NoteBytes is the memory that Index.Note needs.
 	NoteBytes = 2 * wire.MaxChunkBytes
 
@@ -49,9 +52,14 @@ func IndexOf(objects pending.Objects) Index {
 	return x
 }
 
-// nameOf hashes its argument again, because a client can choose it.
-func (x Index) nameOf(firstChunk wire.Hash) string {
-	return fmt.Sprintf("%s%.16x", x.owner, sha256.Sum256([]byte(x.objects.Area+firstChunk.String())))
+// prefixOf begins the names of the entries of all files with a first chunk, such as checkpoints with a long header.
+func (x Index) prefixOf(firstChunk wire.Hash) string {
+	return fmt.Sprintf("%s%.12x", x.owner, sha256.Sum256([]byte(firstChunk.String())))
+}
+
+// nameOf returns the name of an entry. key is the SHA-256 of its file, or else the content id.
+func (x Index) nameOf(firstChunk wire.Hash, key string) string {
+	return fmt.Sprintf("%s%.12x", x.prefixOf(firstChunk), sha256.Sum256([]byte(key)))
 }
 
 // entry describes a file, its base. It is stored as a file whose content is the chunk list, or empty.
@@ -86,13 +94,13 @@ func (x Index) save(ctx context.Context, e *entry, list io.Reader) error {
 	return x.area.PutFile(ctx, e.name, &model.PutRequest{Size: -1, Body: list, Meta: meta})
 }
 
-// find returns an entry, or nil.
-func (x Index) find(ctx context.Context, name string) (*entry, error) {
-	page, err := list(ctx, x.area, x.area.Area+name, "")
-	if len(page.GetFiles()) == 0 {
-		return nil, err
+// find returns one page of the entries whose names begin with prefix.
+func (x Index) find(ctx context.Context, prefix string) (found []*entry, _ error) {
+	page, err := list(ctx, x.area, x.area.Area+prefix, "")
+	for _, f := range page.GetFiles() {
+		found = append(found, x.parse(f))
 	}
-	return x.parse(page.Files[0]), nil
+	return found, err
 }
 
 // Note adds the file that the current release has at a relative path, because the client is about to push a file there
@@ -110,18 +118,16 @@ func (x Index) Note(ctx context.Context, path string, old commit.File, sample []
 		return false, err
 	}
 	_, chunk, _ := wire.SplitChunks(head, false)
-	e := &entry{name: x.nameOf(wire.NewChunkHasher().Sum(chunk)), path: path, content: releases.ContentID(old.Row)}
-	if copy(e.id[:], old.Row.Digests.GetSha256()) == 0 {
+	e := &entry{path: path, content: releases.ContentID(old.Row)}
+	key := e.content
+	if copy(e.id[:], old.Row.Digests.GetSha256()) > 0 {
+		key = e.id.String()
+	} else {
 		e.unhashedBytes = stored.size()
 	}
-	known, err := x.find(ctx, e.name)
-	if err != nil || known != nil && (known.content == e.content || known.id.Describes(old.Row)) {
+	e.name = x.nameOf(wire.NewChunkHasher().Sum(chunk), key)
+	if known, err := x.find(ctx, e.name); err != nil || len(known) > 0 {
 		return false, err
-	}
-	if known != nil && known.listed { // an interrupted push may have left its base
-		if row, err := x.objects.Find(ctx, known.id); row != nil || err != nil {
-			return false, err
-		}
 	}
 	return true, x.save(ctx, e, bytes.NewReader(nil))
 }
@@ -138,19 +144,47 @@ func noted(ctx context.Context, repo commit.Repo, e *entry) (commit.File, error)
 	return f, nil
 }
 
-// locate returns the base of an entry if it is pending, or in the current release and readable. Otherwise it returns
-// the zero value.
-func (x Index) locate(ctx context.Context, repo commit.Repo, e *entry) (commit.File, error) {
-	f, err := noted(ctx, repo, e)
-	if f.Row != nil || err != nil || e.id == (pending.OID{}) {
-		return f, err
+// base is an entry with its file.
+type base struct {
+	*entry
+	file commit.File
+}
+
+// locate returns up to maxTwins entries whose files are pending, or in the current release and readable. It deletes
+// the entries of other files, or each checkpoint would add to the work of the next.
+func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]base, error) {
+	bases, wanted := make([]base, min(len(entries), maxTwins)), map[pending.OID]commit.File{}
+	for i := range bases {
+		e := entries[i]
+		f, err := noted(ctx, repo, e)
+		if f.Row == nil && err == nil && e.id != (pending.OID{}) {
+			f.Path = x.objects.Path(e.id)
+			if f.Row, err = x.objects.Find(ctx, e.id); f.Row == nil {
+				wanted[e.id] = commit.File{}
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		bases[i] = base{e, f}
 	}
-	if row, err := x.objects.Find(ctx, e.id); row != nil || err != nil {
-		return commit.File{Path: x.objects.Path(e.id), Row: row}, err
+	if err := repo.SearchCurrent(ctx, wanted, 0); err != nil {
+		return nil, err
 	}
-	wanted := map[pending.OID]commit.File{e.id: {}}
-	err = repo.SearchCurrent(ctx, wanted, 0)
-	return wanted[e.id], err
+	for i, b := range bases {
+		if b.file.Row == nil {
+			bases[i].file = wanted[b.id]
+		}
+		if bases[i].file.Row == nil {
+			_, _ = x.area.Gateway.Delete(ctx, x.area.Tenant, x.area.Area+b.name, nil) // or else it is pruned
+		}
+	}
+	// A file that has got its SHA-256 from a push has two entries. One with a list saves a scan.
+	listed := map[pending.OID]bool{}
+	for _, b := range bases {
+		listed[b.id] = listed[b.id] || b.listed
+	}
+	return slices.DeleteFunc(bases, func(b base) bool { return b.file.Row == nil || !b.listed && listed[b.id] }), nil
 }
 
 // Prune deletes old entries, more than a request has added. It looks at one page of the principal's entries, and at one

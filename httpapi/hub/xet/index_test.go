@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"hash/crc32"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,7 +55,7 @@ func (c client) batch(r commit.Repo, contents ...[]byte) []bool {
 	}
 	if m := c.index.Compare(c.t.Context(), r, sizes); m != nil {
 		share := request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared}
-		require.NoError(c.t, m.run(c.t.Context(), share))
+		require.NoError(c.t, m.run(c.t.Context(), share, c.turns))
 		for i, content := range contents {
 			found[i] = m.Found(sha256.Sum256(content))
 		}
@@ -118,6 +119,50 @@ func TestAStoredFileWithoutAHashIsReadOnceAndNotSentByLFS(t *testing.T) {
 	assert.True(t, c.isEmpty(c.objects.Path(sha256.Sum256(old))), "nothing would free it")
 }
 
+func TestFilesWithOneFirstChunkAreAllRecognized(t *testing.T) {
+	n := startNode(t)
+	head := randomBytes(1 << 20)
+	a, b := slices.Concat(head, []byte("a")), slices.Concat(head, []byte("b"))
+	files := map[string][]byte{"a": a, "b": b}
+	r, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
+	require.Equal(t, 2, c.preupload(r, files))
+	assert.Equal(t, []bool{true, true}, c.batch(r, a, b))
+	assert.Len(t, termsOf(c.query(r, firstChunkOf(a))), 2)
+
+	c = n.client(t, "bob", repo, "1")
+	c.preupload(r, files)
+	assert.Len(t, termsOf(c.query(n.publish(t, false, map[string][]byte{"a": {1}}), firstChunkOf(a))), 1)
+	left, err := c.index.find(t.Context(), c.index.owner)
+	require.NoError(t, err)
+	assert.Len(t, left, 1, "the entry of the replaced file is gone")
+}
+
+func TestConcurrentQueriesShareAScan(t *testing.T) {
+	n := startNode(t)
+	content := randomBytes(4 << 20)
+	files := map[string][]byte{"f": content}
+	r := n.publish(t, false, files)
+	n.client(t, "ann", repo, "").preupload(r, files)
+	n.read.Store(0)
+	var queries sync.WaitGroup
+	for _, session := range []string{"1", "2", "3", "4"} {
+		queries.Go(func() { assert.NotNil(t, n.client(t, "ann", repo, session).query(r, firstChunkOf(content))) })
+	}
+	queries.Wait()
+	assert.InDelta(t, len(content), n.read.Load(), 1<<20)
+}
+
+func TestXetOffersNoBaseThatItWouldHaveToRewrite(t *testing.T) {
+	n := startNode(t)
+	content := randomBytes(2 << 20)
+	files := map[string][]byte{"f": content}
+	r, c := n.publish(t, true, files), n.client(t, "ann", repo, "1")
+	c.preupload(r, files)
+	n.cannotShare.Store(true)
+	assert.Nil(t, c.query(r, firstChunkOf(content)))
+	assert.True(t, c.isEmpty(c.scratch.Area))
+}
+
 // withOwnCRC returns content that ends with its CRC. All such files of one size have the same CRC.
 func withOwnCRC(content []byte) []byte {
 	sum := crc32.Checksum(content, castagnoli)
@@ -129,18 +174,18 @@ func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
 	head := randomBytes(1 << 20)
 	old, later := withOwnCRC(slices.Concat(head, []byte("old"))), withOwnCRC(slices.Concat(head, []byte("new")))
 	files := map[string][]byte{"f": old}
-	r, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
-	c.preupload(r, files)
-	require.NotNil(t, c.query(r, firstChunkOf(old))) // the entry now has the SHA-256
-
-	unreadable := r
+	original, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
+	unreadable := original
 	unreadable.Readable = false
 	assert.Zero(t, n.client(t, "bob", repo, "1").preupload(unreadable, files))
 	replaced := n.publish(t, false, map[string][]byte{"f": later})
 	for _, r := range []commit.Repo{unreadable, replaced} {
+		c = n.client(t, "ann", repo, "1")
+		c.preupload(original, files)
+		require.NotNil(t, c.query(original, firstChunkOf(old))) // the entry now has the SHA-256
 		c = n.client(t, "ann", repo, "2")
-		assert.Nil(t, c.query(r, firstChunkOf(old)))
 		assert.Equal(t, []bool{false}, c.batch(r, old))
+		assert.Nil(t, c.query(r, firstChunkOf(old)))
 		assert.True(t, c.isEmpty(c.objects.Area) && c.isEmpty(c.scratch.Area))
 	}
 	assert.Equal(t, 1, c.preupload(replaced, files))
@@ -152,18 +197,16 @@ func TestSendList_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
 	for _, failure := range []error{nil, errUnknownChunk} {
 		var out bytes.Buffer
 		ticks := make(chan time.Time)
-		err := sendList(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([]byte, error) {
+		err := sendList(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([][]byte, error) {
 			ticks <- time.Time{}
-			return offered, failure
+			return [][]byte{offered}, failure
 		})
 		assert.Equal(t, failure, err)
 		body := int64(out.Len() - wire.TailBytes)
 		assert.Equal(t, wire.AppendTail(nil, body), out.Bytes()[body:])
 		shard, err := wire.ReadShard(&out, unlimited)
 		require.NoError(t, err)
-		_, has := shard.Xorbs[wire.Hash{1}]
-		assert.Equal(t, failure == nil, has)
-		delete(shard.Xorbs, wire.Hash{1})
-		assert.Len(t, shard.Xorbs, 2)
+		assert.Contains(t, shard.Xorbs, wire.Hash{1})
+		assert.Len(t, shard.Xorbs, 3)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/credit"
 	"tiercel/internal/edge"
 	"tiercel/internal/releases"
 	"tiercel/messages"
@@ -37,6 +38,8 @@ type node struct {
 	read         atomic.Int64
 	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
+	cannotShare  atomic.Bool // as after a change of the encryption rule
+	turns        *credit.Pool
 }
 
 var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
@@ -44,6 +47,9 @@ var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is fu
 func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
 	if n.overQuota.Load() {
 		return nil, errOverQuota
+	}
+	if n.cannotShare.Load() {
+		req.CopyOf = nil
 	}
 	reply, err := n.Client.Put(ctx, req)
 	if req.CopyOf == nil {
@@ -87,7 +93,7 @@ func startNode(t *testing.T) *node {
 		assert.NoError(t, data.Close())
 	})
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
-	return &node{Client: edge.New(edge.Config{
+	return &node{turns: credit.NewPool(1), Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
 		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
@@ -97,13 +103,15 @@ func startNode(t *testing.T) *node {
 // client pushes in one session. Its chunks have chunkBytes, and their SHA-256 as their hash.
 type client struct {
 	*Session
-	t *testing.T
+	t     *testing.T
+	turns *credit.Pool
 }
 
 const chunkBytes = 64 << 10
 
 func (n *node) client(t *testing.T, principal, dir, session string) client {
-	return client{NewSession(pending.Of(n, model.DefaultTenant, dir, &model.Principal{Name: principal}), session), t}
+	objects := pending.Of(n, model.DefaultTenant, dir, &model.Principal{Name: principal})
+	return client{NewSession(objects, session), t, n.turns}
 }
 
 // xorb is content under the name by which terms refer to it.
@@ -211,19 +219,12 @@ func (n *node) publish(t *testing.T, hashed bool, files map[string][]byte) commi
 // query returns the xorbs that the session offers for the first chunk of a file, or nil.
 func (c client) query(r commit.Repo, firstChunk wire.Hash) []byte {
 	ctx := c.t.Context()
-	e, err := c.index.find(ctx, c.index.nameOf(firstChunk))
+	entries, err := c.index.find(ctx, c.index.prefixOf(firstChunk))
 	require.NoError(c.t, err)
-	if e == nil {
-		return nil
-	}
-	base, err := c.index.locate(ctx, r, e)
+	bases, err := c.index.locate(ctx, r, entries)
 	require.NoError(c.t, err)
-	if base.Row == nil {
-		return nil
-	}
-	xorbs, err := c.offer(ctx, e, base, unlimited)
-	require.NoError(c.t, err)
-	return xorbs
+	lists, _ := c.offerAll(ctx, bases, budget{unlimited, c.turns})
+	return slices.Concat(lists...)
 }
 
 // termsOf returns the terms of the whole base that xorbs describe.

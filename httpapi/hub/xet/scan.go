@@ -11,18 +11,42 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/credit"
 )
 
 // scanBufferBytes holds several chunks, so that few bytes are moved within it.
 const scanBufferBytes = 1 << 20
 
-// scan reads the base of an entry once, and stores what the entry lacks: the SHA-256, and if wanted the chunk list.
-func (x Index) scan(ctx context.Context, e *entry, base commit.File, chunked bool, reserve func(int64) error) error {
-	stored, err := openSource(ctx, x.objects, base.Path)
+// budget is what a request may use for scans. Both fields may be used concurrently.
+type budget struct {
+	reserve func(bytes int64) error
+	turns   *credit.Pool // a small request can cause a scan, so tenants take turns
+}
+
+// scan reads the base of an entry, and stores what the entry lacks: the SHA-256, and if wanted the chunk list.
+func (x Index) scan(ctx context.Context, b base, chunked bool, may budget) error {
+	if err := may.turns.Wait(ctx, x.objects.Tenant, 1); err != nil {
+		return err
+	}
+	defer may.turns.Release(x.objects.Tenant, 1)
+	now, err := x.find(ctx, b.name)
 	if err != nil {
 		return err
 	}
-	if stored.row.VersionID() != base.Row.VersionID() {
+	// Another request may have done it meanwhile.
+	if len(now) > 0 && now[0].content == b.content && now[0].id != (pending.OID{}) && (now[0].listed || !chunked) {
+		b.id = now[0].id
+		return nil
+	}
+	return x.read(ctx, b.entry, b.file, chunked, may.reserve)
+}
+
+func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked bool, reserve func(int64) error) error {
+	stored, err := openSource(ctx, x.objects, file.Path)
+	if err != nil {
+		return err
+	}
+	if stored.row.VersionID() != file.Row.VersionID() {
 		return moved(errUnknownChunk)
 	}
 	if err := reserve(scanBufferBytes + extentBytes*int64(len(stored.extents))); err != nil {

@@ -75,23 +75,24 @@ func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) err
 		return err
 	}
 	// After any error the client gets 404. It then sends the file, and does not wait for retries.
-	e, _ := s.index.find(c.Context(), s.index.nameOf(hash))
-	if e == nil {
+	entries, _ := s.index.find(c.Context(), s.index.prefixOf(hash))
+	if len(entries) == 0 {
 		return errUnknownChunk
 	}
 	repo, err := current()
 	if err != nil {
 		return errUnknownChunk
 	}
-	base, _ := s.index.locate(c.Context(), repo, e)
-	if base.Row == nil {
+	bases, _ := s.index.locate(c.Context(), repo, entries)
+	if len(bases) == 0 {
 		return errUnknownChunk
 	}
 	ctx, log, held := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}
+	may := budget{held.reserve, c.Env.ScanTurns}
 	stream(c, "application/octet-stream", func(w *bufio.Writer) {
 		defer held.share.Close()
-		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([]byte, error) {
-			return s.offer(ctx, e, base, held.reserve)
+		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([][]byte, error) {
+			return s.offerAll(ctx, bases, may)
 		}))
 	})
 	return nil
@@ -100,7 +101,7 @@ func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) err
 // sendList writes a shard with the xorbs that work returns. Until then it writes xorbs of a chunk that no file has. The
 // shard is valid even if work fails, because an invalid one would fail the push.
 func sendList(
-	ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work func(context.Context) ([]byte, error),
+	ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work func(context.Context) ([][]byte, error),
 ) error {
 	size := int64(0)
 	send := func(p []byte) error {
@@ -115,13 +116,13 @@ func sendList(
 	if err := cmp.Or(send(wire.AppendHead(nil)), filler()); err != nil {
 		return err
 	}
-	var xorbs []byte
+	var lists [][]byte
 	err := keepAlive(ctx, ticks, filler, func(ctx context.Context) (err error) {
-		xorbs, err = work(ctx)
+		lists, err = work(ctx)
 		return err
 	})
-	if err == nil {
-		err = send(xorbs)
+	for _, xorbs := range lists {
+		err = cmp.Or(err, send(xorbs))
 	}
 	return cmp.Or(err, send(wire.AppendTail(nil, size)))
 }
@@ -154,7 +155,7 @@ func keepAlive(ctx context.Context, ticks <-chan time.Time, beat func() error, w
 
 func logSkipped(ctx context.Context, log *slog.Logger, err error) {
 	if err != nil && ctx.Err() == nil {
-		log.Info("a pushed file was not compared with the stored one, and is sent again", "error", err.Error())
+		log.Debug("a pushed file was not compared with the stored one, and is sent again", "error", err.Error())
 	}
 }
 

@@ -91,24 +91,37 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 	return cmp.Or(err, reply.GetResult().Err("copy"))
 }
 
-// copyVerified is copyTo for a file whose SHA-256 the server has computed. The row of the copy has that hash, even if
-// that of the original has none.
-func copyVerified(ctx context.Context, area pending.Objects, name string, from commit.File, id pending.OID) error {
-	original, err := openSource(ctx, area, from.Path)
+// copyVerified is copyTo for a base whose SHA-256 the server has computed. The row of the copy has that hash, even if
+// that of the original has none. Without mayRewrite it fails unless the copy shares the records.
+func copyVerified(ctx context.Context, area pending.Objects, name string, from base, mayRewrite bool) error {
+	original, err := openSource(ctx, area, from.file.Path)
 	if err != nil {
 		return err
 	}
 	row := original.row
-	if row.VersionID() != from.Row.VersionID() {
+	if row.VersionID() != from.file.Row.VersionID() {
 		return moved(errUnknownChunk)
 	}
 	content := readSpans(ctx, span{original, 0, original.size()})
 	defer content.close()
-	return area.PutFile(ctx, name, &model.PutRequest{
-		MustNotExist: true, CopyOf: &model.Source{Path: from.Path, VersionID: row.VersionID()},
+	req := &model.PutRequest{
+		MustNotExist: true, CopyOf: &model.Source{Path: original.path, VersionID: row.VersionID()},
 		Size: original.size(), Checksum: &row.Crc32C, Body: content, Inherited: row.Encryption.Request(),
-		Digests: model.Digests{SHA256: id[:]},
-	})
+		Digests: model.Digests{SHA256: from.id[:]},
+	}
+	if !mayRewrite {
+		req.Body = unshared{}
+	}
+	return area.PutFile(ctx, name, req)
+}
+
+// unshared is the body of a copy that must not be written.
+type unshared struct{}
+
+// Read implements io.Reader.
+func (unshared) Read([]byte) (int, error) {
+	return 0, model.Errorf(model.CodeUnavailable, "copy",
+		"the stored file has another tier or encryption than new files, or a replica of it is unavailable")
 }
 
 // end removes all files of the session.
@@ -122,13 +135,13 @@ func (s *Session) end(ctx context.Context) error {
 // endIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
 // writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
 func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
-	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.root)))}
+	mark := &entry{name: s.index.nameOf(wire.Hash{}, s.root)}
 	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
 		message = parse.MessageOf(err)
 		_ = s.end(ctx) // makes room for the mark, which is pruned with the other entries
 		_ = s.index.save(ctx, mark, readSpans(ctx))
-	} else if found, _ := s.index.find(ctx, mark.name); found == nil {
+	} else if found, _ := s.index.find(ctx, mark.name); len(found) == 0 {
 		return err
 	}
 	_ = s.end(ctx)

@@ -108,10 +108,10 @@ func TestAnOfferedFileIsNotSentAgainEvenIfItIsDeleted(t *testing.T) {
 	require.NoError(t, err)
 
 	c = n.client(t, "ann", repo, "2")
+	offered := termsOf(c.query(published, old.firstChunk()))
 	unreadable := published
 	unreadable.Readable = false
 	require.Nil(t, c.query(unreadable, old.firstChunk()))
-	offered := termsOf(c.query(published, old.firstChunk()))
 	n.publish(t, true, map[string][]byte{"f": {1}})
 	_, err = n.ChangeRelease(ctx, &messages.ChangeRelease{
 		Tenant: model.DefaultTenant, Action: messages.ChangeRelease_DELETE, Directory: repo,
