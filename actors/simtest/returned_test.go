@@ -11,20 +11,24 @@ import (
 
 	"tiercel/actors"
 	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
 
+func withDefaultHeartbeats(h *host, rt runtime.Runtime) vfs.FS {
+	h.tune = func(opt *actors.Options) {
+		defaults := actors.DefaultOptions()
+		opt.HeartbeatInterval, opt.Tick = defaults.HeartbeatInterval, defaults.Tick
+	}
+	return rt.FS()
+}
+
 // newDefaultHeartbeatProbe makes three nodes whose workers send heartbeats as rarely as in production.
 func newDefaultHeartbeatProbe(t *testing.T, seed uint64) *probe {
 	t.Helper()
-	p := newProbeOf(t, Params{Seed: seed, Nodes: 3, Still: true, observe: func(h *host, rt runtime.Runtime) vfs.FS {
-		h.tune = func(opt *actors.Options) {
-			defaults := actors.DefaultOptions()
-			opt.HeartbeatInterval, opt.Tick = defaults.HeartbeatInterval, defaults.Tick
-		}
-		return rt.FS()
-	}})
+	p := newProbeOf(t, Params{Seed: seed, Nodes: 3, Still: true, observe: withDefaultHeartbeats})
 	p.large("/models/before", "before", 100)
 	return p
 }
@@ -111,4 +115,30 @@ func TestStory_AWorkerThatWasCutOffTakesCriticalWritesBeforeItsNextHeartbeat(t *
 	logged := p.transitions(string(returned.name))
 	assert.Len(t, logged, 3, "degraded, unreachable and healthy, each once: %v", logged)
 	assert.Empty(t, p.story.bad)
+}
+
+func TestStory_ASlowReturnedWorkerDelaysNoWriteThatDoesNotNeedIt(t *testing.T) {
+	const delay = 450 * time.Millisecond
+	p := newProbeOf(t, Params{Seed: 9100, Nodes: 6, Still: true, Erasure: true, observe: withDefaultHeartbeats})
+	world := p.story.world
+	world.Run(10 * time.Second)
+	p.host = p.story.master()
+	p.large("/models/before", "before", 100)
+	returned := p.story.followers()[0]
+	returned.turnOff(false)
+	p.awaitState(returned, messages.WorkerState_UNREACHABLE)
+	returned.turnOn()
+	world.Run(2 * time.Second)
+	for _, other := range p.story.currentHosts() {
+		world.SetDelay(returned.name, other.name, sim.Span{Min: delay, Max: delay})
+		world.SetDelay(other.name, returned.name, sim.Span{Min: delay, Max: delay})
+	}
+	world.Run(15 * time.Second)
+	p.setScheme("/models/", model.SchemeOf(2, 2))
+	world.Run(3 * time.Second)
+	require.Equal(t, messages.WorkerState_UNREACHABLE, p.stateOf(returned))
+
+	began := world.Elapsed()
+	p.large("/models/after", "needs a new volume", 300_000)
+	assert.Less(t, world.Elapsed()-began, delay)
 }

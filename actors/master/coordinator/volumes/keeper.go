@@ -47,6 +47,7 @@ type Keeper struct {
 	round  *round          // in progress; nil: none
 	number uint64          // of the newest round
 	again  bool            // another round is wanted after this one
+	short  bool            // a tier had too few workers in the last round
 	fresh  map[uint64]bool // volumes that may have no file yet on their members
 
 	contacts map[string]*contact // by worker

@@ -22,7 +22,7 @@ type round struct {
 	rows     []*messages.VolumeRow
 	expected map[string]bool                              // workers whose answer is waited for
 	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
-	// workers that were not asked: they are healthy, have no open volume, and have reported their disk lately
+	// workers that were not asked: they have no open volume, and have reported their disk lately
 	skipped map[string]bool
 	// collected is set when the round stops taking reports and waits for the scores.
 	collected *messages.VolumeRound
@@ -67,7 +67,8 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 }
 
 // requestReports requests reports from the workers that hold an open volume or have not reported their disk lately. A
-// new master therefore asks all workers. An unhealthy worker is always asked: only a new report may readmit it.
+// new master therefore asks all workers. During a shortage it asks unhealthy ones, too, because only a new report may
+// readmit them.
 func (k *Keeper) requestReports(ctx *runtime.Context) {
 	k.round.expected, k.round.reports, k.round.skipped =
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
@@ -83,7 +84,7 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			continue
 		}
 		healthy := k.Rows[i].State == messages.WorkerState_HEALTHY
-		if healthy && held[node] == nil && k.reportedRecently(ctx, node) {
+		if (healthy || !k.short) && held[node] == nil && k.reportedRecently(ctx, node) {
 			k.round.skipped[node] = true
 			continue
 		}
@@ -174,6 +175,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		Ranking: placement.RankingOf(scores.Rankings),
 	})
 	before := k.last
+	k.short = len(short) > 0
 	k.last, k.Newest = r, r.collected
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)

@@ -35,6 +35,10 @@ func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 		k.create(ctx, a)
 		return
 	case rules.Readmit:
+		if slices.ContainsFunc(a.Replicas, func(node string) bool { return k.last.skipped[node] }) {
+			k.again = true // the next round asks them
+			return
+		}
 		ctx.Send(ctx.Runtime().Local(messages.MembershipPath), &messages.ReadmitWorkers{Nodes: a.Replicas})
 		return
 	}

@@ -31,8 +31,13 @@ func (c *check) noteBehind(row *messages.VolumeRow) {
 func catchesUp(row *messages.VolumeRow, node string, state volume.State) bool {
 	own := row.MemberOn(node)
 	receiving := state.Partial && !own.Verified // a new copy, or the successor of a lost one
-	intact := !own.Damaged && !own.Absent && max(state.End, volume.DataStart) >= confirmedEnd(row, own)
+	// The original members create their files before the first write.
+	opened := state.End > 0 || own.Job != 0 || own.Cause != "" || row.CommittedEnd <= volume.DataStart
+	intact := opened && !own.Damaged && !own.Absent && max(state.End, volume.DataStart) >= confirmedEnd(row, own)
 	source := func(m *messages.VolumeMember) bool {
+		if m.Fenced && !m.Verified && m.FencedEnd < min(row.CommittedEnd, fullEnd(row)) {
+			return false // the seal has found it short
+		}
 		return m != own && !m.Damaged && !m.Absent && confirmedEnd(row, m) >= min(row.CommittedEnd, fullEnd(row))
 	}
 	return state.Damage == "" && (receiving || intact) && row.Tolerates(source) >= 0

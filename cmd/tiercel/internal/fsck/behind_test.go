@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/volume"
+	"tiercel/store/wal"
 )
 
 func TestCatchesUp_OnlyIfTheCopyHasLostNothingAndOthersHaveTheRest(t *testing.T) {
@@ -33,6 +34,7 @@ func TestCatchesUp_OnlyIfTheCopyHasLostNothingAndOthersHaveTheRest(t *testing.T)
 		{"a follower of tier 2 missed the seal", 2, sealed, whole, &member{}, short, true},
 		{"a copy of tier 1 lacks only uncommitted records", 1, sealed, whole, &member{}, volume.State{End: 900}, true},
 
+		{"a follower of tier 2 has no file", 2, open, whole, &member{}, volume.State{}, false},
 		{"a verified copy is short", 2, sealed, whole, &member{Verified: true}, short, false},
 		{"a verified copy has no file", 2, sealed, whole, &member{Verified: true}, volume.State{}, false},
 		{"an open copy of tier 1 lacks acknowledged writes", 1, open, whole, &member{Verified: true}, short, false},
@@ -147,4 +149,35 @@ func TestCheck_ACopyMayBeGoneIfAnEntryBeyondTheStoredCommitIndexDropsIt(t *testi
 		assert.Less(t, report.Applied, report.LogLast)
 		assert.Equal(t, dropped, report.Clean(), problems(report))
 	}
+}
+
+func TestCatchesUp_NotIfTheSealHasFoundThePrimaryShort(t *testing.T) {
+	row := &messages.VolumeRow{Tier: 2, State: messages.VolumeState_SEALED, CommittedEnd: 900, SealedEnd: 900,
+		Members: []*messages.VolumeMember{
+			{Node: "primary", Fenced: true, FencedEnd: 500}, {Node: "own", Fenced: true, FencedEnd: 500}}}
+	assert.False(t, catchesUp(row, "own", volume.State{End: 500}))
+}
+
+func TestCheck_ARejectedRemovalDoesNotHideAMissingCopy(t *testing.T) {
+	r := newRig(t)
+	var err error
+	r.conf, err = proto.Marshal(&raftpb.ConfState{Voters: []uint64{r.dir.Identity().RaftID, 2, 3}})
+	require.NoError(t, err)
+	r.snapshot()
+	r.put("default", "/vectors/x", 2, "vector")
+	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: &messages.ChangeMembers{
+		Volume: 2, Generation: 1,
+		Remove: []*messages.MemberRef{{Node: string(r.dir.Identity().NodeID), ReplicaGen: 99}},
+	}}}
+	data, err := proto.Marshal(cmd)
+	require.NoError(t, err)
+	index := r.wal.Last() + 1
+	require.NoError(t, r.wal.Append(&wal.HardState{Term: 1, Vote: 1, Commit: index - 1},
+		[]wal.Entry{{Index: index, Term: 1, Data: data}}, true))
+	res, _ := r.catalog.Apply(index, cmd)
+	require.NotEmpty(t, res.Code)
+	r.stop(true)
+	require.NoError(t, r.fs.Remove("volumes/t2/2.vol"))
+	require.NoError(t, r.fs.Remove("volumes/t2/2.meta"))
+	assert.Contains(t, problems(r.check(false)), "there is no file")
 }

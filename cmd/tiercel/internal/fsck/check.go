@@ -18,6 +18,7 @@ import (
 	"tiercel/store/kv/lsm"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
+	"tiercel/store/wal"
 )
 
 const op = "fsck"
@@ -130,6 +131,7 @@ type check struct {
 	states  map[model.VolumeID]volume.State
 	behind  map[model.VolumeID]bool   // copies that are catching up
 	removed map[uint64]bool           // copies that the newest log entries remove
+	newest  []wal.Entry               // those entries, which the catalog has not applied
 	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
 }
 
@@ -162,5 +164,6 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 		return fmt.Errorf("%w: %w", lsm.ErrScratch, err)
 	}
 	c.scanVolumes()
+	c.confirmRemovals()
 	return nil
 }

@@ -204,9 +204,31 @@ func (c *check) noteRemovals(w *wal.Log, first, last uint64) error {
 				}
 			}
 		}
-		at += uint64(len(entries))
+		c.newest, at = append(c.newest, entries...), at+uint64(len(entries))
 	}
 	return nil
+}
+
+// confirmRemovals reports each missing copy whose removal the catalog rejects. It applies the newest entries, so it
+// must be the last step of a check.
+func (c *check) confirmRemovals() {
+	if len(c.removed) == 0 {
+		return
+	}
+	c.catalog.Begin()
+	for i := range c.newest {
+		if err := c.applyOne(&c.newest[i]); err != nil {
+			c.damaged(KindLog, err)
+			break
+		}
+	}
+	c.catalog.End()
+	for _, row := range c.catalog.Volumes() {
+		_, exists := c.states[model.VolumeID(row.Id)]
+		if c.removed[row.Id] && !exists && row.MemberOn(string(c.node.NodeID)) != nil {
+			c.reportMissing(row)
+		}
+	}
 }
 
 // lastToApply is the last entry that is certainly committed. The stored commit

@@ -49,11 +49,7 @@ func (c *check) checkVolumes() {
 		state, ok := c.states[id]
 		c.noteBehind(row)
 		if !ok {
-			if row.CommittedEnd > volume.DataStart && !c.behind[id] {
-				c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
-					"the catalog says that this node holds %d bytes of it, but there is no file; "+
-						"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
-			}
+			c.reportMissing(row)
 			continue
 		}
 		c.compare(row, state)
@@ -93,6 +89,15 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 			state.Generation, row.Generation)
 	}
 	c.report.OrphanedBytes += max(0, payload(state.End)-row.LiveBytes)
+}
+
+// reportMissing reports a copy without a file, unless it has no content yet.
+func (c *check) reportMissing(row *messages.VolumeRow) {
+	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !c.behind[id] {
+		c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
+			"the catalog says that this node holds %d bytes of it, but there is no file; "+
+				"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
+	}
 }
 
 // payload is the length of the records in a volume that ends at end.
