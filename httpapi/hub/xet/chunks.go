@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"io"
+	"math/rand/v2"
 	"slices"
 
 	"tiercel/cluster/model"
@@ -46,29 +47,30 @@ func parseRun(name wire.Hash) (run, bool) {
 }
 
 // offerAll returns the xorbs of all bases that can be offered, and the first error. A client that has got one of them
-// does not ask for their first chunk again.
-func (s *Session) offerAll(ctx context.Context, bases []base, may budget) (lists [][]byte, failure error) {
+// does not ask for their first chunk again. reserve is called for the memory of the result.
+func (s *Session) offerAll(
+	ctx context.Context, bases []base, may budget, reserve func(int64) error,
+) (lists [][]byte, failure error) {
 	offered := map[pending.OID]bool{}
-	for _, b := range bases {
-		if offered[b.id] {
-			continue
+	for _, i := range rand.Perm(len(bases)) { // concurrent queries then scan different files
+		b, err := bases[i], error(nil)
+		if !b.listed {
+			err = s.index.scan(ctx, b, true, may)
 		}
-		xorbs, err := s.offer(ctx, b, may)
-		if failure = cmp.Or(failure, err); err == nil {
-			lists, offered[b.id] = append(lists, xorbs), true
+		if err == nil && !offered[b.id] {
+			var xorbs []byte
+			if xorbs, err = s.offer(ctx, b, reserve); err == nil {
+				lists, offered[b.id] = append(lists, xorbs), true
+			}
 		}
+		failure = cmp.Or(failure, err)
 	}
 	return lists, failure
 }
 
-// offer returns the xorbs of the chunk list of a base, and computes the list if its entry has none. It first copies
-// base and list into the session, so the push succeeds even if they are deleted.
-func (s *Session) offer(ctx context.Context, b base, may budget) ([]byte, error) {
-	if !b.listed {
-		if err := s.index.scan(ctx, b, true, may); err != nil {
-			return nil, err
-		}
-	}
+// offer returns the xorbs of the chunk list of a base. It first copies base and list into the session, so the push
+// succeeds even if they are deleted.
+func (s *Session) offer(ctx context.Context, b base, reserve func(int64) error) ([]byte, error) {
 	name := baseName(b.id[:])
 	// A rewritten base would add to the quota that the push needs, even if none of its chunks is used.
 	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false)); err != nil {
@@ -85,7 +87,7 @@ func (s *Session) offer(ctx context.Context, b base, may budget) ([]byte, error)
 	if list.row.Meta[metaSHA256] != b.id.String() || size <= 0 { // another push has just replaced the entry
 		return nil, errUnknownChunk
 	}
-	if err := may.reserve(size); err != nil {
+	if err := reserve(size); err != nil {
 		return nil, err
 	}
 	return list.readAt(ctx, wire.HeadBytes, size)

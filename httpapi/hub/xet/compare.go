@@ -76,15 +76,11 @@ func (m *Comparison) Found(id pending.OID) bool {
 
 // run makes pending objects of the candidates that match. They share the records and the charge of the files. It
 // continues after an error, and returns the first.
-func (m *Comparison) run(ctx context.Context, share request.Share, turns *credit.Pool) error {
+func (m *Comparison) run(ctx context.Context, may budget) error {
 	var group errgroup.Group
 	group.SetLimit(parallelScans)
 	for _, e := range m.candidates {
-		group.Go(func() error {
-			held := share
-			defer held.Close()
-			return m.check(ctx, e, budget{held.Take, turns})
-		})
+		group.Go(func() error { return m.check(ctx, e, may) })
 	}
 	return group.Wait()
 }
@@ -118,15 +114,15 @@ func (m *Comparison) check(ctx context.Context, e *entry, may budget) error {
 // memory. That may take minutes, so it sends white space meanwhile. response runs after the handler has returned.
 // Serve returns false, and does nothing, if memory is short.
 func (m *Comparison) Serve(c *request.Call, responseBytes int64, response func() any) bool {
-	ctx, env, held, empty := c.BaseContext(), c.Env, c.Share(credit.Shared), c.Share(credit.Shared)
+	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
 	if held.Take(responseBytes+rowBytes*int64(len(m.candidates))) != nil {
 		return false
 	}
 	stream(c, "application/json", func(w *bufio.Writer) {
 		defer held.Close()
 		beat := func() error { return cmp.Or(w.WriteByte('\n'), w.Flush()) }
-		work := func(ctx context.Context) error { return m.run(ctx, empty, env.ScanTurns) }
-		logSkipped(ctx, env.Config.Logger, keepAlive(ctx, time.Tick(heartbeat), beat, work))
+		work := func(ctx context.Context) error { return m.run(ctx, may) }
+		logSkipped(ctx, log, keepAlive(ctx, time.Tick(heartbeat), beat, work))
 		_ = json.NewEncoder(w).Encode(response()) // it fails only if the client has left
 	})
 	return true

@@ -25,8 +25,9 @@ const (
 	// minListedBytes is the size below which a file costs less to send again than to look up.
 	minListedBytes = 1 << 20
 	entryLifetime  = 7 * 24 * time.Hour
-	// maxTwins limits the files with one first chunk that a response describes.
-	maxTwins = 64
+	// maxTwins limits the files with one first chunk that a response describes. They are chosen among
+	// maxLocated entries, which include those of earlier pushes.
+	maxTwins, maxLocated = 64, 256
 	// NoteBytes is the memory that Index.Note needs.
 	NoteBytes = 2 * wire.MaxChunkBytes
 
@@ -153,7 +154,7 @@ type base struct {
 // locate returns up to maxTwins entries whose files are pending, or in the current release and readable. It deletes
 // the entries of other files, or each checkpoint would add to the work of the next.
 func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]base, error) {
-	bases, wanted := make([]base, min(len(entries), maxTwins)), map[pending.OID]commit.File{}
+	bases, wanted := make([]base, min(len(entries), maxLocated)), map[pending.OID]commit.File{}
 	for i := range bases {
 		e := entries[i]
 		f, err := noted(ctx, repo, e)
@@ -179,12 +180,14 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 			_, _ = x.area.Gateway.Delete(ctx, x.area.Tenant, x.area.Area+b.name, nil) // or else it is pruned
 		}
 	}
+	bases = slices.DeleteFunc(bases, func(b base) bool { return b.file.Row == nil })
 	// A file that has got its SHA-256 from a push has two entries. One with a list saves a scan.
 	listed := map[pending.OID]bool{}
 	for _, b := range bases {
 		listed[b.id] = listed[b.id] || b.listed
 	}
-	return slices.DeleteFunc(bases, func(b base) bool { return b.file.Row == nil || !b.listed && listed[b.id] }), nil
+	bases = slices.DeleteFunc(bases, func(b base) bool { return !b.listed && listed[b.id] })
+	return bases[:min(len(bases), maxTwins)], nil
 }
 
 // Prune deletes old entries, more than a request has added. It looks at one page of the principal's entries, and at one

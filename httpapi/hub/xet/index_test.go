@@ -18,8 +18,6 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
 )
 
 func randomBytes(n int) []byte {
@@ -54,8 +52,7 @@ func (c client) batch(r commit.Repo, contents ...[]byte) []bool {
 		sizes[sha256.Sum256(content)] = int64(len(content))
 	}
 	if m := c.index.Compare(c.t.Context(), r, sizes); m != nil {
-		share := request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared}
-		require.NoError(c.t, m.run(c.t.Context(), share, c.turns))
+		require.NoError(c.t, m.run(c.t.Context(), c.may))
 		for i, content := range contents {
 			found[i] = m.Found(sha256.Sum256(content))
 		}

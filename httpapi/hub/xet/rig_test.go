@@ -22,6 +22,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
 	"tiercel/internal/edge"
 	"tiercel/internal/releases"
@@ -39,7 +40,7 @@ type node struct {
 	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
 	cannotShare  atomic.Bool // as after a change of the encryption rule
-	turns        *credit.Pool
+	may          budget
 }
 
 var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
@@ -93,7 +94,9 @@ func startNode(t *testing.T) *node {
 		assert.NoError(t, data.Close())
 	})
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
-	return &node{turns: credit.NewPool(1), Client: edge.New(edge.Config{
+	may := budget{request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared}, credit.NewPool(1)}
+	t.Cleanup(func() { assert.Zero(t, may.memory.Of.Held.Load()) })
+	return &node{may: may, Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
 		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
@@ -103,15 +106,15 @@ func startNode(t *testing.T) *node {
 // client pushes in one session. Its chunks have chunkBytes, and their SHA-256 as their hash.
 type client struct {
 	*Session
-	t     *testing.T
-	turns *credit.Pool
+	t   *testing.T
+	may budget
 }
 
 const chunkBytes = 64 << 10
 
 func (n *node) client(t *testing.T, principal, dir, session string) client {
 	objects := pending.Of(n, model.DefaultTenant, dir, &model.Principal{Name: principal})
-	return client{NewSession(objects, session), t, n.turns}
+	return client{NewSession(objects, session), t, n.may}
 }
 
 // xorb is content under the name by which terms refer to it.
@@ -223,7 +226,7 @@ func (c client) query(r commit.Repo, firstChunk wire.Hash) []byte {
 	require.NoError(c.t, err)
 	bases, err := c.index.locate(ctx, r, entries)
 	require.NoError(c.t, err)
-	lists, _ := c.offerAll(ctx, bases, budget{unlimited, c.turns})
+	lists, _ := c.offerAll(ctx, bases, c.may, unlimited)
 	return slices.Concat(lists...)
 }
 

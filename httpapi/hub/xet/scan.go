@@ -11,17 +11,20 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
 )
 
 // scanBufferBytes holds several chunks, so that few bytes are moved within it.
 const scanBufferBytes = 1 << 20
 
-// budget is what a request may use for scans. Both fields may be used concurrently.
+// budget is what a request may use for scans.
 type budget struct {
-	reserve func(bytes int64) error
-	turns   *credit.Pool // a small request can cause a scan, so tenants take turns
+	memory request.Share // empty; each scan uses a copy
+	turns  *credit.Pool  // a small request can cause a scan, so tenants take turns
 }
+
+func budgetOf(c *request.Call) budget { return budget{c.Share(credit.Shared), c.Env.ScanTurns} }
 
 // scan reads the base of an entry, and stores what the entry lacks: the SHA-256, and if wanted the chunk list.
 func (x Index) scan(ctx context.Context, b base, chunked bool, may budget) error {
@@ -38,7 +41,8 @@ func (x Index) scan(ctx context.Context, b base, chunked bool, may budget) error
 		b.id = now[0].id
 		return nil
 	}
-	return x.read(ctx, b.entry, b.file, chunked, may.reserve)
+	defer may.memory.Close()
+	return x.read(ctx, b.entry, b.file, chunked, may.memory.Take)
 }
 
 func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked bool, reserve func(int64) error) error {

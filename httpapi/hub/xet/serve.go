@@ -87,12 +87,11 @@ func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) err
 	if len(bases) == 0 {
 		return errUnknownChunk
 	}
-	ctx, log, held := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}
-	may := budget{held.reserve, c.Env.ScanTurns}
+	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
 	stream(c, "application/octet-stream", func(w *bufio.Writer) {
-		defer held.share.Close()
+		defer held.Close()
 		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([][]byte, error) {
-			return s.offerAll(ctx, bases, may)
+			return s.offerAll(ctx, bases, may, held.Take)
 		}))
 	})
 	return nil

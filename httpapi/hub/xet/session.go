@@ -135,7 +135,7 @@ func (s *Session) end(ctx context.Context) error {
 // endIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
 // writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
 func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
-	mark := &entry{name: s.index.nameOf(wire.Hash{}, s.root)}
+	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.root)), "")}
 	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
 		message = parse.MessageOf(err)

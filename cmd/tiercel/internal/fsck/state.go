@@ -226,6 +226,7 @@ func (c *check) confirmRemovals() {
 	for _, row := range c.catalog.Volumes() {
 		_, exists := c.states[model.VolumeID(row.Id)]
 		if c.removed[row.Id] && !exists && row.MemberOn(string(c.node.NodeID)) != nil {
+			c.noteBehind(row)
 			c.reportMissing(row)
 		}
 	}
