@@ -94,7 +94,7 @@ func packStrings(p *model.Principal, room []byte) {
 	for _, field := range fields {
 		room = append(room, *field...)
 	}
-	text := unsafe.String(unsafe.SliceData(room), len(room))
+	text := unsafe.String(unsafe.SliceData(room), len(room)) //nolint:gosec // nothing writes to room again
 	for _, field := range fields {
 		*field, text = text[:len(*field)], text[len(*field):]
 	}
