@@ -76,6 +76,7 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 			return
 		}
 		c.syncing = false
+		raise(&c.cfg.Direct.applied, e.Index)
 		c.term = e.Term
 		if outcome != nil {
 			done.Outcomes = append(done.Outcomes, outcome)

@@ -90,6 +90,7 @@ func TestCatalog_ASnapshotIsTheStateOfOneMomentWhileWritesGoOn(t *testing.T) {
 	assert.Equal(t, before.Applied, taken.Index)
 
 	m.node.Crash(true)
+	m.direct = Direct{} // of the new process
 	m.node.Restart()
 	assert.Equal(t, before.Applied, m.where())
 	assert.Equal(t, before.StateHash, m.status().StateHash)

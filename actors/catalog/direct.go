@@ -17,7 +17,10 @@ type Direct struct {
 	readIndex atomic.Uint64 // 0: reads need a quorum check
 	shown     atomic.Uint64
 	newest    atomic.Uint64 // highest index of any view so far; a restarted actor begins below it
-	view      atomic.Pointer[sharedView]
+	// applied is the highest entry that this process has applied. Unlike newest, it excludes a stored index that turns
+	// out not to belong to the log, so a restarted actor always reaches it again.
+	applied atomic.Uint64
+	view    atomic.Pointer[sharedView]
 }
 
 // sharedView is closed by its last user.

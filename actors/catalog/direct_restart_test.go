@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,4 +25,25 @@ func TestDirect_NeverShowsLessThanBeforeARestart(t *testing.T) {
 	require.Nil(t, m.direct.Stat(stat), "it goes back in time")
 	m.catchUp()
 	require.NotNil(t, m.direct.Stat(stat))
+}
+
+func TestLookup_WaitsUntilARestartedCatalogHasCaughtUp(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	index := m.snapshot().Index
+	r.sessions(2)
+	m.catchUp()
+	m.node.Crash(false) // the rig keeps m.direct, as a restart of the actor does
+	m.node.Restart()
+	require.Equal(t, index, m.where())
+	m.ask(lookup(0))
+	m.feed(index+1, index+1)
+	r.world.Run(time.Second)
+	_, answered := answer[*messages.LookupReply](m)
+	require.False(t, answered, "the master would act on a state that it has already left")
+	m.feed(index+2, index+2)
+	r.world.Run(time.Second)
+	reply, _ := answer[*messages.LookupReply](m)
+	require.Equal(t, index+2, reply.GetApplied())
 }

@@ -25,8 +25,9 @@ func readsView(item *messages.LookupItem) bool {
 }
 
 // canAnswer reports whether a lookup need not wait for its index, nor, if it has a listing, for an offloaded lookup.
+// Answers never go back in time: after a restart of the actor, the master would take new volumes for strays.
 func (c *Catalog) canAnswer(ctx *runtime.Context, m *messages.Lookup) bool {
-	return c.cat != nil && c.cat.Applied() >= m.MinApplied &&
+	return c.cat != nil && c.cat.Applied() >= max(m.MinApplied, c.cfg.Direct.applied.Load()) &&
 		(c.offloaded < maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, isListing))
 }
 
