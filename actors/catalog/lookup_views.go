@@ -25,10 +25,14 @@ func readsView(item *messages.LookupItem) bool {
 }
 
 // canAnswer reports whether a lookup need not wait for its index, nor, if it has a listing, for an offloaded lookup.
-// Answers never go back in time: after a restart of the actor, the master would take new volumes for strays.
 func (c *Catalog) canAnswer(ctx *runtime.Context, m *messages.Lookup) bool {
-	return c.cat != nil && c.cat.Applied() >= max(m.MinApplied, c.cfg.Direct.applied.Load()) &&
-		(c.offloaded < maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, isListing))
+	return c.hasApplied(m) && (c.offloaded < maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, isListing))
+}
+
+// hasApplied reports whether the catalog has the index of a lookup, and all entries that it had before a restart of the
+// actor. With an older state, the master would take the copies of new volumes for strays.
+func (c *Catalog) hasApplied(m *messages.Lookup) bool {
+	return c.cat != nil && c.cat.Applied() >= max(m.MinApplied, c.cfg.Direct.applied.Load())
 }
 
 // offload answers the lookups of files and the listings from the current view, so that they delay neither the next
@@ -73,7 +77,7 @@ func (c *Catalog) onLookedUp(ctx *runtime.Context, m lookedUp) {
 	c.offloaded--
 	if m.reply != nil {
 		ctx.SendBulk(m.from, m.reply)
-	} else if c.cat != nil && c.cat.Applied() >= m.req.MinApplied && c.follows(m.req) {
+	} else if c.hasApplied(m.req) && c.follows(m.req) {
 		c.answerHere(ctx, m.from, m.req)
 	}
 	c.answerWaiting(ctx)

@@ -188,6 +188,9 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		return
 	}
 	s := m.Answers[0].GetStatus()
+	if s.Error != nil {
+		return // the catalog is catching up, and the next check asks again
+	}
 	ms.cluster, ms.nodes, ms.rows, ms.volumes = s.Cluster, s.WorkerNodes, s.Workers, s.Volumes
 	now := ctx.Now()
 	ms.Expire(now)

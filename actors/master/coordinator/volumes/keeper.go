@@ -114,7 +114,7 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 	if k.round == nil || request != k.round.number || status == nil {
 		return
 	}
-	if k.host.OnCatalog(ctx, status) {
+	if status.Error != nil || k.host.OnCatalog(ctx, status) { // a catalog that is catching up may refuse
 		k.round = nil
 		return
 	}
