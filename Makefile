@@ -30,13 +30,14 @@ MAX_BINARY_BYTES := 50000000
 # The last commit of format 1. drill-upgrade copies files from its program.
 OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # Packages that run on real threads, where the race detector pays.
-# actors/runtime/live is raced through internal/edge: its own tests start two networked
+# actors/runtime/live is raced through internal/data/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
 # lock at every start.
-RACED    := ./actors/runtime ./actors/runtime/sim ./internal/edge/... ./store/... ./clients/go \
+RACED    := ./actors/runtime ./actors/runtime/sim ./internal/data/edge/... ./store/... ./clients/go \
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3 \
-	./httpapi/s3/sts ./internal/identity ./internal/issuers ./internal/sealing ./cmd/tiercel/internal/login \
-	./httpapi/hub ./httpapi/hub/xet ./internal/releases ./internal/upstream
+	./httpapi/s3/sts ./internal/trust/identity ./internal/trust/issuers ./internal/trust/sealing \
+	./cmd/tiercel/internal/login \
+	./httpapi/hub ./httpapi/hub/xet ./internal/data/releases ./internal/data/upstream
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci soak drills-gate drills-soak drills-s3 openapi golangci planted race drill-partitions \
@@ -55,9 +56,9 @@ size: build
 		[ $$bytes -le $(MAX_BINARY_BYTES) ]
 
 notices:
-	go test -count=1 ./internal/linked -update
+	go test -count=1 ./tools/linked -update
 
-DRILLS := ./cmd/tiercel/internal/drill
+DRILLS := ./tools/drill
 
 # $(MISSING) CHECK NEEDS reports a check that cannot run on this machine, and fails if CI=true.
 MISSING := "$(CURDIR)/.ci/missing"
@@ -77,7 +78,7 @@ test: format size unit
 # results are not cached. Planted bugs are only checked to fit the code.
 unit:
 	go test -vet=all -count=1 -timeout 20m -skip TestPlantedBugsAreCaught \
-		$$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
+		$$(go list ./... | grep -v -e /tools/drill -e /actors/simtest$$)
 
 stories:
 	$(SIMULATE) -skip 'Seeds$$'
@@ -86,7 +87,7 @@ seeds:
 	$(SIMULATE) -run 'Seeds$$' -skip '$(TEST_SUITES)'
 
 planted:
-	go test -count=1 -timeout 60m -run TestPlantedBugsAreCaught ./internal/planted
+	go test -count=1 -timeout 60m -run TestPlantedBugsAreCaught ./tools/planted
 
 ci:
 	@.ci/run
@@ -359,8 +360,8 @@ bench: build
 	go run ./bench suite
 
 proto:
-	go run ./internal/protogen
-	go run ./internal/apidoc
+	go run ./tools/protogen
+	go run ./tools/apidoc
 
 format:
 	@command -v gofmt >/dev/null || $(MISSING) "formatting" "gofmt"

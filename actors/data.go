@@ -7,7 +7,7 @@ import (
 
 	"tiercel/actors/catalog"
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"

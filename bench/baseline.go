@@ -14,7 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/internal/loadgen"
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // The baselines measure the machine's limits in the same run: HTTP without storage, and storage without HTTP.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // contender is a program while it runs a workload.

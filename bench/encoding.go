@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"tiercel/internal/loadgen"
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 const (

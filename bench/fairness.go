@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // fairnessRun measures one tenant alone and next to an abusive one, by turns on one server.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // The Python programs of bench hub.

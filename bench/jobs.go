@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // besideJobs measures the p99 of durable PUTs on an idle cluster and during background work.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tiercel/internal/loadgen"
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // linkBench starts two clusters and measures a link between them.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // networkRow is one measurement of bench network. Each gets a new network and a new cluster.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tiercel/internal/loadgen"
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 const fullCopies = 3

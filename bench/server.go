@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"tiercel/internal/procs"
+	"tiercel/tools/procs"
 )
 
 // rig holds the flags of every command that starts servers.

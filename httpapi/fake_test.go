@@ -14,7 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/multipart/multiparttest"
+	"tiercel/internal/data/multipart/multiparttest"
 	"tiercel/messages"
 )
 

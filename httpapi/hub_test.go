@@ -18,7 +18,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/fixtures"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

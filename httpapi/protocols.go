@@ -9,7 +9,7 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 )
 
 // ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on

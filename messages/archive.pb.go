@@ -768,7 +768,7 @@ func (x *DescribeArchiveReply) GetStoredBytes() uint64 {
 }
 
 // Describes a part of the log that this node had and the cluster has lost. It is stored with the files that were
-// committed in that part (internal/recovery giveup.go), and shows which files that part removed.
+// committed in that part (internal/data/recovery giveup.go), and shows which files that part removed.
 type LostPart struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	From             uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`                                                   // log index from which the cluster's log differs

@@ -15,9 +15,9 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/edge/fetch"
-	"tiercel/internal/identity"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/trust/identity"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/archive"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/snapshot"
 )

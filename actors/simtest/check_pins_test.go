@@ -12,7 +12,7 @@ import (
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"

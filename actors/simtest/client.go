@@ -204,8 +204,8 @@ func (c *client) send(ctx *runtime.Context) {
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
-// statDirectly tries every second lookup without the gateway, as internal/edge does. It returns nil if the gateway must
-// answer.
+// statDirectly tries every second lookup without the gateway, as internal/data/edge does. It returns nil if the gateway
+// must answer.
 func (c *client) statDirectly(entry *host) *messages.StatReply {
 	stat, ok := c.now.req.(*messages.Stat)
 	if !ok || c.request%2 == 0 || !entry.node.Up() || !entry.ready || entry.data == nil {

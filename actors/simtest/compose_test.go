@@ -12,8 +12,8 @@ import (
 
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/internal/multipart"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

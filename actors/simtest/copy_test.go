@@ -12,7 +12,7 @@ import (
 
 	"tiercel/actors"
 	"tiercel/actors/runtime"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/edge/fetch"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/edge/fetch"
 	"tiercel/messages"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

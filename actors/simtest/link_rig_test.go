@@ -13,10 +13,10 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/edge/fetch"
-	"tiercel/internal/links"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/data/links"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

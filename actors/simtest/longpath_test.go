@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	rules "tiercel/cluster/catalog"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"

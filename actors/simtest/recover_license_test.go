@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/license"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 func TestStory_ARecoveryKeepsWhatItFindsWhateverTheLicence(t *testing.T) {

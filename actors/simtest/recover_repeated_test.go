@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 func TestStory_ALostPutIsFoundThoughItsPathHasTheSameSizeAndCRC(t *testing.T) {

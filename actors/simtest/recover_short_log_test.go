@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 func TestStory_ASingleNodeWhoseLogLostItsEndRefusesToStartAndIsRecovered(t *testing.T) {

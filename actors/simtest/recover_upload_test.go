@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )

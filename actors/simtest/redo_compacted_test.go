@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

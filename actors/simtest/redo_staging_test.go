@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/recovery"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -17,9 +17,9 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
-	"tiercel/internal/edge"
-	"tiercel/internal/edge/fetch"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 )
 
 // anyContent draws at least one file. Some files are those of the last publication.

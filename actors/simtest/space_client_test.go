@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 	"tiercel/store/codec"
 )

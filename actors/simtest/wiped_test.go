@@ -11,7 +11,7 @@ import (
 
 	"tiercel/actors"
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 // wipe removes everything below the directories of a stopped host's disk.

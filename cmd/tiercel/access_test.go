@@ -18,7 +18,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/login"
-	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/internal/trust/tokens"
 )
 
 func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {

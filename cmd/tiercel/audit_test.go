@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
+	"tiercel/internal/trust/audit"
 )
 
 const someAPI = "/api/v1/storage"

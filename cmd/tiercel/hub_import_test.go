@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/internal/upstream/upstreamtest"
+	"tiercel/internal/data/upstream/upstreamtest"
 )
 
 func TestHubImport(t *testing.T) {

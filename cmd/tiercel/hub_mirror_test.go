@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/upstream/upstreamtest"
+	"tiercel/internal/data/upstream/upstreamtest"
 )
 
 // mirrorShell works on one repository of a real node and of its upstream.

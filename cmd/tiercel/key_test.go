@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/internal/trust/tokens"
 )
 
 func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // Class is a kind of caller. Each class has its own request slots, so no class can starve another.

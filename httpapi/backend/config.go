@@ -11,7 +11,7 @@ import (
 
 	"tiercel/cluster/access/policy"
 	"tiercel/httpapi/admission"
-	"tiercel/internal/mirror"
+	"tiercel/internal/data/mirror"
 	"tiercel/messages"
 )
 

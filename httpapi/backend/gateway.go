@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

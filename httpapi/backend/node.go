@@ -15,7 +15,7 @@ type Tokens interface {
 	Identify(secret string, now time.Time) (*model.Principal, error)
 }
 
-// Access reads and changes the access table. Package internal/identity describes the methods.
+// Access reads and changes the access table. Package internal/trust/identity describes the methods.
 type Access interface {
 	File() *access.Table
 	Table(now time.Time) (*access.Table, error)
@@ -26,14 +26,14 @@ type Access interface {
 	Open(purpose string, sealed []byte) ([]byte, error)
 }
 
-// Issuers is what httpapi needs for OpenID Connect. Package internal/issuers describes the methods.
+// Issuers is what httpapi needs for OpenID Connect. Package internal/trust/issuers describes the methods.
 type Issuers interface {
 	Check(issuer *messages.IssuerRow) error
 	Problem(row *messages.AccessRow, now time.Time) string
 	SignIn() api.SignIn
 }
 
-// Links is what httpapi needs for links between clusters. Package internal/links describes the methods.
+// Links is what httpapi needs for links between clusters. Package internal/data/links describes the methods.
 type Links interface {
 	Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error)
 	Add(ctx context.Context, asked *messages.LinkRow) (*messages.LinkStatus, error)

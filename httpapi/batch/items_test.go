@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 

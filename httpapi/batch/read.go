@@ -21,7 +21,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/credit"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/meters"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // Conn is the connection of one client. It adds time limits to those of fasthttp, which

@@ -14,7 +14,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -12,7 +12,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

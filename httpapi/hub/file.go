@@ -10,7 +10,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -10,7 +10,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/card"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

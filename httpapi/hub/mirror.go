@@ -15,8 +15,8 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/mirror"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/mirror"
+	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
 

@@ -17,7 +17,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/xet"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 )
 
 // A push has three steps: preupload, the transfer of large files by LFS or Xet, and the commit with the small files.

@@ -8,7 +8,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/httpapi/hub/card"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -8,7 +8,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // Class says what a request needs before its handler runs, and how it is audited.

@@ -9,7 +9,7 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -12,7 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 

@@ -12,8 +12,8 @@ import (
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/meters"
-	"tiercel/internal/credit"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/credit"
+	"tiercel/internal/data/releases"
 )
 
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.

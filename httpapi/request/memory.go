@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // Memory limits the bytes that all batches hold for decoding and for unread answers. File content counts against the

@@ -9,7 +9,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/pipeline"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // errAnswered is returned for a request whose rejection another protocol has already written.

@@ -2,7 +2,7 @@ package request
 
 import (
 	"tiercel/httpapi/admission"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // freeResponseBytes is the largest buffered response that does not count against its caller's memory.

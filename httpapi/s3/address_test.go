@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

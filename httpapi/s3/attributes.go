@@ -10,7 +10,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/sse"
 	"tiercel/httpapi/s3/storageclass"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

@@ -15,7 +15,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

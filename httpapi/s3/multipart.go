@@ -16,7 +16,7 @@ import (
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

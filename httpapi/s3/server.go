@@ -17,7 +17,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
 	"tiercel/httpapi/s3/sts"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/multipart/multiparttest"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/multipart/multiparttest"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -15,8 +15,8 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/credit"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

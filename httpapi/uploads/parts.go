@@ -9,7 +9,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 )
 
 // PutPart answers PUT /uploads/{id}?part=N. The part replaces an earlier one of its number.

@@ -20,7 +20,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 const (

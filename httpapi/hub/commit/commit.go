@@ -18,7 +18,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

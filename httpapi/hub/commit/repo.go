@@ -11,7 +11,7 @@ import (
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/render"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

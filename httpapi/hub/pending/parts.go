@@ -15,7 +15,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/hub/pending"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

@@ -23,9 +23,9 @@ import (
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
-	"tiercel/internal/edge"
-	"tiercel/internal/releases"
+	"tiercel/internal/data/credit"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )

@@ -12,7 +12,7 @@ import (
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // scanBufferBytes holds several chunks, so that few bytes are moved within it.

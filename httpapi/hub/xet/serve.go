@@ -19,7 +19,7 @@ import (
 	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-	"tiercel/internal/credit"
+	"tiercel/internal/data/credit"
 )
 
 // heartbeat keeps clients and load balancers waiting for a response, and detects that they have left.

@@ -18,7 +18,7 @@ import (
 	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/internal/multipart"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 

@@ -29,13 +29,13 @@ var (
 	errExpiredToken = s3err.New(http.StatusBadRequest, "ExpiredToken", "The provided token has expired.")
 )
 
-// Sealer encrypts session tokens (internal/sealing).
+// Sealer encrypts session tokens (internal/trust/sealing).
 type Sealer interface {
 	Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error)
 	Open(purpose string, sealed []byte) ([]byte, error)
 }
 
-// Rows is the node's leased copy of the access table (internal/identity).
+// Rows is the node's leased copy of the access table (internal/trust/identity).
 type Rows interface {
 	Table(now time.Time) (*access.Table, error)
 	TableSince(moment time.Time) (*access.Table, error)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	tiercel "tiercel/clients/go"
-	"tiercel/cmd/tiercel/internal/certs"
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/internal/trust/certs"
+	"tiercel/node/config"
 )
 
 // staleTimeout is how long a read waits for a master unless --timeout is given. A failover takes a few seconds.

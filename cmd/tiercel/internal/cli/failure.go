@@ -13,8 +13,8 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/node/config"
 )
 
 // UsageError is an error in the command line. Hint points to the help.

@@ -9,7 +9,7 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 // MaxJobs bounds parallel transfers: each has a connection and a buffer.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 // Count formats a number with its noun: "no file", "1 file", "2 files".

@@ -6,9 +6,9 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/certs"
-	"tiercel/cmd/tiercel/internal/config"
-	"tiercel/cmd/tiercel/internal/localnode"
+	"tiercel/internal/trust/certs"
+	"tiercel/node/config"
+	"tiercel/node/localnode"
 )
 
 // useLocalNode completes o from a secured node of this machine, unless the user has chosen another server.

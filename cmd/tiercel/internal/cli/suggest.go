@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 // elsewhere maps the commands of other tools to ours. ARGS stands for the given arguments.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 // Prepare completes the root command, which must have all its subcommands: streams, usage errors, shell completion and

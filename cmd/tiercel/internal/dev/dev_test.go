@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/internal/trust/tokens"
 )
 
 func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {

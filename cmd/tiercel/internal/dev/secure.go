@@ -12,8 +12,8 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/certs"
-	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/tokens"
 )
 
 // secured are the files of a local cluster under TLS and tokens. They are made once, and

@@ -12,9 +12,9 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/certs"
-	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/httpapi/api"
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/tokens"
 )
 
 // linkName is the name of the link between two sites, and of its token.

@@ -10,8 +10,8 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/authority"
-	"tiercel/internal/sealing"
+	"tiercel/internal/trust/authority"
+	"tiercel/internal/trust/sealing"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"

@@ -10,7 +10,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"

@@ -14,7 +14,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/upstream"
 )
 
 // A cache has a directory KIND--ORG--NAME for each repository, with:

@@ -14,7 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/httpapi/api"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/upstream"
 )
 
 // Options apply to all snapshots of an import.

@@ -9,7 +9,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/upstream"
 )
 
 // Snapshot has files of one commit.

@@ -15,7 +15,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/upstream"
 )
 
 const (

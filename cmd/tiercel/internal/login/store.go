@@ -14,7 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tiercel/cmd/tiercel/internal/atomicfile"
+	"tiercel/internal/atomicfile"
 )
 
 // Store is the path of the file with a user's logins. It is empty if the user has no configuration directory.

@@ -14,10 +14,10 @@ import (
 	"time"
 	"unicode"
 
-	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/httpapi/api"
+	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/tokens"
 )
 
 func auditCommand() *cli.Command {

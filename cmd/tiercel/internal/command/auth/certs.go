@@ -9,8 +9,8 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/trust/certs"
 )
 
 const defaultCertsDir = "./tiercel-certs"

@@ -9,8 +9,8 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/trust/certs"
 )
 
 const fetchCATimeout = 30 * time.Second

@@ -6,7 +6,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/tokens"
+	"tiercel/internal/trust/tokens"
 )
 
 func keyCommand() *cli.Command {

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/internal/keyring"
+	"tiercel/internal/atomicfile"
+	"tiercel/internal/trust/keyring"
 )
 
 func keyringCommand() *cli.Command {

@@ -8,8 +8,8 @@ import (
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/httpapi/api"
+	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/tokens"
 )
 
 // fileCommand completes a command that reads or edits the token file.

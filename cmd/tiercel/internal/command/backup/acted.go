@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
+	"tiercel/internal/trust/audit"
 )
 
 // acted records an offline command in the audit log of a stopped node. The user is not known. A failure to write is

@@ -12,10 +12,10 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
-	"tiercel/internal/recovery"
+	"tiercel/internal/atomicfile"
+	"tiercel/internal/data/recovery"
+	"tiercel/node/config"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 )

@@ -2,7 +2,7 @@ package backup
 
 import (
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 // addConfigFlag adds --config, which sets --data-dir from the configuration file of a node. The environment is not

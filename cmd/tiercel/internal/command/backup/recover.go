@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/internal/recovery"
+	"tiercel/internal/atomicfile"
+	"tiercel/internal/data/recovery"
 )
 
 const recoverHelp = `Recovers a cluster whose voters are all gone or have lost their log/. With --worker, it

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 // shownWorkers bounds the workers listed; JSON has all.

@@ -9,7 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 )
 
 func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/internal/recovery"
+	"tiercel/internal/data/recovery"
 	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 )

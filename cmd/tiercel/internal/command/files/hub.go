@@ -10,7 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/hubimport"
-	"tiercel/internal/upstream"
+	"tiercel/internal/data/upstream"
 )
 
 func hubCommand() *cli.Command {

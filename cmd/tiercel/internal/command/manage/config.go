@@ -11,8 +11,8 @@ import (
 
 	"tiercel/cluster/license"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 func configCommand() *cli.Command {

@@ -5,7 +5,7 @@ import (
 
 	"tiercel/cluster/settings"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 func showConfigCommand() *cli.Command {

@@ -12,8 +12,8 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 func setConfigCommand() *cli.Command {

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 func linkCommand() *cli.Command {

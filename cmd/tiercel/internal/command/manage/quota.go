@@ -9,8 +9,8 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 // nothingOf reports whether a tenant has no limit and no usage. The server answers for any name, so this means that it

@@ -6,7 +6,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/cli/jobview"
-	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/node/config"
 )
 
 func rebalanceCommand() *cli.Command {

@@ -12,8 +12,8 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
+	"tiercel/node/config"
 )
 
 // explanation formats the answer of /cluster/placement/explain.

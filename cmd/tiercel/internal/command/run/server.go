@@ -12,10 +12,10 @@ import (
 	"net/http/pprof"
 	"time"
 
-	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
-	"tiercel/cmd/tiercel/internal/serve"
+	"tiercel/internal/trust/audit"
+	"tiercel/node/config"
+	"tiercel/node/serve"
 )
 
 func serverCommand() *cli.Command {

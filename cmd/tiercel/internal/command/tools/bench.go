@@ -14,9 +14,9 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
-	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/cmd/tiercel/internal/load"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/node/config"
 )
 
 const (

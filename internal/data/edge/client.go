@@ -1,0 +1,211 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/edge/backlog"
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/messages"
+	"tiercel/store/vfs"
+	"tiercel/store/volume"
+)
+
+// Asker sends a request to an actor and waits for the matching reply. It gives up when ctx ends, or soon after the
+// budget in the request's header.
+type Asker interface {
+	Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error)
+}
+
+// Config is what a Client needs.
+type Config struct {
+	Asker       Asker
+	Gateway     *actor.PID
+	Catalog     *actor.PID
+	History     *actor.PID
+	Root        func(model.NodeID) *actor.PID // the root actor of a node
+	PeerGateway func(model.NodeID) *actor.PID // the gateway of a node
+	Volumes     *volume.Store
+	Node        string                        // id of this node
+	Worker      func(model.NodeID) *actor.PID // the worker of a node
+	BodyCredit  int64                         // maximum bytes of bodies held in memory
+	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
+	Ready       func() (ok bool, reason string)
+	// DiskProgress says when the disk under Volumes last completed work. It may be nil.
+	DiskProgress func() vfs.Progress
+	// Outside reports whether the node belongs to no cluster yet. It may be nil.
+	Outside func() bool
+	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.
+	StatDirectly func(*messages.Stat) *messages.StatReply
+	// Now is the clock by which pins are renewed; nil: time.Now.
+	Now func() time.Time
+	// Location is where this node is, and Reads limits its reads from other nodes.
+	Location *messages.NodeLocation
+	Reads    fetch.Config
+	// Keys is the keyring of the node; nil: it has none.
+	Keys model.Keys
+	// Salts replaces crypto/rand in a simulation. The parts of an upload read it concurrently.
+	Salts io.Reader
+}
+
+// Client is safe for concurrent use.
+type Client struct {
+	cfg      Config
+	credit   *bodyCredit
+	backlog  *backlog.Backlog
+	holders  holders
+	fetcher  *fetch.Fetcher
+	licensed licensed
+	local    localReads
+	rules    ruleCache
+	pins     atomic.Uint64 // id of the newest
+
+	singleNode atomic.Bool // parts do not cross the network, as of the last upload
+}
+
+// New makes a client.
+func New(cfg Config) *Client {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
+	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
+	return c
+}
+
+// Ready reports whether the node can serve, and why not.
+func (c *Client) Ready() (bool, string) { return c.cfg.Ready() }
+
+// ask sends a request to the gateway, waits for one step's time, and returns the reply. An error in the reply is not
+// looked at: see consult.
+func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (R, error) {
+	var none R
+	msg.GetHeader().BudgetMs = c.cfg.StepTimeout.Milliseconds()
+	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
+	for waited := time.Duration(0); err != nil && noActor(err) && waited < c.cfg.StepTimeout; waited += noActorPause {
+		// The node has not been admitted yet, or its gateway is being restarted.
+		select {
+		case <-time.After(noActorPause):
+		case <-ctx.Done():
+			return none, cmp.Or(c.outside(), err)
+		}
+		msg.GetHeader().BudgetMs = max(1, (c.cfg.StepTimeout - waited).Milliseconds())
+		reply, err = c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
+	}
+	if err != nil {
+		return none, err
+	}
+	r, ok := reply.(R)
+	if !ok {
+		return none, model.Errorf(model.CodeInternal, "ask", "the gateway answered %T to %T", reply, msg)
+	}
+	return r, nil
+}
+
+// outside returns what the node waits for, as no_master, if it belongs to no cluster yet.
+func (c *Client) outside() error {
+	if c.cfg.Outside == nil || !c.cfg.Outside() {
+		return nil
+	}
+	_, reason := c.Ready()
+	return model.Errorf(model.CodeNoMaster, "ask", "%s", reason)
+}
+
+const noActorPause = 25 * time.Millisecond
+
+// noActor reports whether a request failed because there is no gateway at the moment.
+func noActor(err error) bool { return model.ReasonOf(err) == live.NoActor }
+
+// Stat returns a file's row, or not_found. With withVolumes it adds the rows of the volumes that have the content.
+//
+// Without a master it answers from this node's catalog, which may be out of date: the reply is marked unchecked, and if
+// the file is not there the error is no_master, because the file may exist.
+func (c *Client) Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
+	return c.stat(ctx, &messages.Stat{Header: &messages.Header{}, Tenant: tenant, Path: path, WithVolumes: withVolumes})
+}
+
+// statChecked is Stat for a write that depends on the answer: it waits for a master.
+func (c *Client) statChecked(ctx context.Context, tenant, path string) (*messages.StatReply, error) {
+	return c.stat(ctx, &messages.Stat{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Path: path})
+}
+
+func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.StatReply, err error) {
+	if r = c.statDirectly(ctx, msg); r != nil {
+		err = r.Error.Err("stat")
+	} else {
+		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)
+	}
+	c.holders.learn(r)
+	if err == nil {
+		c.holders.generation.Store(r.EpochGeneration)
+	}
+	return r, err
+}
+
+// statDirectly returns nil if the gateway must answer.
+func (c *Client) statDirectly(ctx context.Context, msg *messages.Stat) *messages.StatReply {
+	if c.cfg.StatDirectly == nil || ctx.Err() != nil {
+		return nil
+	}
+	if ready, _ := c.Ready(); !ready {
+		return nil
+	}
+	return c.cfg.StatDirectly(msg)
+}
+
+// Delete removes a file. It returns not_found if there is none.
+func (c *Client) Delete(
+	ctx context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "delete", &messages.Delete{
+		Header: &messages.Header{}, Tenant: tenant, Path: path, Conditions: cond,
+	})
+}
+
+// Move renames a file. Its tier and content stay as they are.
+func (c *Client) Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "move", &messages.Move{
+		Header: &messages.Header{}, Tenant: tenant, From: from, To: to, Overwrite: overwrite,
+	})
+}
+
+// Compose logs a ComposeFile. It returns source_changed if a part has another version by now.
+func (c *Client) Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "compose", &messages.Compose{Header: &messages.Header{}, Compose: compose})
+}
+
+func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*messages.CommandResult, error) {
+	r, err := consult[*messages.MutationReply](ctx, c, op, msg)
+	return r.GetResult(), err
+}
+
+// List returns one page. Unless the request's header says checked_only, the page may come from this node's catalog
+// while there is no master, and is then marked unchecked.
+func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	req.Header = &messages.Header{CheckedOnly: req.Header.GetCheckedOnly()}
+	return consult[*messages.ListReply](ctx, c, "list", req)
+}
+
+// Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.
+func (c *Client) Status(ctx context.Context, nodes ...string) (*messages.ClusterStatusReply, error) {
+	if err := c.outside(); err != nil {
+		return nil, err
+	}
+	r, err := consult[*messages.ClusterStatusReply](ctx, c, "status",
+		&messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{OnNodes: nodes}})
+	if err != nil {
+		return nil, err
+	}
+	if r.License = describeLicense(r); r.License != nil {
+		r.Warnings = append(r.Warnings, r.License.Warnings...)
+	}
+	return r, nil
+}

@@ -1,0 +1,190 @@
+package edge
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
+	"tiercel/store/codec"
+)
+
+// classes are the sizes of body buffers. A buffer begins small and grows as the body arrives, so a slow client holds
+// memory for what it has sent, not for what it has declared.
+var classes = [...]int{credit.WholeBytes, credit.SmallBytes, 512 << 10, 1 << 20, 2 << 20, 4 << 20, model.MaxExtentBytes}
+
+const (
+	headClass      = 1 // holds the beginning of a body until it is admitted
+	leastPartClass = 3 // of the parts of an upload while memory is short
+)
+
+// bodyCredit bounds the memory of all bodies in flight, and shares it between tenants.
+type bodyCredit struct {
+	*credit.Credit
+	pools        [len(classes)]sync.Pool
+	crowdedAfter time.Duration // how long a body waits before Crowded reports it
+	starved      atomic.Int64  // bodies that have waited for longer
+	bytes        int64         // the limit
+	queued       atomic.Int64  // bytes held by bodies that wait for a larger buffer
+}
+
+// Crowded reports whether a body has been waiting for memory for more than a few seconds.
+func (c *Client) Crowded() bool { return c.credit.starved.Load() > 0 }
+
+// BodyMemory returns the bytes that bodies hold, and their limit.
+func (c *Client) BodyMemory() (held, limit int64) { return c.credit.Use() }
+
+func newCredit(bytes int64) *bodyCredit {
+	const least = 4 * model.MaxExtentBytes
+	bytes = max(bytes, least)
+	return &bodyCredit{Credit: credit.New(bytes, least), bytes: bytes, crowdedAfter: 5 * time.Second}
+}
+
+// buffer holds a piece of a body. It counts against the credit with the size of its class.
+type buffer struct {
+	data   []byte // len is what has arrived, cap has room to encode a full buffer in place
+	class  int
+	tenant string      // whose share it counts against
+	from   credit.Part // the part that its credit was taken from
+}
+
+func classFor(n int64) int {
+	for i, size := range classes {
+		if n <= int64(size) {
+			return i
+		}
+	}
+	return len(classes) - 1
+}
+
+// try returns a buffer of a class if there is credit for it right now, else nil.
+func (c *bodyCredit) try(tenant string, p credit.Part, class int) *buffer {
+	from, ok := c.Try(tenant, p, int64(classes[class]))
+	if !ok {
+		return nil
+	}
+	return c.take(tenant, from, class)
+}
+
+// acquire waits for credit for a buffer of a class.
+func (c *bodyCredit) acquire(ctx context.Context, tenant string, from credit.Part, class int) (*buffer, error) {
+	if b := c.try(tenant, from, class); b != nil {
+		return b, nil
+	}
+	late := time.AfterFunc(c.crowdedAfter, func() { c.starved.Add(1) })
+	err := c.Wait(ctx, tenant, from, int64(classes[class]))
+	if !late.Stop() {
+		c.starved.Add(-1)
+	}
+	if err != nil {
+		return nil, model.Errorf(model.CodeOverloaded, "read body",
+			"the memory for bodies is in use by other requests; try again")
+	}
+	return c.take(tenant, from, class), nil
+}
+
+// buffer returns a buffer, and waits for credit if there is a master. Without a master no credit is freed, so it
+// returns no_master immediately.
+func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, class int) (*buffer, error) {
+	if b := c.credit.try(tenant, from, class); b != nil {
+		return b, nil
+	}
+	if ready, reason := c.cfg.Ready(); !ready {
+		return nil, model.Errorf(model.CodeNoMaster, "read body",
+			"the queue for writes is full while this node waits: %s; nothing was read or stored", reason)
+	}
+	return c.credit.acquire(ctx, tenant, from, class)
+}
+
+// take returns a buffer for credit that was already taken.
+func (c *bodyCredit) take(tenant string, from credit.Part, class int) *buffer {
+	b, ok := c.pools[class].Get().(*buffer)
+	if !ok {
+		b = &buffer{data: make([]byte, 0, codec.Bound(classes[class])), class: class}
+	}
+	b.tenant, b.from = tenant, from
+	return b
+}
+
+// grow moves the content of a full buffer into a larger one. It returns false if there is no larger class, or
+// no shared credit at the moment.
+func (c *bodyCredit) grow(b *buffer) (*buffer, bool) {
+	class := b.class + 1
+	if class == len(classes) {
+		return b, false
+	}
+	if class > pieceClass {
+		class = len(classes) - 1
+	}
+	larger := c.try(b.tenant, credit.Shared, class)
+	if larger == nil {
+		return b, false
+	}
+	return c.move(b, larger), true
+}
+
+// move copies the content of b into larger, releases b, and returns larger.
+func (c *bodyCredit) move(b, larger *buffer) *buffer {
+	larger.data = append(larger.data[:0], b.data...)
+	c.release(b)
+	return larger
+}
+
+// enlarge moves the content of b into a buffer of a class, and waits for its credit. It returns overloaded if waiting
+// bodies already hold a quarter of the credit, because they must not wait for each other.
+func (c *Client) enlarge(ctx context.Context, b *buffer, class int) (*buffer, error) {
+	held := int64(classes[b.class])
+	defer c.credit.queued.Add(-held)
+	if c.credit.queued.Add(held) > c.credit.bytes/4 {
+		return nil, model.Errorf(model.CodeOverloaded, "read body", "too many uploads wait on this node; try again")
+	}
+	larger, err := c.buffer(ctx, b.tenant, credit.Shared, class)
+	if err != nil {
+		return nil, err
+	}
+	return c.credit.move(b, larger), nil
+}
+
+// spare returns a buffer that an upload could do without, or nil unless an eighth of the credit is left for others.
+func (c *bodyCredit) spare(tenant string, class int) *buffer {
+	if !c.Has(tenant, int64(classes[class])+c.bytes/8) {
+		return nil
+	}
+	return c.try(tenant, credit.Shared, class)
+}
+
+// reuse empties a buffer that was sent to an actor, and keeps its credit. If other uploads could not be admitted, it
+// keeps only enough for the smallest part. unused is as in finish.
+func (c *bodyCredit) reuse(b *buffer, unused bool) {
+	class := b.class
+	if class > leastPartClass && !c.Has(b.tenant, int64(classes[leastPartClass])) {
+		class = leastPartClass
+		c.Release(b.tenant, b.from, int64(classes[b.class]-classes[class]))
+	}
+	if class != b.class || !unused {
+		*b = *c.take(b.tenant, b.from, class)
+	}
+	b.data = b.data[:0]
+}
+
+// release returns a buffer and its credit. No actor may still read the buffer.
+func (c *bodyCredit) release(b *buffer) {
+	b.data = b.data[:0]
+	c.abandon(b)
+	c.pools[b.class].Put(b)
+}
+
+// abandon returns only the credit of a buffer that an actor may still read, because the outcome of its request is not
+// known. The garbage collector frees the memory.
+func (c *bodyCredit) abandon(b *buffer) { c.Release(b.tenant, b.from, int64(classes[b.class])) }
+
+// finish ends the use of a buffer that was sent to an actor. unused is false if that actor may still read it.
+func (c *bodyCredit) finish(b *buffer, unused bool) {
+	if unused {
+		c.release(b)
+	} else {
+		c.abandon(b)
+	}
+}

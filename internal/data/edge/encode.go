@@ -1,0 +1,309 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
+	"tiercel/messages"
+	"tiercel/store/codec"
+)
+
+// maxRuleTries limits how often a write is sent. A third try is needed only if the encryption of its path changes.
+const maxRuleTries = 4
+
+// writeRules are the encoding rules that a write applies.
+type writeRules struct {
+	*messages.EncodingRules
+	// confirmed: they were current at some time after the write began. The coordinator need not check them, so later
+	// changes cannot reject the write, however long it waits.
+	confirmed bool
+}
+
+func (c *Client) cachedRules(tenant string) writeRules {
+	return writeRules{EncodingRules: c.rules.get(tenant)}
+}
+
+// withRules calls try with a tenant's cached rules. If they may have caused a failure, it retries with confirmed ones.
+func (c *Client) withRules(ctx context.Context, tenant string, try func(writeRules) error) error {
+	rules := c.cachedRules(tenant)
+	for tries := 1; ; tries++ {
+		err := try(rules)
+		if err == nil || tries == maxRuleTries || !dependsOnRules(model.ReasonOf(err)) {
+			return err
+		}
+		current, unknown := c.rulesAfter(ctx, tenant, err)
+		switch {
+		case lacksKey(model.ReasonOf(err)) && (unknown != nil || current.GetVersion() == rules.GetVersion()):
+			return err
+		case unknown != nil:
+			return unknown
+		}
+		rules = writeRules{current, true}
+	}
+}
+
+func lacksKey(reason string) bool {
+	return reason == model.ReasonNoKey || reason == model.ReasonKeyMissing
+}
+
+// dependsOnRules reports whether a write that failed for a reason has stored nothing, and may succeed with newer rules
+// or keys.
+func dependsOnRules(reason string) bool {
+	return reason == model.ReasonRulesChanged || reason == model.ReasonEncryptionRequired || reason == "key_retired" ||
+		lacksKey(reason)
+}
+
+// applyRule sets the attributes that follow from the rule of a file, and returns how its content is encoded. Of req it
+// reads only FinalPath, Encryption, Inherited and Stored.
+func (c *Client) applyRule(
+	ctx context.Context, rules writeRules, req *model.PutRequest, file *messages.FileAttributes,
+) (o codec.Options, err error) {
+	rule, e := encoding.For(rules.GetRules(), cmp.Or(req.FinalPath, file.Path)), req.Encryption
+	file.Erasure, file.RulesVersion = rule.GetErasure(), nil
+	if !rules.confirmed {
+		file.RulesVersion = &cmp.Or(rules.EncodingRules, &noRules).Version
+	}
+	switch {
+	case e.Mode != model.NotEncrypted || len(req.Stored) > 0:
+	case rule.GetEncrypt() && rule.KeyName != "":
+		e = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
+	case rule.GetEncrypt():
+		e = model.Encryption{Mode: model.WithDefaultKey}
+	case req.Inherited.Mode != model.WithCustomerKey:
+		e = req.Inherited
+	}
+	file.Encryption = messages.StoredEncryption(e)
+	if len(req.Stored) == 0 {
+		o.Compress = rule.GetCompress() && e.Mode != model.WithCustomerKey // lengths reveal something about content
+		o.Key, err = c.keyFor(ctx, file.Tenant, e)
+	}
+	return o, err
+}
+
+// noRules saves an allocation for each write of a tenant without rules.
+var noRules messages.EncodingRules
+
+// keyFor returns the key that encrypts new content, or the zero Key if e has no mode.
+func (c *Client) keyFor(ctx context.Context, tenant string, e model.Encryption) (model.Key, error) {
+	switch {
+	case e.Mode == model.NotEncrypted:
+		return model.Key{}, nil
+	case e.Mode == model.WithCustomerKey && e.CustomerKey == nil:
+		return model.Key{}, errCustomerKey
+	case e.Mode == model.WithCustomerKey:
+		return model.Key{ID: model.CustomerKeyID, Secret: e.CustomerKey}, nil
+	case c.cfg.Keys == nil:
+		return model.Key{}, model.Errorf(model.CodeInvalidArgument, "encrypt",
+			"the file must be encrypted, but this node has no keyring; start it with --keyring").
+			With(model.DetailReason, model.ReasonNoKey)
+	}
+	return c.cfg.Keys.Active(ctx, tenant, e.KeyName)
+}
+
+// encode turns content into the body of a record, in place as by codec.Encode. All writes pass through it.
+func (c *Client) encode(content []byte, o codec.Options) ([]byte, *messages.Encoding, error) {
+	o.Salts = c.cfg.Salts
+	body, e, err := codec.Encode(content, o)
+	return body, messages.EncodingOf(e), err
+}
+
+// write is a file of one record, which may have to be encoded again under newer rules.
+type write struct {
+	put      *messages.Put
+	req      *model.PutRequest // for applyRule
+	sent     bool              // put must not change
+	borrowed bool              // others may read put.Body, so it must not change
+	secret   *[32]byte         // of put.Body
+}
+
+// encodeWrite makes w.put follow the rules.
+func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) error {
+	if w.sent {
+		w.put = &messages.Put{
+			File: new(messages.FileAttributes).CopyFrom(w.put.File), Body: w.put.Body, Encoding: w.put.Encoding,
+			IdempotencyKey: w.put.IdempotencyKey,
+		}
+	}
+	w.sent = true
+	content, old := w.put.Body, w.put.Encoding.Model()
+	o, err := c.applyRule(ctx, rules, w.req, w.put.File)
+	if err != nil {
+		return err
+	}
+	if w.put.Encoding != nil || w.borrowed && !o.Plain() {
+		room := make([]byte, 0, codec.Bound(max(len(content), int(old.ContentBytes))))
+		if content, err = codec.Decode(room, content, old, w.secret); err != nil {
+			return err
+		}
+	}
+	w.secret = o.Key.Secret
+	w.put.Body, w.put.Encoding, err = c.encode(content, o)
+	return err
+}
+
+// putWhole stores a file whose content is in p.buf, and gives up that buffer.
+func (p *putting) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
+	w := write{req: p.req, put: &messages.Put{File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey}}
+	err = p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
+		if err := p.client.encodeWrite(ctx, rules, &w); err != nil {
+			return err
+		}
+		w.put.Header = &messages.Header{}
+		if reply, err = ask[*messages.PutReply](ctx, p.client, w.put); err != nil {
+			return err
+		}
+		w.borrowed = w.borrowed || reply.BodyHeld
+		return reply.Error.Err("put")
+	})
+	p.client.credit.finish(p.buf, err == nil && !w.borrowed)
+	p.buf = nil
+	return reply, err
+}
+
+// putAll stores files of one tenant with one message, and returns a reply for each, or the error of all.
+func (c *Client) putAll(ctx context.Context, writes []write) (replies []*messages.PutReply, failed error) {
+	replies = make([]*messages.PutReply, len(writes))
+	last := c.withRules(ctx, writes[0].put.File.Tenant, func(rules writeRules) error {
+		if !rules.confirmed && repeatsPath(writes) {
+			return errUnconfirmed
+		}
+		first, sent := replies[0] == nil, make([]int, 0, len(writes))
+		msg := &messages.PutBatch{Header: &messages.Header{}, Items: make([]*messages.Put, 0, len(writes))}
+		for i := range writes {
+			if !first && (!blamesRules(replies[i]) || overtaken(writes[i:], replies[i:])) {
+				continue
+			}
+			if err := c.encodeWrite(ctx, rules, &writes[i]); err != nil {
+				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
+			} else {
+				sent, msg.Items = append(sent, i), append(msg.Items, writes[i].put)
+			}
+		}
+		outcomes, err := c.sendBatch(ctx, msg)
+		if err != nil && first {
+			failed = err
+			return nil
+		}
+		for n, i := range sent {
+			if err != nil {
+				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
+				continue
+			}
+			replies[i], writes[i].borrowed = outcomes[n], writes[i].borrowed || outcomes[n].BodyHeld
+		}
+		return retryCause(writes, replies)
+	})
+	if failed != nil || replies[0] == nil {
+		return nil, cmp.Or(failed, last)
+	}
+	for _, r := range replies {
+		if last != nil && reasonOf(r) == model.ReasonRulesChanged { // the current rules could not be read
+			r.Error = messages.FromError(last)
+		}
+	}
+	return replies, nil
+}
+
+// errUnconfirmed asks withRules for confirmed rules.
+var errUnconfirmed error = model.Errorf(model.CodeUnavailable, "put", "the encoding rules are not confirmed").
+	With(model.DetailReason, model.ReasonRulesChanged)
+
+// repeatsPath reports whether two writes have the same path. If only the first were rejected, it could not be retried.
+func repeatsPath(writes []write) bool {
+	paths := make(map[string]struct{}, len(writes))
+	for i := range writes {
+		paths[writes[i].put.File.Path] = struct{}{}
+	}
+	return len(paths) < len(writes)
+}
+
+// retryCause returns the error of a write that newer rules may help, or nil. It prefers a rejection to a missing key,
+// after which withRules may give up.
+func retryCause(writes []write, replies []*messages.PutReply) (err error) {
+	for i, r := range replies {
+		if blamesRules(r) && !overtaken(writes[i:], replies[i:]) {
+			err = r.Error.Err("put")
+			if !lacksKey(reasonOf(r)) {
+				break
+			}
+		}
+	}
+	return err
+}
+
+// sendBatch returns one reply for each item, or an error.
+func (c *Client) sendBatch(ctx context.Context, msg *messages.PutBatch) ([]*messages.PutReply, error) {
+	if len(msg.Items) == 0 {
+		return nil, nil
+	}
+	r, err := consult[*messages.PutBatchReply](ctx, c, "put", msg)
+	if err == nil && len(r.Items) != len(msg.Items) {
+		err = model.Errorf(model.CodeInternal, "put", "the gateway gave no outcome for an item of a batch")
+	}
+	return r.GetItems(), err
+}
+
+func reasonOf(r *messages.PutReply) string { return r.Error.GetDetails()[model.DetailReason] }
+
+func blamesRules(r *messages.PutReply) bool { return dependsOnRules(reasonOf(r)) }
+
+// overtaken reports whether a later write may have stored the path of the first. A retry would reverse their order.
+func overtaken(writes []write, replies []*messages.PutReply) bool {
+	for i := 1; i < len(writes); i++ {
+		if writes[i].put.File.Path == writes[0].put.File.Path && !blamesRules(replies[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// putStored stores the records of PutRequest.Stored unchanged, one after the other.
+func (p *putting) putStored(ctx context.Context) (err error) {
+	if p.req.Checksum == nil {
+		return model.Errorf(model.CodeInvalidArgument, "put", "stored records need the checksum of their content")
+	}
+	p.size, p.crc = p.req.Size, *p.req.Checksum
+	for _, record := range p.req.Stored {
+		if record.Bytes == 0 {
+			continue
+		}
+		if !p.uploads {
+			if err := p.open(ctx); err != nil {
+				return err
+			}
+		}
+		if err := p.sendStored(ctx, record); err != nil {
+			return err
+		}
+	}
+	if err := p.expectEnd(); err != nil {
+		return err
+	}
+	p.buf, err = p.client.buffer(ctx, p.owner(), p.from, 0) // an empty last part
+	return err
+}
+
+func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error {
+	buf, err := p.client.buffer(ctx, p.owner(), credit.Shared, classFor(int64(record.Bytes)))
+	if err != nil {
+		return err
+	}
+	defer p.client.credit.abandon(buf)
+	if record.Bytes > cap(buf.data) {
+		return model.Errorf(model.CodeTooLarge, "put", "no record has a body of %d bytes", record.Bytes)
+	}
+	body := buf.data[:record.Bytes]
+	if _, err := io.ReadFull(p.req.Body, body); err != nil {
+		return bodyError(err)
+	}
+	_, err = consult[*messages.UploadPartReply](ctx, p.client, "upload part", &messages.UploadPart{
+		Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: body,
+		Encoding: messages.EncodingOf(record.Encoding),
+	})
+	p.parts++
+	return err
+}

@@ -1,0 +1,113 @@
+package edge
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/messages"
+)
+
+// OpenExtents returns a reader of the verified bytes [from, to) of a file with these extents. It reads ahead where the
+// content is on other nodes; on this node's disk, the kernel does. A read fills its buffer unless an extent ends, and
+// fails like ReadExtent. Close cancels the read-ahead.
+func (c *Client) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
+	if slices.ContainsFunc(extents, func(e *messages.Extent) bool { return e.Encoding != nil }) {
+		d := &decoder{stored: rangeReader{ctx: ctx, client: c, extents: extents}, at: position{rest: extents}, end: to}
+		d.at.skip(from)
+		return d
+	}
+	r := &rangeReader{ctx: ctx, client: c, extents: extents, end: to}
+	r.seek(from)
+	return r
+}
+
+// cursor is a position in the stored bytes of a file.
+type cursor struct {
+	rest           []*messages.Extent // the current one first
+	offset, within uint64             // in the file; in the current extent
+}
+
+func (c *cursor) skip(bytes uint64) {
+	c.offset, c.within = c.offset+bytes, c.within+bytes
+	for len(c.rest) > 0 && c.within >= c.rest[0].BodyBytes {
+		c.rest, c.within = c.rest[1:], c.within-c.rest[0].BodyBytes
+	}
+}
+
+// span returns how many bytes follow in the current extent, up to an offset of the file.
+func (c *cursor) span(end uint64) uint64 {
+	if len(c.rest) == 0 || c.offset >= end {
+		return 0
+	}
+	return min(c.rest[0].BodyBytes-c.within, end-c.offset)
+}
+
+// rangeReader reads stored bytes.
+type rangeReader struct {
+	ctx       context.Context
+	client    *Client
+	extents   []*messages.Extent
+	at, ahead cursor // of the next read; of the next prefetch
+	end       uint64
+	remote    *fetch.Reader // nil until there is something to prefetch
+	begun     bool          // it has delivered bytes
+}
+
+// seek sets where the first read begins.
+func (r *rangeReader) seek(offset uint64) {
+	r.at = cursor{rest: r.extents}
+	r.at.skip(offset)
+	r.ahead = r.at
+}
+
+// Read implements io.Reader.
+func (r *rangeReader) Read(p []byte) (int, error) {
+	if r.at.span(r.end) == 0 {
+		return 0, io.EOF
+	}
+	n := min(r.at.span(r.end), uint64(len(p)))
+	if r.at.offset+n < r.end {
+		r.prefetch()
+	}
+	read := extentRead{extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote, begun: r.begun}
+	if _, err := r.client.readExtent(r.ctx, read, p[:0]); err != nil {
+		return 0, err
+	}
+	r.at.skip(n)
+	r.begun = true
+	if r.remote != nil {
+		r.remote.Advance(r.ctx, r.at.offset)
+	}
+	return int(n), nil
+}
+
+func (r *rangeReader) prefetch() {
+	if r.ahead.offset < r.at.offset {
+		r.ahead = r.at
+	}
+	for r.ahead.span(r.end) > 0 && r.ahead.offset-r.at.offset < fetch.MaxAheadBytes {
+		e, from, n := r.ahead.rest[0], r.ahead.within, r.ahead.span(r.end)
+		if row := r.client.holders.of(e.Volume); !r.client.isLocal(row) && !isLost(row, e) {
+			if r.remote == nil {
+				r.remote = r.client.fetcher.Sequential(r.extents[0], r.at.offset, r.end)
+			}
+			src := r.client.source(row, e)
+			n = min(n, src.BlockBytes()-from%src.BlockBytes())
+			if src.Direct || !r.remote.Prefetch(r.ctx, src, from, from+n, r.ahead.offset+n) {
+				return
+			}
+		}
+		r.ahead.skip(n)
+	}
+}
+
+// Close implements io.Closer.
+func (r *rangeReader) Close() error {
+	if r.remote != nil {
+		r.remote.Close()
+		r.remote = nil
+	}
+	return nil
+}

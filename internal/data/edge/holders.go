@@ -1,0 +1,122 @@
+package edge
+
+import (
+	"math/bits"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/reads"
+	"tiercel/internal/data/edge/fetch"
+	"tiercel/messages"
+)
+
+// maxKnownVolumes limits how many volumes holders remembers.
+const maxKnownVolumes = 16384
+
+// holders remembers the members of the volumes that were in recent replies.
+type holders struct {
+	generation atomic.Uint64 // of the cluster, in the newest lookup
+
+	mu        sync.Mutex
+	rows      map[uint64]*messages.VolumeRow
+	away      map[string]bool // nodes that were unreachable or gone in the newest reply about them
+	locations map[string]*messages.NodeLocation
+}
+
+// volumesReply is a reply of the catalog that describes volumes. It may be a nil pointer.
+type volumesReply interface {
+	GetVolumes() []*messages.VolumeRow
+	GetAway() []string
+	GetLocations() []*messages.NodeLocation
+}
+
+// learn stores volume rows, where their members are, and which of them are offline.
+func (h *holders) learn(reply volumesReply) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.rows == nil || len(h.rows)+len(reply.GetVolumes()) > maxKnownVolumes { // the next replies fill them again
+		h.rows, h.away = map[uint64]*messages.VolumeRow{}, map[string]bool{}
+		h.locations = map[string]*messages.NodeLocation{}
+	}
+	for _, row := range reply.GetVolumes() {
+		h.rows[row.Id] = row
+		for _, m := range row.Members {
+			delete(h.away, m.Node)
+		}
+	}
+	for _, node := range reply.GetAway() {
+		h.away[node] = true
+	}
+	for _, l := range reply.GetLocations() {
+		h.locations[l.Node] = l
+	}
+}
+
+func (h *holders) forget(volume uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.rows, volume)
+}
+
+func (h *holders) isAway(node string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.away[node]
+}
+
+// of returns the row of a volume, or nil.
+func (h *holders) of(volume uint64) *messages.VolumeRow {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.rows[volume]
+}
+
+// source describes the copies of an extent on other nodes, or all its fragments. If the catalog knows of too few good
+// ones, reads bypass the cache, so that all nodes report the content as stranded or damaged.
+func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Source {
+	h, good := &c.holders, uint64(0)
+	src := &fetch.Source{
+		Extent: e, Holders: make([]fetch.Holder, 0, len(row.Members)), Generation: h.generation.Load(),
+		CreatedAt: row.CreatedAt, Scheme: row.Scheme(),
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, m := range row.Members {
+		holder := fetch.Holder{Node: m.Node, Fragment: m.Fragment,
+			Distance: reads.Between(c.cfg.Location, h.locations[m.Node])}
+		switch {
+		case m.Node == c.cfg.Node && !src.Scheme.Coded():
+			continue
+		case h.away[m.Node]:
+			holder.Standing = reads.Away
+		case m.Damaged || m.Absent || m.Job != 0 && !m.Verified:
+			holder.Standing = reads.Doubtful
+		default:
+			good |= 1 << m.Fragment
+		}
+		src.Holders = append(src.Holders, holder)
+	}
+	src.Direct = bits.OnesCount64(good) < src.Scheme.Data()
+	return src
+}
+
+// isLocal reports whether a read tries this node's disk: the node has a full copy, or no member is known.
+func (c *Client) isLocal(row *messages.VolumeRow) bool {
+	return len(row.GetMembers()) == 0 || !row.Scheme().Coded() &&
+		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == c.cfg.Node })
+}
+
+// isLost reports whether the catalog says that no copy of an extent exists.
+func isLost(row *messages.VolumeRow, e *messages.Extent) bool {
+	return len(row.GetLost()) > 0 &&
+		storage.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: row.Lost}, e) == storage.ExtentLost
+}
+
+func memberNodes(row *messages.VolumeRow) (nodes []string) {
+	for _, m := range row.GetMembers() {
+		nodes = append(nodes, m.Node)
+	}
+	return nodes
+}

@@ -1,0 +1,153 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
+	"tiercel/messages"
+)
+
+const (
+	// maxParts bounds the parts of one file: enough for the largest one in pieces of 5 MiB.
+	maxParts = 1 << 20
+	// partsPerCompose keeps one command within the size of a log entry.
+	partsPerCompose = 4000
+)
+
+// upload is a large file on its way into this cluster. Its parts survive failovers, and expire if the file is never
+// completed. All versions of a path share one upload; the name of a part says which content it has.
+type upload struct {
+	*multipart.Upload
+	entry *messages.LinkEntry
+}
+
+func (s *Service) upload(ref *messages.LinkRef, entry *messages.LinkEntry) upload {
+	return upload{&multipart.Upload{
+		Store: s.cfg.Cluster, Tenant: ref.Tenant, Name: link.UploadID(entry.Path),
+	}, entry}
+}
+
+// part returns the attributes of the part that begins at an offset.
+func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes {
+	tier := u.entry.Row.Tier
+	ref := u.Ref(fmt.Sprintf("%016x-%d-%012x", u.entry.Stamp.Content, tier, offset))
+	return &messages.FileAttributes{
+		Tenant: u.Tenant, Path: ref.Label(), Part: ref, Tier: tier, SizeBytes: length, Crc32C: crc,
+	}
+}
+
+// chain returns the parts that hold the start of the file without a gap, where they end, and all other parts.
+func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
+	for _, f := range stored {
+		if f.Path == u.part(end, 0, 0).Part.Part && f.Row.Encryption.Satisfies(u.entry.Row.Encryption) {
+			chain, end = append(chain, f), end+f.Row.SizeBytes
+		} else {
+			others = append(others, f)
+		}
+	}
+	return chain, others, end
+}
+
+// joinChain replaces the parts at the start of the file by a single one, to make room under the tenant's file limit. It
+// ignores errors: the call for another part may have joined them first.
+func (u upload) joinChain(ctx context.Context) {
+	stored, _, _ := u.Parts(ctx, "", model.MaxRemovedParts)
+	if chain, _, _ := u.chain(stored); len(chain) > 1 {
+		_, _ = u.Join(ctx, u.part(0, 0, 0), chain)
+	}
+}
+
+// linked returns the local state of an entry's path, or an error unless the link exists and covers it. The catalog
+// cannot check that when parts are written or removed: their upload names no path. It also checks the entry's lock.
+func (s *Service) linked(
+	ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry,
+) (*messages.LinkEntry, error) {
+	query := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{entry.Path}}
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false)
+	if err != nil {
+		return nil, err
+	}
+	if drops, err := s.lockCheck(ref).drops(ctx, entry); err != nil || drops {
+		return nil, cmp.Or(err, conflict(noLock))
+	}
+	return page.Entries[0], nil
+}
+
+// begin opens the upload of a file, or finds it again, and returns the offset at which it continues.
+func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) (uint64, error) {
+	switch local, err := s.linked(ctx, ref, entry); {
+	case err != nil:
+		return 0, err
+	case !link.Replaces(entry.Stamp, local):
+		return 0, conflict("the receiving cluster has this change or a newer one by now")
+	}
+	u := s.upload(ref, entry)
+	if _, err := u.Begin(ctx, multipart.Target{File: &messages.FileAttributes{Tier: entry.Row.Tier}}); err != nil {
+		return 0, conflict("%s", reason(err)) // the cluster has just answered, so only this file is held
+	}
+	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
+	_, others, end := u.chain(stored)
+	return end, holdIfEnded(cmp.Or(err, u.Remove(ctx, others)))
+}
+
+// holdIfEnded turns the end of an upload into a conflict, which concerns only its file.
+func holdIfEnded(err error) error {
+	if errors.Is(err, multipart.ErrNoUpload) {
+		return conflict("its upload has ended, and will begin again")
+	}
+	return err
+}
+
+// finish composes the file from its parts. After an error, the intact parts stay for the next try.
+func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
+	if _, err := s.linked(ctx, ref, entry); err != nil {
+		return err
+	}
+	entry, err := imported(entry)
+	if err != nil {
+		return err
+	}
+	u := s.upload(ref, entry)
+	_, err = u.Complete(ctx, multipart.Completion{
+		Path: entry.Path,
+		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
+			proto.Reset(file) // the record of a link says nothing about the file
+			proto.Merge(file, link.Attributes(u.Tenant, entry))
+			return u.choose(ctx, stored)
+		},
+	})
+	if err == nil {
+		_ = u.Abort(ctx) // the upload is left only if the catalog had a newer file, and would expire
+	}
+	return err
+}
+
+// choose returns the parts of the file. If one command cannot name them all, it first joins them into larger ones.
+func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined multipart.Parts, _ error) {
+	chain, _, _ := u.chain(stored)
+	switch size, crc := chain.Sum(); {
+	case size < u.entry.Row.SizeBytes:
+		return nil, conflict("parts of it are missing, and will be sent again")
+	case size != u.entry.Row.SizeBytes || crc != u.entry.Row.Crc32C:
+		return nil, cmp.Or(u.Abort(ctx), conflict("its parts are damaged, and will be sent again"))
+	case len(chain) <= partsPerCompose:
+		return chain, nil
+	}
+	var offset uint64
+	for parts := range slices.Chunk(chain, model.MaxRemovedParts) {
+		row, err := u.Join(ctx, u.part(offset, 0, 0), parts)
+		if err != nil {
+			return nil, err
+		}
+		joined, offset = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: row}), offset+row.SizeBytes
+	}
+	return joined, nil
+}

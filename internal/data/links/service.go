@@ -1,0 +1,144 @@
+package links
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
+	"tiercel/messages"
+)
+
+// Site answers the calls of a link's driver for one cluster. An error is a *model.Error. A call ends with its context,
+// and within a bounded time if the cluster does not answer.
+type Site func(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error)
+
+// Cluster is this node's own cluster. *edge.Client implements it, and describes the methods.
+type Cluster interface {
+	ReadLink(
+		ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool,
+	) (*messages.LinkPage, error)
+	ChangeLink(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error)
+	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	ReadAt(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte) error
+	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
+	PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error)
+	multipart.Store
+}
+
+// Env provides time, concurrency and randomness: real in a server, virtual in the simulator.
+type Env interface {
+	// Now returns the time of a monotonic clock.
+	Now() time.Time
+	// Sleep waits, and reports whether ctx is still alive.
+	Sleep(ctx context.Context, d time.Duration) bool
+	// Timeout returns a context that ends after d.
+	Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	// Go runs f concurrently. wait blocks until f returns.
+	Go(f func()) (wait func())
+	Random() uint64
+}
+
+// Config is what a Service needs.
+type Config struct {
+	Cluster Cluster
+	Env     Env
+	// Dial returns the other cluster of a link. It makes no call yet, and shares connections between its results.
+	Dial func(*messages.LinkDial) (Site, error)
+	Log  *slog.Logger
+	// Audit, if not nil, gets each successful call that a driver makes to its own cluster.
+	Audit func(*messages.LinkCall, *messages.LinkAnswer)
+	// PieceBytes is the most content that one call carries; 0: 4 MiB. The simulator's files are smaller.
+	PieceBytes uint64
+}
+
+// Service is the part of a node that deals with links. It is safe for concurrent use.
+type Service struct {
+	cfg    Config
+	opened openFiles
+}
+
+// New returns a service. The master supervises its sessions (package actors/master/link).
+func New(cfg Config) *Service { return &Service{cfg: cfg} }
+
+// Drive starts one session of a link, and calls ended after it. The session ends with ctx or with cancel at the latest.
+func (s *Service) Drive(ctx context.Context, name string, ended func(panicked bool)) (cancel func()) {
+	ctx, cancel = context.WithCancel(ctx)
+	s.cfg.Env.Go(func() {
+		err := errPanic // unless drive returns
+		defer func() {
+			cancel()
+			ended(errors.Is(err, errPanic))
+		}()
+		err = s.drive(ctx, name)
+	})
+	return cancel
+}
+
+// drive runs one session of a link, and records why it has ended.
+func (s *Service) drive(ctx context.Context, name string) error {
+	ref := &messages.LinkRef{Name: name}
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, nil, true)
+	if err != nil || page.Link.Dial == nil {
+		return err
+	}
+	own, peer, err := s.ends(page.Link)
+	if err == nil {
+		err = (&session{Service: s, ends: [2]*end{own, peer}, row: page.Link}).run(ctx)
+	}
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	page, gone := s.cfg.Cluster.ReadLink(ctx, own.ref, nil, true)
+	if gone != nil || page.Link.Report.Error == reason(err) {
+		return err
+	}
+	if page.Link.Report.Error == "" {
+		s.cfg.Log.Warn("a link is interrupted; it is tried again every second", "link", name, "error", err)
+	}
+	_ = own.report(ctx, &messages.LinkReport{Error: reason(err)}) // otherwise the age of the report shows it
+	return err
+}
+
+// reason returns the text of an error as it is kept in the catalog.
+func reason(err error) string { return clip(messages.FromError(err).Message) }
+
+func clip(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), link.MaxReasonBytes)], "")
+}
+
+var errPanic error = model.Errorf(model.CodeInternal, "link", "internal error; the log of the master says more")
+
+// together runs n calls concurrently. The first error ends the others and is returned.
+func (s *Service) together(ctx context.Context, n int, call func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waits := make([]func(), n)
+	for i := range n {
+		waits[i] = s.cfg.Env.Go(func() {
+			err := errPanic // unless the call returns
+			defer func() {
+				if err != nil {
+					cancel(err)
+				}
+			}()
+			err = call(ctx, i)
+		})
+	}
+	for _, wait := range waits {
+		wait()
+	}
+	return context.Cause(ctx)
+}
+
+func invalid(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "link", format, args...)
+}
+
+func conflict(format string, args ...any) error {
+	return model.Errorf(model.CodeConflict, "link", format, args...)
+}

@@ -1,0 +1,305 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/releases"
+	"tiercel/internal/data/upstream"
+	"tiercel/messages"
+)
+
+const (
+	// Unrequested files above smallBytes are downloaded one at a time, which leaves the link to requested ones.
+	smallBytes   = 16 << 20
+	smallAtOnce  = 4
+	attempts     = 3
+	maxBaselines = 4
+
+	failedRef = "/failed/" // begins the key of a failed fetch among the lookups
+)
+
+// Fetch is a node's part in fetching one commit.
+type Fetch struct {
+	Commit string
+	Files  []upstream.File // sorted by path
+
+	m         *Mirror
+	req       Request // the first one
+	record    record
+	baselines []*messages.Release // whose unchanged files are reused
+	opened    chan struct{}       // closed when the fields above are set
+
+	ctx  context.Context
+	fail context.CancelCauseFunc
+	done chan struct{}
+	err  error // set before done is closed
+
+	// Guarded by Mirror.mu:
+	revisions map[string]Request       // that mean the commit once it is published
+	transfers map[string]chan struct{} // by path; closed when the transfer has ended
+}
+
+// join returns the node's fetch of a commit, or the error of one that has just failed.
+func (m *Mirror) join(req Request, commit string) (*Fetch, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	k := key{req.Tenant, req.Repo, commit}
+	if l := m.lookups[key{req.Tenant, req.Repo, failedRef + commit}]; l != nil && !expired(k, l) {
+		return nil, l.err
+	}
+	f := m.fetches[k]
+	if f == nil {
+		if len(m.fetches) == maxFetches || m.ctx.Err() != nil {
+			return nil, busy("this node is fetching %d other repositories", maxFetches)
+		}
+		f = &Fetch{
+			Commit: commit, m: m, req: req, opened: make(chan struct{}), done: make(chan struct{}),
+			revisions: map[string]Request{}, transfers: map[string]chan struct{}{},
+		}
+		f.ctx, f.fail = context.WithCancelCause(m.ctx)
+		m.fetches[k] = f
+		m.running.Go(func() { f.finish(f.run()) })
+	}
+	if _, known := f.revisions[req.Revision]; !known {
+		f.revisions[req.Revision] = req
+	}
+	return f, nil
+}
+
+func (f *Fetch) run() error {
+	if err := f.open(f.ctx); err != nil {
+		return err
+	}
+	close(f.opened)
+	return f.retry(func() error {
+		err := f.record.withLock(f.ctx, partDriver, f.drive)
+		if err != nil && f.published() {
+			return nil
+		}
+		return err
+	})
+}
+
+func (f *Fetch) published() bool {
+	r, _ := f.m.release(f.m.ctx, f.req, f.Commit) // nil after an error
+	return r != nil
+}
+
+// finish ends the node's part. A transient failure keeps the staged content for the next attempt.
+func (f *Fetch) finish(err error) {
+	defer close(f.done)
+	m, ttl := f.m, lookupTTL
+	if err != nil && !f.published() {
+		f.err = cmp.Or(context.Cause(f.ctx), err)
+	}
+	f.fail(f.err)
+	if isTransient(f.err) {
+		ttl = retryAfter
+		f.err = busy("the fetch was interrupted: %v", f.err)
+	} else if f.err != nil && model.CodeOf(f.err) != model.CodeCorrupt && f.record.Row != nil {
+		_ = m.releases(f.req.Tenant).Discard(m.ctx, f.record.area()) // otherwise it expires
+	}
+	m.mu.Lock()
+	delete(m.fetches, key{f.req.Tenant, f.req.Repo, f.Commit})
+	if f.err != nil {
+		maps.DeleteFunc(m.lookups, expired)
+		failed := key{f.req.Tenant, f.req.Repo, failedRef + f.Commit}
+		m.lookups[failed] = &lookup{err: f.err, expires: time.Now().Add(ttl)}
+	}
+	m.mu.Unlock()
+	if f.err != nil {
+		m.record(f.req, f.Commit, "fetch", f.err)
+		m.report(f.req, f.err)
+		return
+	}
+	f.setRevisions()
+}
+
+// setRevisions applies the revisions that this node's clients have requested, and the one that began the fetch, whose
+// node may have died. A fetch that a later one has overtaken does not move main.
+func (f *Fetch) setRevisions() {
+	if row := f.record.Row; row != nil {
+		first := f.req
+		first.Revision = f.record.revision()
+		f.revisions[first.Revision] = first
+		current, _ := f.m.release(f.m.ctx, f.req, mirroring.Main) // setRevision reports an error
+		if current.GetName() != f.Commit && current.GetCreatedUnixMs() > row.File.ModifiedUnixMs {
+			delete(f.revisions, mirroring.Main)
+		}
+	}
+	for _, req := range f.revisions {
+		f.m.report(req, f.m.setRevision(f.m.ctx, req, f.Commit))
+	}
+}
+
+// isTransient reports whether a retry may succeed without a change by the operator or the upstream.
+func isTransient(err error) bool {
+	switch model.CodeOf(err) {
+	case model.CodeNotFound:
+		return errors.Is(err, multipart.ErrNoUpload)
+	case model.CodeQuotaExceeded, model.CodeClusterFull, model.CodeTooLarge, model.CodePermissionDenied,
+		model.CodeCorrupt, model.CodeInvalidArgument:
+		return false
+	}
+	return err != nil
+}
+
+func (f *Fetch) retry(try func() error) error {
+	for n := 1; ; n++ {
+		if err := try(); !isTransient(err) || n == attempts || sleep(f.ctx, time.Duration(n)*time.Second) != nil {
+			return err
+		}
+	}
+}
+
+// open finds or creates the record, and reads the file list.
+func (f *Fetch) open(ctx context.Context) error {
+	f.record = record{f.upload(recordPrefix(f.req.Repo) + f.Commit)}
+	all, err := f.m.releases(f.req.Tenant).List(ctx, f.req.Repo.Directory())
+	if err != nil {
+		return err
+	}
+	f.baselines = all[:min(len(all), maxBaselines)]
+	var list *messages.FileRow
+	if err = f.record.Find(ctx); err == nil {
+		list, err = f.record.part(ctx, partFiles)
+	}
+	if err != nil && !errors.Is(err, multipart.ErrNoUpload) {
+		return err
+	}
+	if list == nil {
+		return f.begin(ctx)
+	}
+	content, err := f.openPart(ctx, f.record.Upload, &messages.ListedFile{Path: partFiles, Row: list}, 0)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return cmp.Or(storeError(json.NewDecoder(content).Decode(&f.Files)), f.record.checkQuarantine(ctx))
+}
+
+// list reads the file list from the upstream, and applies the limits.
+func (f *Fetch) list(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*lookupTimeout)
+	defer cancel()
+	f.Files, err = f.m.upstream.Via(f.req.Via).Files(ctx, f.req.Repo, f.Commit, maxFiles)
+	size := int64(0)
+	for _, file := range f.Files {
+		size += file.Size
+	}
+	const advice = "; copy it, or a part of it, with 'tiercel hub import'"
+	switch {
+	case model.CodeOf(err) == model.CodeTooLarge:
+		return model.Errorf(model.CodeTooLarge, op, "%s has more than %d files"+advice, f.req.Repo, maxFiles)
+	case size > f.m.settings.MaxBytes:
+		return model.Errorf(model.CodeTooLarge, op, "%s has %d bytes, above --hub-max-size"+advice, f.req.Repo, size)
+	}
+	return err
+}
+
+// begin creates the staging area and the record. If another node is faster, it uses those of that node.
+func (f *Fetch) begin(ctx context.Context) error {
+	if err := f.list(ctx); err != nil {
+		return err
+	}
+	service := f.m.releases(f.req.Tenant)
+	area, err := service.StagePrivately(ctx, f.req.Repo.Directory())
+	if err != nil {
+		return err
+	}
+	err = f.beginUpload(ctx, f.record.Upload, area+op,
+		map[string]string{"repository": f.req.Repo.String(), "revision": f.req.Revision})
+	if err == nil && f.record.area() == area {
+		f.m.record(f.req, f.Commit, "begin", nil)
+	} else if err := cmp.Or(err, service.Discard(ctx, area)); err != nil {
+		return err
+	}
+	list, _ := json.Marshal(f.Files) // strings and numbers
+	if _, err = f.record.swap(ctx, partFiles, nil, list); lostRace(err) {
+		return nil
+	}
+	return err
+}
+
+// drive stages all files, and publishes them.
+func (f *Fetch) drive(ctx context.Context) error {
+	service := f.m.releases(f.req.Tenant)
+	if f.published() { // just before this record began
+		return service.Discard(ctx, f.record.area())
+	}
+	// Many repositories have their weights in several formats, and clients prefer safetensors.
+	var small errgroup.Group
+	var preferred, others []upstream.File
+	small.SetLimit(smallAtOnce)
+	for _, file := range f.Files {
+		switch {
+		case file.Size <= smallBytes:
+			small.Go(func() error { return f.await(ctx, file) })
+		case strings.HasSuffix(file.Path, ".safetensors"):
+			preferred = append(preferred, file)
+		default:
+			others = append(others, file)
+		}
+	}
+	err := small.Wait()
+	for _, file := range slices.Concat(preferred, others) {
+		err = cmp.Or(err, f.await(ctx, file))
+	}
+	if err != nil {
+		return err
+	}
+	if owns, err := f.m.Owns(ctx, f.req.Tenant, f.req.Repo); !owns {
+		return cmp.Or[error](err, model.Errorf(model.CodePermissionDenied, op,
+			"%s has received local content, so it is no longer mirrored", f.req.Repo.Directory()))
+	}
+	// The lock ends with the area, so its context does not apply.
+	_, err = service.Publish(f.ctx, releases.Publication{
+		Directory: f.req.Repo.Directory(), Name: f.Commit, From: f.record.area(), Inactive: true,
+		ExpectFiles: new(uint64(len(f.Files))), Author: mirroring.Author,
+		Message: "Mirror of " + f.m.settings.Upstream.URL.String() + "/" + f.req.Repo.String(),
+	})
+	f.m.record(f.req, f.Commit, "publish", err)
+	return err
+}
+
+// await returns when a file is staged.
+func (f *Fetch) await(ctx context.Context, file upstream.File) error {
+	if ctx.Err() == nil {
+		select {
+		case <-f.start(file, 0):
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// start begins the transfer of a file unless it has begun, and returns the channel of its end. It returns nil if the
+// node lacks so many download slots. A failed transfer fails the fetch.
+func (f *Fetch) start(file upstream.File, slots int64) <-chan struct{} {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	if f.transfers[file.Path] == nil && f.ctx.Err() == nil && f.m.downloads.TryAcquire(slots) {
+		done := make(chan struct{})
+		f.transfers[file.Path] = done
+		f.m.running.Go(func() {
+			defer close(done)
+			defer f.m.downloads.Release(slots)
+			if err := f.retry(func() error { return f.transfer(file) }); err != nil {
+				f.fail(err)
+			}
+		})
+	}
+	return f.transfers[file.Path]
+}

@@ -1,0 +1,160 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/internal/data/multipart"
+	"tiercel/messages"
+)
+
+// record is the shared state of a fetch: an upload into its staging area that is never completed. An upload is created
+// atomically, its parts have conditional writes, no client can name it, and it ends with the area.
+type record struct{ *multipart.Upload }
+
+const (
+	recordMark = "mirror-"
+	// The parts of a record. In addition, each file that is being downloaded has a lock.
+	partFiles    = "files"    // the file list, as JSON
+	partDriver   = "driver"   // the lock of the node that downloads unrequested files, and publishes
+	partRejected = "rejected" // a file has failed verification
+
+	renewInterval = 3 * time.Second
+	lockTimeout   = 12 * time.Second
+	pollInterval  = 500 * time.Millisecond
+	maxResumeAge  = 24 * time.Hour // an older fetch resumes only on request
+	// quarantine outlasts the retries of clients, so that none appends good content to a rejected prefix.
+	quarantine = 10 * time.Minute
+)
+
+func recordPrefix(repo mirroring.Repo) string { return recordMark + release.Hash(repo.String()) + "-" }
+
+func (r record) area() string     { return model.StagingOf(r.Row.Path) }
+func (r record) commit() string   { return r.Name[strings.LastIndex(r.Name, "-")+1:] }
+func (r record) revision() string { return r.Row.File.Meta["revision"] }
+
+// part returns the row of a part, or nil.
+func (r record) part(ctx context.Context, name string) (*messages.FileRow, error) {
+	parts, _, err := r.Parts(ctx, name[:len(name)-1], 1)
+	if len(parts) == 0 || parts[0].Path != name {
+		return nil, err
+	}
+	return parts[0].Row, nil
+}
+
+// swap stores a part if it still has the version of old. If old is nil, the part must not exist.
+func (r record) swap(ctx context.Context, name string, old *messages.FileRow, data []byte) (*messages.FileRow, error) {
+	req := &model.PutRequest{Body: bytes.NewReader(data), Size: int64(len(data)), MustNotExist: old == nil}
+	if old != nil {
+		req.IfMatch, req.Versions = true, []uint64{old.Version}
+	}
+	return r.PutPart(ctx, name, req)
+}
+
+func lostRace(err error) bool { return model.CodeOf(err) == model.CodePreconditionFailed }
+
+// withLock waits for a lock, and calls work with a context that ends if the lock is lost.
+func (r record) withLock(ctx context.Context, name string, work func(context.Context) error) error {
+	held, err := r.acquire(ctx, name)
+	if err != nil {
+		return err
+	}
+	locked, cancel := context.WithCancelCause(ctx)
+	released := make(chan struct{})
+	go func() {
+		defer close(released)
+		for sleep(locked, renewInterval) == nil {
+			if row, err := r.swap(ctx, name, held, nil); err == nil {
+				held = row
+			} else if lostRace(err) || errors.Is(err, multipart.ErrNoUpload) {
+				cancel(err)
+			}
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewInterval)
+		defer cancel()
+		_ = r.Remove(ctx, multipart.Parts{{Path: name, Row: held}}) // otherwise it times out
+	}()
+	if err = r.checkQuarantine(locked); err == nil {
+		err = work(locked)
+	}
+	if err != nil {
+		err = cmp.Or(context.Cause(locked), err)
+	}
+	cancel(nil)
+	<-released
+	return err
+}
+
+// acquire takes a lock once it is free, or has not been renewed for lockTimeout on this node's clock.
+func (r record) acquire(ctx context.Context, name string) (*messages.FileRow, error) {
+	for version, since := uint64(0), time.Now(); ; {
+		row, err := r.part(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if row.GetVersion() != version {
+			version, since = row.GetVersion(), time.Now()
+		}
+		if row == nil || time.Since(since) > lockTimeout {
+			row, err = r.swap(ctx, name, row, nil)
+			if !lostRace(err) && model.ReasonOf(err) != model.ReasonStagingSealed {
+				return row, err
+			}
+		}
+		if err := sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// checkQuarantine returns corrupt if a file has recently failed verification on any node.
+func (r record) checkQuarantine(ctx context.Context) error {
+	row, err := r.part(ctx, partRejected)
+	switch {
+	case row == nil:
+		return err
+	case age(row.ModifiedUnixMs) > quarantine:
+		return r.Remove(ctx, multipart.Parts{{Path: partRejected, Row: row}})
+	}
+	return model.Errorf(model.CodeCorrupt, op, "the upstream sent content that does not have its hash; try again in %s",
+		(quarantine - age(row.ModifiedUnixMs)).Round(time.Second))
+}
+
+// unfinished returns the recent records whose names have a prefix, except for rejected ones.
+func (m *Mirror) unfinished(ctx context.Context, tenant, prefix string) (records []record, _ error) {
+	page, err := m.store.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Of: messages.List_UPLOADS,
+		Upload: &messages.MultipartRef{}, Prefix: prefix, Limit: model.MaxListLimit,
+	})
+	for _, u := range page.GetUploads() {
+		if age(u.Row.File.ModifiedUnixMs) > maxResumeAge {
+			continue
+		}
+		r := record{&multipart.Upload{Store: m.store, Tenant: tenant, Name: u.Ref.Name, Row: u.Row}}
+		if rejected, err := r.part(ctx, partRejected); rejected == nil && err == nil {
+			records = append(records, r)
+		}
+	}
+	return records, err
+}
+
+// resumeAbandoned joins the fetches that no node drives. After an error, the next call tries again.
+func (m *Mirror) resumeAbandoned() {
+	for _, tenant := range m.settings.Tenants {
+		records, _ := m.unfinished(m.ctx, tenant, recordMark)
+		for _, r := range records {
+			repo, _ := mirroring.ParseRepo(r.Row.File.Meta["repository"])
+			lock, err := r.part(m.ctx, partDriver)
+			if err == nil && age(lock.GetModifiedUnixMs()) > lockTimeout && m.Allows(tenant, repo) {
+				_, _ = m.join(Request{Tenant: tenant, Repo: repo, Revision: r.revision(), Via: m.id}, r.commit())
+			}
+		}
+	}
+}

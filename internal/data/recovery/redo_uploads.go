@@ -1,0 +1,119 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
+	"tiercel/messages"
+)
+
+// keptPart returns the name of the file with the content of a part.
+func keptPart(dir string, row *messages.FileRow) string {
+	return fmt.Sprintf("%s/part-%d", dir, row.Version)
+}
+
+// uploads keeps the multipart uploads of a tenant, with the parts that were stored or moved from an index on.
+func (k *fileSaver) uploads(tenant string, from uint64) error {
+	for _, u := range k.listAll(&messages.List{Of: messages.List_UPLOADS, Tenant: tenant}).Uploads {
+		kept := &messages.LostUpload{Tenant: tenant, Upload: u}
+		k.part.Uploads = append(k.part.Uploads, kept)
+		for _, p := range k.listAll(&messages.List{Of: messages.List_PARTS, Tenant: tenant, Upload: u.Ref}).Files {
+			p.Row.Extents = k.cat.Extents(p.Row)
+			if p.Row.Version < from && !slices.ContainsFunc(p.Row.Extents, k.moved) {
+				continue
+			}
+			kept.Parts = append(kept.Parts, &messages.LostFile{Path: p.Path, Row: p.Row})
+			write := func(w io.Writer) error { return k.copyContent(w, p.Row) }
+			if write(io.Discard) != nil {
+				k.keepSchemes(p.Row.Extents)
+				continue // other nodes may have it
+			}
+			if err := writeFile(k.fs, keptPart(k.dir, p.Row), write); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// storeUploads replays the uploads and parts that the cluster lacks. It skips those that the cluster rejects: their
+// clients find them missing, and send them again.
+func (r *redoing) storeUploads(ctx context.Context) error {
+	for _, kept := range r.part.Uploads {
+		switch err := r.storeUpload(ctx, kept); model.CodeOf(err) {
+		case "", model.CodeNotFound, model.CodeQuotaExceeded:
+		default:
+			if model.ReasonOf(err) != model.ReasonStagingEnded {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
+	ref, row := kept.Upload.Ref, kept.Upload.Row
+	u := &multipart.Upload{Store: r.cluster, Tenant: kept.Tenant, Bucket: ref.Bucket, Name: ref.Name}
+	if ref.Id < min(r.gap.Common, r.gap.From) {
+		u.Row = row // the cluster knows this upload, and may have ended it
+	} else if row.Path == "" {
+		return nil // its link begins again
+	} else if _, err = u.Begin(ctx, multipart.Target{File: multipart.FileOf(row), Key: row.Key}); err != nil {
+		return err
+	}
+	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
+	versions := map[string]uint64{}
+	for _, p := range stored {
+		versions[p.Path] = p.Row.Version
+	}
+	for _, p := range kept.Parts {
+		if now := versions[p.Path]; err == nil && now < r.gap.Common {
+			err = r.storePart(ctx, u, p, now)
+		}
+	}
+	return err
+}
+
+// storePart stores a kept part in place of a version, which is 0 if there is none.
+func (r *redoing) storePart(ctx context.Context, u *multipart.Upload, p *messages.LostFile, now uint64) error {
+	away := r.bodyOf(ctx, p.Row)
+	req := &model.PutRequest{
+		Meta: p.Row.Meta, Size: int64(p.Row.SizeBytes), Checksum: &p.Row.Crc32C, MustNotExist: now == 0,
+		Digests: p.Row.Digests.Request(), ReplayOf: p.Row.WriteID(),
+	}
+	setBody(req, p.Row, away)
+	if now != 0 {
+		req.IfMatch, req.Versions = true, []uint64{now}
+	}
+	if file, err := r.fs.OpenReadOnly(keptPart(r.dir, p.Row)); err == nil {
+		defer file.Close() // it was only read
+		req.Body = io.NewSectionReader(file, 0, math.MaxInt64)
+	}
+	_, err := u.PutPart(ctx, p.Path, req)
+	if errors.Is(away.err, errNowhere) {
+		return nil
+	}
+	return err
+}
+
+// removeUploads ends the uploads of a tenant that were completed or aborted in the lost part of the log.
+func (r *redoing) removeUploads(ctx context.Context, tenant string) error {
+	had := map[uint64]bool{}
+	for _, kept := range r.part.Uploads {
+		had[kept.Upload.Ref.Id] = true
+	}
+	found, err := r.listAll(ctx, &messages.List{Of: messages.List_UPLOADS, Tenant: tenant})
+	for _, u := range found.GetUploads() {
+		if err == nil && !had[u.Ref.Id] && u.Ref.Id < r.gap.Common {
+			_, err = r.cluster.ChangeMultipart(ctx,
+				&messages.ChangeMultipart{Tenant: tenant, Upload: u.Ref, Action: messages.ChangeMultipart_ABORT})
+		}
+	}
+	return err
+}

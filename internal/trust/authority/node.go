@@ -1,0 +1,189 @@
+package authority
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/sealing"
+	"tiercel/messages"
+	"tiercel/node/config"
+	"tiercel/store/datadir"
+)
+
+const rejoinAdvice = "start this node with the --join and --join-token of 'tiercel access join-token create --rejoin'"
+
+// optionalJoinTimeout limits the use of a new token by a node that has a certificate.
+const optionalJoinTimeout = 15 * time.Second
+
+// Config is what a node needs before it has a network.
+type Config struct {
+	config.Server
+	Identity datadir.NodeFile
+	Names    []string // for its certificate
+	Keys     model.Keys
+	Records  *audit.Log
+	Log      *slog.Logger
+}
+
+// Node has the certificates of one node. It is safe for concurrent use.
+type Node struct {
+	Certs *certs.Live
+
+	cfg     Config
+	cluster Cluster
+	serving atomic.Bool // Run has called started
+	state   atomic.Pointer[state]
+	problem atomic.Pointer[error] // of a maintenance that keeps failing
+	// provisional has signed the certificate of a node that has started without one. It is never stored, unless it
+	// becomes the cluster's authority.
+	provisional *certs.Authority
+	resealed    bool // the sealing key is new enough for a new authority
+}
+
+// Open returns a node with a valid certificate: the stored one, a renewed one, one for its join token, or a provisional
+// one. A node that must join waits until a member responds.
+func Open(ctx context.Context, cfg Config) (*Node, error) {
+	n := &Node{cfg: cfg, Certs: certs.NewManaged(time.Now)}
+	s, err := readState(cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	if certs.NodeOf(s.leaf()) != cfg.Identity.NodeID { // a takeover gives the other nodes new ids
+		s = state{}
+	}
+	unusable := n.resume(s)
+	token, noToken := access.ParseJoinToken(cfg.JoinToken)
+	outside := cfg.Identity.ClusterID == ""
+	// The only voter after a recovery has nobody to ask, but may still have a token in its configuration.
+	alone := strings.HasPrefix(cfg.Identity.Fork, datadir.ForkOfRecovery) && !cfg.Identity.Joined &&
+		len(cfg.Identity.Peers) == 0
+	switch {
+	case unusable == nil:
+		if noToken == nil && (token.Rejoin || outside) && !bytes.Equal(token.Hash(), s.Redeemed) {
+			// The cluster may have withdrawn the authority of the stored certificate.
+			ctx, cancel := context.WithTimeout(ctx, optionalJoinTimeout)
+			defer cancel()
+			if err := n.join(ctx, token); err != nil {
+				cfg.Log.Warn("the join token was not used; the node keeps its certificate", "error", err)
+			}
+		}
+		return n, nil
+	case noToken == nil && !alone:
+		return n, n.join(ctx, token)
+	case outside:
+		return nil, errors.New("this node has no valid certificate; start it with the --join and --join-token of " +
+			"'tiercel access join-token create'")
+	case len(s.Roots) > 0:
+		return nil, fmt.Errorf("this node cannot use or renew its certificate: %s. Check the clock and the keyring, "+
+			"or %s. If it is the only node, delete %s instead", unusable.Error(), rejoinAdvice, n.path(StateFile))
+	}
+	return n, n.startProvisionally(s)
+}
+
+// resume puts a stored certificate in force, after renewing it if that is due and possible.
+func (n *Node) resume(s state) error {
+	var page messages.AccessPage
+	failed := proto.Unmarshal(s.Rows, &page)
+	if failed == nil && signerOf(page.Rows) != nil {
+		failed = n.renew(&s, page.Rows, n.offline(page.Rows))
+	}
+	if err := n.use(s); err != nil {
+		return errors.Join(err, failed)
+	}
+	return nil
+}
+
+// offline returns an unsealer that uses stored rows.
+func (n *Node) offline(rows []*messages.AccessRow) unsealer {
+	return func(row *messages.AccessRow) ([]byte, error) {
+		sealed := row.GetAuthority().SealedKey
+		return sealing.OpenOffline(n.cfg.DataDir, n.cfg.Keys, rows, sealing.AuthorityPurpose, sealed)
+	}
+}
+
+// startProvisionally lets the only voter start, so that it can read the cluster's authority or store the first one.
+func (n *Node) startProvisionally(s state) (err error) {
+	if len(n.cfg.Identity.Peers) == 0 { // otherwise Run may still reject the node
+		if err := mark(n.cfg.DataDir); err != nil {
+			return err
+		}
+	}
+	if n.provisional, err = certs.NewAuthority(time.Now()); err != nil {
+		return err
+	}
+	if err := n.sign(&s, n.provisional); err != nil {
+		return err
+	}
+	s.Roots = [][]byte{n.provisional.Cert.Raw}
+	return n.use(s)
+}
+
+// renew replaces the certificate in s if it is of another authority, has other names, or is a third through its life.
+func (n *Node) renew(s *state, rows []*messages.AccessRow, unseal unsealer) error {
+	leaf, signer := s.leaf(), signerOf(rows)
+	if left := time.Until(leaf.NotAfter); left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime &&
+		slices.Equal(s.Names, n.cfg.Names) && bytes.Equal(leaf.RawIssuer, certificateOf(signer).RawSubject) {
+		return nil
+	}
+	a, err := openAuthority(signer, unseal)
+	if err == nil {
+		err = n.sign(s, a)
+	}
+	if err != nil {
+		return err
+	}
+	s.Chain = append(s.Chain, crossSigned(rows)...)
+	n.record(api.AuditRecord{
+		Kind: api.AuditRoutine, Route: "renew certificate", Subject: signer.Name,
+		Detail: fmt.Sprintf("for %q, until %s", s.Names, s.leaf().NotAfter.Format(time.RFC3339)),
+	})
+	return nil
+}
+
+// sign gives s a new key and certificate.
+func (n *Node) sign(s *state, a *certs.Authority) error {
+	key, err := certs.NewKey()
+	if err != nil {
+		return err
+	}
+	leaf, err := a.SignNode(n.cfg.Identity.NodeID, key.Public(), n.cfg.Names, time.Now(), n.cfg.TLSLifetime)
+	if err != nil {
+		return err
+	}
+	s.Chain, s.Names = [][]byte{leaf}, n.cfg.Names
+	s.Key, err = x509.MarshalECPrivateKey(key)
+	return err
+}
+
+// use puts a state in force, unless its certificate is invalid.
+func (n *Node) use(s state) error {
+	cert, roots, err := s.parse()
+	if err == nil {
+		err = n.Certs.Set(cert, roots)
+	}
+	if err == nil {
+		n.state.Store(&s)
+	}
+	return err
+}
+
+// record audits an action of the node itself.
+func (n *Node) record(a api.AuditRecord) {
+	a.At, a.Name, a.Outcome = time.Now().UTC(), "node", "done"
+	n.cfg.Records.Write(a)
+}

@@ -1,0 +1,123 @@
+package authority
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"tiercel/internal/atomicfile"
+	"tiercel/store/datadir"
+)
+
+// Files in the data directory. The node reads only StateFile, so one rename changes all that it depends on.
+const (
+	StateFile   = datadir.CertificateFile
+	CommandFile = "tls/join-command"
+)
+
+// state is the content of StateFile. Certificates and keys are DER.
+type state struct {
+	Key   []byte   `json:"key"`
+	Chain [][]byte `json:"chain"` // the node's certificate, then the cross-signed authorities
+	Roots [][]byte `json:"roots"`
+	Names []string `json:"names"` // with which the node has signed its certificate; none if a peer has
+	// Rows is an AccessPage with the authorities and the sealing keys, for a renewal without the cluster.
+	Rows     []byte `json:"rows"`
+	Redeemed []byte `json:"redeemed"` // hash of the last join token that this node has used
+	Offered  string `json:"offered"`  // the cluster's first join token, while it is valid
+}
+
+// parse returns the node's key pair and the authorities.
+func (s *state) parse() (cert tls.Certificate, roots []*x509.Certificate, err error) {
+	if cert, err = tls.X509KeyPair(toPEM("CERTIFICATE", s.Chain...), toPEM("EC PRIVATE KEY", s.Key)); err == nil {
+		roots, err = x509.ParseCertificates(slices.Concat(s.Roots...))
+	}
+	return cert, roots, err
+}
+
+// leaf returns the node's certificate, or an empty one.
+func (s *state) leaf() *x509.Certificate {
+	if len(s.Chain) == 0 {
+		return &x509.Certificate{}
+	}
+	return parsed(s.Chain[0])
+}
+
+// parsed returns a certificate, or an empty one, which nothing accepts.
+func parsed(der []byte) *x509.Certificate {
+	if c, err := x509.ParseCertificate(der); err == nil {
+		return c
+	}
+	return &x509.Certificate{}
+}
+
+func toPEM(kind string, blocks ...[]byte) (text []byte) {
+	for _, der := range blocks {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
+	}
+	return text
+}
+
+// readState returns an empty state if there is no file.
+func readState(dataDir string) (s state, err error) {
+	text, err := os.ReadFile(filepath.Join(dataDir, StateFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return s, nil
+	} else if err != nil {
+		return s, err
+	}
+	if err = json.Unmarshal(text, &s); err == nil {
+		_, _, err = s.parse()
+	}
+	if err != nil {
+		return s, fmt.Errorf("%s is damaged (%w); delete it. If the cluster has other nodes, %s", StateFile, err,
+			rejoinAdvice)
+	}
+	return s, nil
+}
+
+// CheckFile returns an error if StateFile is damaged, or open to other users. It need not exist.
+func CheckFile(dataDir string) error {
+	if info, err := os.Stat(filepath.Join(dataDir, StateFile)); err == nil && info.Mode().Perm()&0o007 != 0 {
+		return fmt.Errorf("others on this machine have access to %s; chmod 600 it", StateFile)
+	}
+	_, err := readState(dataDir)
+	return err
+}
+
+// mark makes a data directory secure for all later starts.
+func mark(dataDir string) error {
+	// The directory comes first, so that the write of the mark makes it durable.
+	if err := os.MkdirAll(filepath.Dir(filepath.Join(dataDir, StateFile)), 0o755); err != nil {
+		return err
+	}
+	return update(filepath.Join(dataDir, datadir.SecureFile), nil, 0o644)
+}
+
+func (n *Node) path(name string) string { return filepath.Join(n.cfg.DataDir, name) }
+
+func (n *Node) save(s state) error {
+	text, err := json.MarshalIndent(s, "", " ")
+	if err := errors.Join(err, mark(n.cfg.DataDir)); err != nil {
+		return err
+	}
+	if len(s.Roots) > 0 {
+		err = update(n.cfg.ManagedCA(), toPEM("CERTIFICATE", s.Roots...), 0o644)
+	}
+	return errors.Join(err, update(n.path(StateFile), text, 0o600))
+}
+
+// update writes a file unless it has that content.
+func update(path string, text []byte, mode os.FileMode) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
+		return nil
+	}
+	return atomicfile.Replace(path, text, mode)
+}

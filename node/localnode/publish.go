@@ -1,0 +1,72 @@
+package localnode
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/internal/atomicfile"
+)
+
+// FileName is the name of the file in the data directory.
+const FileName = "local.yaml"
+
+// Node is the content of the file.
+type Node struct {
+	Server     string `yaml:"server"`     // the URL for this machine
+	Advertised string `yaml:"advertised"` // the URL for other machines
+	CA         string `yaml:"tls-ca"`
+	Token      string `yaml:"token"`
+
+	locked *os.File // the published file; its lock shows that a running process has written it
+}
+
+// admin has a reserved name, so no other principal can be mistaken for it.
+var admin = model.Principal{Name: "node", Role: model.RoleAdmin, Source: model.SourceNode, Credential: "local"}
+
+// Publish gives n a new token, and writes n into a data directory.
+func (n *Node) Publish(dir string) (err error) {
+	if n.Token, err = access.NewSecret(rand.Reader); err != nil {
+		return err
+	}
+	if n.CA, err = filepath.Abs(n.CA); err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(dir, FileName), func(f *os.File) error {
+		text, err := yaml.Marshal(n)
+		if err == nil {
+			_, err = f.Write(text)
+		}
+		if err == nil {
+			n.locked, err = os.OpenFile(f.Name(), os.O_RDWR, 0)
+		}
+		if err == nil {
+			err = syscall.Flock(int(n.locked.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		}
+		return err
+	})
+}
+
+// Identify is the identity.Bearer of a published node. Package httpapi checks that the caller is on this machine.
+func (n *Node) Identify(secret string, _ time.Time) (who *model.Principal, _ error) {
+	if subtle.ConstantTimeCompare([]byte(secret), []byte(n.Token)) == 1 {
+		who = &admin
+	}
+	return who, nil
+}
+
+// Remove deletes the file of a data directory, if there is one.
+func Remove(dir string) error {
+	if err := os.Remove(filepath.Join(dir, FileName)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package serve
+
+import (
+	"context"
+	"net"
+	"slices"
+
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/identity"
+	"tiercel/internal/trust/issuers"
+	"tiercel/internal/trust/sealing"
+	"tiercel/node/localnode"
+)
+
+// clusterAccess implements backend.Access.
+type clusterAccess struct {
+	*identity.Directory
+	*sealing.Sealer
+}
+
+// authenticates reports whether clients need credentials.
+func (s *serving) authenticates() bool { return s.secrets.tokens != nil || s.cfg.Managed() }
+
+// openIdentity starts to follow the cluster's access table.
+func (s *serving) openIdentity() {
+	cfg := identity.Config{Cluster: s.client}
+	if s.secrets.tokens != nil {
+		cfg.File = s.secrets.tokens.Table
+	}
+	s.identity = identity.New(cfg)
+	s.issuers = issuers.New(s.secrets.base, s.identity)
+	s.identity.AddBearer(s.issuers.Identify)
+	if s.authenticates() {
+		s.secrets.watches.Go(s.issuers.Run)
+	}
+	s.publishLocal()
+	s.secrets.watches.Go(func() {
+		select {
+		case <-s.ready:
+			s.identity.Run(s.secrets.base)
+		case <-s.secrets.base.Done():
+		}
+	})
+}
+
+// awaitIdentity delays the ready line until the cluster's credentials work.
+func (s *serving) awaitIdentity(ctx context.Context) {
+	if !s.authenticates() {
+		return
+	}
+	if _, err := s.identity.Refresh(ctx); err != nil {
+		s.log.Warn("this node has not read the cluster's credentials yet", "error", err)
+	}
+}
+
+// tokenFile returns the digest of the token file, or 0 without authentication.
+func (s *serving) tokenFile() uint64 {
+	if !s.authenticates() {
+		return 0
+	}
+	return s.identity.File().Digest()
+}
+
+// publishLocal creates the local token of a node with authentication and mutual TLS. The node also runs without it, for
+// example on a full disk.
+func (s *serving) publishLocal() {
+	err := localnode.Remove(s.cfg.DataDir)
+	files := certFiles(s.cfg)
+	if s.cfg.Managed() {
+		files.CA = s.cfg.ManagedCA()
+	}
+	if s.authenticates() && files.CA != "" {
+		url := s.httpURL(s.node.Address())
+		local := &localnode.Node{Server: url, Advertised: url, CA: files.CA}
+		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.
+		names, _ := certs.Names(files.Cert)
+		for _, host := range []string{"localhost", "127.0.0.1"} {
+			if s.cfg.Managed() || slices.Contains(names, host) {
+				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
+			}
+		}
+		if err = local.Publish(s.cfg.DataDir); err == nil {
+			s.identity.AddBearer(local.Identify)
+		}
+	}
+	if err != nil {
+		s.log.Warn("cannot write the local token; commands on this machine need --token", "error", err)
+	}
+}

@@ -1,0 +1,172 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi"
+	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/authority"
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/keyring"
+	"tiercel/internal/trust/tokens"
+	"tiercel/node/config"
+	"tiercel/node/peer"
+	"tiercel/node/watch"
+)
+
+// reloadInterval is how often the files of tokens and certificates are checked for changes.
+const reloadInterval = 2 * time.Second
+
+// secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
+type secrets struct {
+	tokens  *tokens.Live    // nil: anybody may do anything
+	certs   *certs.Live     // nil: plain TCP
+	managed *authority.Node // nil: certs come from files
+	audit   *audit.Log
+	peers   *peer.Dialer
+	keys    *keyring.Live
+
+	base    context.Context // of the watches; ended by stop
+	stop    context.CancelFunc
+	watches sync.WaitGroup
+}
+
+// openSecrets reads the files; the error lists everything that is wrong with all of them.
+func (s *serving) openSecrets() error {
+	sec := &s.secrets
+	sec.base, sec.stop = context.WithCancel(context.Background())
+	var problems []error
+	var err error
+	if path := s.cfg.AuthTokens; path != "" {
+		files := watch.Files(path)
+		sec.tokens, err = tokens.Open(path)
+		problems = append(problems, err)
+		s.watch(files, "tokens", path, func() (string, error) {
+			changes, err := sec.tokens.Reload()
+			return changes.String(), err
+		})
+	}
+	if s.cfg.TLSCert != "" {
+		f := certFiles(s.cfg)
+		files := watch.Files(f.Paths()...)
+		sec.certs, err = certs.Open(f, time.Now)
+		problems = append(problems, err)
+		s.watch(files, "certificates", f.Cert, func() (string, error) { return "", sec.certs.Reload() })
+	}
+	if path := s.cfg.LinkSecrets; path != "" {
+		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })
+	}
+	sec.peers, err = peer.Open(s.cfg.LinkSecrets)
+	problems = append(problems, err, s.openKeyring())
+	if err := errors.Join(problems...); err != nil {
+		return model.Errorf(model.CodeInvalidArgument, "read tokens and certificates", "%w", err)
+	}
+	return nil
+}
+
+// CheckFiles reads every file that the settings name, and lists what is wrong with all of
+// them. Nothing is kept open.
+func CheckFiles(cfg config.Server) error {
+	_, err := readLicense(cfg.License)
+	var coded *model.Error
+	if errors.As(err, &coded) {
+		err = errors.New(coded.Message)
+	}
+	problems := []error{err}
+	if cfg.AuthTokens != "" {
+		_, err = tokens.Open(cfg.AuthTokens)
+		problems = append(problems, err)
+	}
+	if cfg.TLSCert != "" && cfg.TLSKey != "" { // package config reports if only one is set
+		_, err = certs.Open(certFiles(cfg), time.Now)
+		problems = append(problems, err)
+	}
+	_, err = readKeyring(context.Background(), cfg)
+	problems = append(problems, err)
+	_, err = peer.Open(cfg.LinkSecrets)
+	return errors.Join(append(problems, err)...)
+}
+
+func certFiles(cfg config.Server) certs.Files {
+	host, _, _ := net.SplitHostPort(cfg.Advertise) // package config reports a malformed one
+	if bound, err := net.ResolveTCPAddr("tcp", cfg.RPC); host == "" && err == nil && bound.IP != nil &&
+		!bound.IP.IsUnspecified() {
+		host = bound.IP.String()
+	}
+	return certs.Files{
+		Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA, Clients: cfg.TLSClients == "require", Advertised: host,
+	}
+}
+
+// watch calls reload when the files change, and on SIGHUP. A node without watched files still exits on SIGHUP. reload
+// may return a description of the changes.
+func (s *serving) watch(files *watch.Watch, what, path string, reload func() (changes string, err error)) {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	s.secrets.watches.Go(func() {
+		defer signal.Stop(hangup)
+		select {
+		case <-s.secretsRead:
+			files.Run(s.secrets.base, reloadInterval, hangup, func() {
+				changes, err := reload()
+				s.readAgain(what, path, changes, err)
+			})
+		case <-s.secrets.base.Done():
+		}
+	})
+}
+
+// readAgain logs and audits the result of a reload.
+func (s *serving) readAgain(what, path, changes string, err error) {
+	a := httpapi.Action{
+		At: time.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done,
+		Detail: changes,
+	}
+	if err != nil {
+		s.log.Error("a file was changed and cannot be used; what was read before is in force",
+			"path", path, "error", err)
+		a.Outcome, a.Detail = string(model.CodeInvalidArgument), err.Error()
+	} else {
+		s.log.Info("a file was read again", "what", what, "path", path, "changes", changes)
+	}
+	s.secrets.audit.Write(a)
+}
+
+// guard adds tokens, TLS and auditing to the HTTP configuration.
+func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
+	cfg.Access = clusterAccess{Directory: s.identity, Sealer: s.sealer}
+	if s.authenticates() {
+		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
+		cfg.Issuers = s.issuers
+	}
+	if s.secrets.certs != nil {
+		cfg.TLS = s.secrets.certs.HTTP()
+	}
+	if s.secrets.managed != nil {
+		cfg.Authority = s.secrets.managed
+		cfg.TokensReady = func() error { return errors.Join(s.secrets.managed.Ready(), s.identity.Ready()) }
+	}
+	cfg.Hosts = s.cfg.Hosts()
+	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
+	cfg.Watched, cfg.SearchAudit = s.watched, s.searchAudit
+	return cfg
+}
+
+// closeSecrets ends the watches, then the audit log that they write to.
+func (s *serving) closeSecrets() {
+	if s.secrets.stop != nil {
+		s.secrets.stop()
+		s.secrets.watches.Wait()
+	}
+	if s.secrets.audit != nil {
+		s.secrets.audit.Close()
+	}
+}

@@ -1,0 +1,337 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	goruntime "runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+
+	"tiercel/actors"
+	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
+	"tiercel/httpapi"
+	"tiercel/httpapi/connection"
+	"tiercel/httpapi/s3"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/mirror"
+	"tiercel/internal/services"
+	"tiercel/internal/trust/certs"
+	"tiercel/internal/trust/identity"
+	"tiercel/internal/trust/issuers"
+	"tiercel/internal/trust/sealing"
+	"tiercel/internal/version"
+	"tiercel/messages"
+	"tiercel/node/config"
+	"tiercel/node/localnode"
+	"tiercel/store/kv/lsm"
+	"tiercel/store/vfs"
+)
+
+// stepTimeout bounds one step of a request behind the edge: a lookup, a commit,
+// one part of a large body. While there is no master writes wait up to this long.
+const stepTimeout = 30 * time.Second
+
+// shutdownTimeout limits how long a shutdown waits for requests in flight.
+const shutdownTimeout = 15 * time.Second
+
+// Run serves until ctx ends, then stops cleanly and returns nil. It prints the
+// ready line to stdout once requests can be served.
+func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Writer) (err error) {
+	s := &serving{
+		cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{}),
+	}
+	s.state.Store(&readiness{reason: "the node is starting"})
+	s.memory = limitMemory(log)
+	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
+	// CPU. It is never touched, so it takes no memory.
+	floor := make([]byte, s.memory.floor)
+	defer goruntime.KeepAlive(floor)
+	defer func() {
+		// A halted node exits without a clean stop: its disk may have failed, and its requests would never finish.
+		// Clients see a broken connection and try another node.
+		var halted *haltedError
+		if !errors.As(err, &halted) {
+			err = errors.Join(err, s.close())
+		}
+	}()
+	defer s.notifySystemd(ctx)() // a node may wait in open for its first certificate
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	failed := make(chan error, 1)
+	ready := s.runManaged(failed)
+	go func() { failed <- s.http.Serve(s.listener) }()
+	if s.s3 != nil {
+		go func() {
+			s.awaitAuthority(ready)
+			failed <- s.serveS3()
+		}()
+	}
+	s.secrets.watches.Go(s.excludeRemoved)
+	select {
+	case <-ready:
+		s.awaitIdentity(ctx)
+		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
+			s.data.Dir.Identity().NodeID, s.s3Ready())
+		s.printJoinCommand(stdout)
+		s.printAudit(stdout)
+		go s.offerLicense(ctx)
+		go s.redo(ctx)
+		s.followKeys()
+		go s.moveDueFiles(ctx)
+	case err := <-s.halted:
+		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		log.Info("stopping")
+		s.withdraw()
+		return nil
+	case err := <-s.halted:
+		return &haltedError{err, s.samePorts()}
+	case err := <-failed:
+		return err
+	}
+}
+
+// haltedError is why the node halted, and how the next process listens on the same ports.
+type haltedError struct {
+	error
+	ports []string
+}
+
+func (e *haltedError) Unwrap() error { return e.error }
+
+// readiness says whether the node can serve writes, and why not.
+type readiness struct {
+	ok     bool
+	reason string
+}
+
+// serving is one running node; its parts are closed in reverse order.
+type serving struct {
+	cfg      config.Server
+	log      *slog.Logger
+	data     *actors.Data
+	indexes  *lsm.Dir
+	node     *live.Node
+	client   *edge.Client
+	identity *identity.Directory
+	issuers  *issuers.Verifier
+	services *services.Registry
+	sealer   *sealing.Sealer
+	licence  licence
+	registry *prometheus.Registry
+	memory   memory
+	listener net.Listener
+	s3       net.Listener // nil: off
+	http     *httpapi.Server
+	policies *s3.BucketCache
+	windows  connection.Windows
+	halted   chan error
+	state    atomic.Pointer[readiness]
+	ready    chan struct{}
+	once     atomic.Bool // the node has served
+	catchUp  catchUp
+	secrets  secrets
+	// secretsRead is closed once the audit log is open, so that reloads can be recorded.
+	secretsRead chan struct{}
+	notices     atomic.Pointer[[]string] // what operators should know about this node
+	links       *nodeLinks
+	mirror      *mirror.Mirror // nil: off
+	tracer      trace.Tracer   // nil: off
+	closeTraces func()
+}
+
+func (s *serving) open(ctx context.Context) error {
+	var err error
+	if s.licence, err = readLicense(s.cfg.License); err != nil {
+		return err
+	}
+	fs, err := vfs.NewDirFS(s.cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	if err = s.openSecrets(); err != nil {
+		return err
+	}
+	if s.listener, err = net.Listen("tcp", s.cfg.HTTP); err != nil {
+		return model.Errorf(model.CodeUnavailable, "listen",
+			"--http %s cannot be used: %s; choose another with --http", s.cfg.HTTP, listenProblem(err))
+	}
+	if err := s.listenS3(); err != nil {
+		return err
+	}
+	if err := s.checkJoin(ctx, fs); err != nil {
+		return err
+	}
+	if s.data, err = actors.OpenData(fs, rand.Reader, len(s.cfg.Join) > 0); err != nil {
+		return err
+	}
+	s.indexes = s.newIndexes()
+	s.warnSetAside(s.data.Dir.SetAside())
+	if g := s.data.GaveUp; g != nil {
+		s.log.Warn("this node had to discard its log", "notice", g.Notice())
+	}
+	s.openAudit()
+	for _, w := range s.ownWarnings() { // also in the status, but operators read the log at a start
+		s.log.Warn("access control of this node", "reason", w.Text)
+	}
+	close(s.secretsRead)
+	if err := s.openTraces(s.data.Dir.Identity().NodeID); err != nil {
+		return err
+	}
+	return s.startNode(ctx)
+}
+
+// startNode starts the network, the actors and what depends on them.
+func (s *serving) startNode(ctx context.Context) error {
+	joins, err := s.openManaged(ctx)
+	if err != nil {
+		return err
+	}
+	id := s.data.Dir.Identity()
+	s.registry = prometheus.NewRegistry()
+	s.node, err = live.New(live.Config{
+		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC,
+		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
+		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) { s.halted <- reason },
+		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf, Joins: joins,
+		Fence: s.data,
+	})
+	if err != nil {
+		return err
+	}
+	s.client = edge.New(edge.Config{
+		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Volumes: s.data.Volumes,
+		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.WorkerPath) },
+		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
+		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath), DiskProgress: s.node.DiskProgress,
+		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
+		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
+		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},
+		PeerGateway: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.GatewayPath) },
+		Keys:        s.secrets.keys,
+	})
+	s.secrets.keys.Cluster = s.client
+	s.openIdentity()
+	if err := s.openSealing(); err != nil {
+		return err
+	}
+	s.registerMetrics()
+	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client.List)
+	s.mirror = mirror.Start(s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
+	s.http = httpapi.New(s.guard(httpapi.Config{
+		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
+		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
+		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
+		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
+		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror,
+	}), s.client)
+	s.http.Windows = &s.windows
+	_, err = actors.Start(s.node, s.data, s.options())
+	return err
+}
+
+func (s *serving) peerBytes() (sent uint64) {
+	for _, t := range s.node.Transfers() {
+		sent += t.SentBytes
+	}
+	return sent
+}
+
+func (s *serving) options() actors.Options {
+	opt := actors.DefaultOptions()
+	opt.DriveLink, opt.Indexes = s.links.drive, s.indexes.Attach
+	// Raft counts its heartbeats in ticks; the interval is the operator's.
+	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
+	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
+	// Leave time for three missed heartbeats and the delays of the ranked candidates.
+	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
+	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
+	opt.License, opt.LicenseKeys = s.initialLicense(), s.licence.keys
+	opt.RandomPort = portOf(s.cfg.RPC) == "0"
+	opt.ArchiveEvery = s.cfg.JournalInterval
+	// An upload must not expire while its client is allowed to pause.
+	opt.UploadIdle = max(opt.UploadIdle, s.cfg.StallTimeout+2*stepTimeout)
+	// Check the disk for each heartbeat and at least every second, so that a full disk is noticed before the log runs
+	// out of space.
+	opt.ReportEvery = min(opt.ReportEvery, s.cfg.HeartbeatInterval)
+	opt.CapacityBytes = uint64(s.cfg.Capacity)
+	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
+	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
+	opt.DefaultBudget, opt.StartCall = stepTimeout, s.services.Start
+	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
+	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
+	opt.Worker = &messages.WorkerRow{
+		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
+		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,
+		Name: cmp.Or(s.cfg.Name, s.cfg.Host, hostname()),
+	}
+	if s.cfg.Host == "" {
+		opt.Worker.Hostname = hostname()
+	}
+	return opt
+}
+
+// announced is called by the member and gateway actors; it must not block.
+func (s *serving) announced(ok bool, reason string) {
+	s.state.Store(&readiness{ok: ok, reason: reason})
+	if ok && s.once.CompareAndSwap(false, true) {
+		close(s.ready)
+	}
+}
+
+func (s *serving) isReady() (bool, string) {
+	r := s.state.Load()
+	return r.ok, r.reason
+}
+
+// close stops the open parts, newest first.
+func (s *serving) close() error {
+	var errs []error
+	if s.http != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+		defer cancel()
+		errs = append(errs, s.http.Shutdown(ctx))
+	}
+	s.mirror.Stop()
+	if s.links != nil {
+		s.links.stop()
+	}
+	if s.listener != nil {
+		_ = s.listener.Close() // closed already when HTTP was served
+	}
+	if s.s3 != nil {
+		_ = s.s3.Close() // as above
+	}
+	s.closeSecrets()
+	if s.node != nil {
+		s.indexes.Unthrottle()
+		errs = append(errs, s.node.Stop())
+	}
+	if s.data != nil {
+		_ = localnode.Remove(s.cfg.DataDir) // its token is invalid anyway
+		errs = append(errs, s.indexes.Close(), s.data.Close())
+	}
+	if s.closeTraces != nil {
+		s.closeTraces()
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,72 @@
+package drill
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/tools/procs"
+)
+
+// formatAdvice ends the error for data or a peer of another format.
+const formatAdvice = "'Copying files from another format' in docs/operations/upgrade.md"
+
+// fingerprint returns the name, time and digest of everything in a directory.
+func fingerprint(t *testing.T, dir string) (all []string) {
+	require.NoError(t, filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
+		require.NoError(t, err)
+		var content []byte
+		if !info.IsDir() {
+			content, err = os.ReadFile(name)
+		}
+		all = append(all, fmt.Sprintf("%s %s %x", name, info.ModTime(), sha256.Sum256(content)))
+		return err
+	}))
+	return all
+}
+
+// requireRejected runs a command that must fail with a message, and change nothing in dir.
+func requireRejected(t *testing.T, dir, message, program string, args ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), procs.Timeout)
+	defer cancel()
+	before := fingerprint(t, dir)
+	out, err := exec.CommandContext(ctx, program, args...).CombinedOutput()
+	require.Error(t, err, "%s: %s", args, out)
+	assert.Contains(t, string(out), message, args)
+	assert.Equal(t, before, fingerprint(t, dir), args)
+}
+
+// requireDirRejected tries each command that opens a data directory. backup is one that the program can read.
+func requireDirRejected(t *testing.T, dir, message, program, backup string) {
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "LOCK"))) // it must not be created either
+	for _, args := range [][]string{
+		{"server", "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "off"}, {"fsck"}, {"takeover", "--yes"},
+		{"recover", "--yes"}, {"recover", "--worker", "--discard-log", "--yes"}, {"restore", backup},
+		{"recover", "--export", filepath.Join(t.TempDir(), "export")},
+	} {
+		requireRejected(t, dir, message, program, append(args, "--data-dir", dir)...)
+	}
+}
+
+func TestStart_ADirectoryOfAnotherFormatIsLeftUntouched(t *testing.T) {
+	c, backup, intact := cluster(t, 1), filepath.Join(t.TempDir(), "backup"), used(t)
+	tiercel(t, c.Nodes[0], "backup", backup)
+	require.NoError(t, c.Stop())
+	dir := c.Nodes[0].Dir()
+	for _, format := range []int{model.Format - 1, model.Format + 1} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "VERSION"), fmt.Appendln(nil, format), 0o600))
+		requireDirRejected(t, dir, formatAdvice, build(t), backup)
+		requireRejected(t, intact, formatAdvice, build(t), "recover", "--yes", "--data-dir", intact, "--data-dir", dir)
+		requireRejected(t, filepath.Dir(dir), formatAdvice, build(t), "dev", "--data-dir", filepath.Dir(dir))
+	}
+}

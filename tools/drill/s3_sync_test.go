@@ -1,0 +1,66 @@
+package drill
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/tools/procs"
+)
+
+// The sync runs once, so no second run replaces an object that was acknowledged and then lost. It goes through a load
+// balancer, which holds one request back for each kill: the sync cannot end before both have happened.
+func TestS3_ASyncSurvivesTheDeathOfTheMasterAndOfAnotherNode(t *testing.T) {
+	if !canRun(t, "aws") {
+		return
+	}
+	c, addresses := s3Cluster(t, 3)
+	var requests atomic.Int64
+	var target atomic.Pointer[string]
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: *target.Load()})
+		r.Out.Host = r.In.Host // it is signed
+	}}
+	due, killed := make(chan struct{}, 2), make(chan struct{}, 2)
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if n := requests.Add(1); n == 20 || n == 70 {
+			due <- struct{}{}
+			<-killed
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer balancer.Close()
+	defer close(killed)
+
+	victim := slices.Index(c.Nodes, masterOf(t, c))
+	target.Store(&addresses[victim])
+	sync := s3Endpoint{scheme: "http", address: balancer.Listener.Addr().String()}.shell(t, 3*procs.Timeout, `
+aws="aws --region us-east-1 --endpoint-url $URL --cli-read-timeout 0"
+$aws s3 mb s3://models
+$aws s3 sync --only-show-errors $TREE s3://models
+$aws s3 sync --only-show-errors s3://models back
+diff -r $TREE back`, "TREE="+s3Tree(t, 100), "AWS_RETRY_MODE=standard", "AWS_MAX_ATTEMPTS=20")
+	output, ended := &said{}, make(chan error, 1)
+	sync.Stdout, sync.Stderr = output, output
+	go func() { ended <- sync.Run() }()
+	for range 2 { // each time the node that serves the sync
+		select {
+		case <-due:
+		case err := <-ended:
+			t.Fatalf("the sync ended early: %v\n%s", err, output)
+		}
+		node := c.Nodes[victim]
+		victim = (victim + 1) % len(addresses)
+		target.Store(&addresses[victim])
+		node.Kill()
+		killed <- struct{}{}
+		require.NoError(t, node.Start())
+	}
+	require.NoError(t, <-ended, "%s", output)
+}

@@ -1,0 +1,92 @@
+package tidy
+
+import (
+	"slices"
+	"strings"
+)
+
+// exception lets the files under a path break some rules, for a reason.
+type exception struct {
+	path   string // a file, or a directory and all below it
+	rules  []string
+	reason string
+}
+
+// exceptions is the only place where a rule is relaxed.
+var exceptions = []exception{
+	{"tools/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
+	{"tools/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
+	{
+		"actors/runtime/live", []string{"clock", "random", "lock", "file", "network", "goroutine", "future"},
+		"the production runtime: it gives actors the real clock, threads, disk and network",
+	},
+	{
+		"actors/runtime/spans", []string{"clock", "lock"},
+		"it measures the messages of all actors of a live node, and never runs in a simulation",
+	},
+	{
+		"actors/runtime/sim", []string{"random", "lock"},
+		"the simulated runtime: it replaces the process's random source and guards what protoactor reads from " +
+			"outside",
+	},
+	{
+		"actors/runtime/root.go", []string{"lock"},
+		"supervision at the root is told of failures on the goroutines of the actors that failed",
+	},
+	{
+		"actors/runtime/directory.go", []string{"lock"},
+		"all actors of a node share its cluster, and update it from their goroutines",
+	},
+	{
+		"actors/runtime/tree.go", []string{"lock"},
+		"actors register on their own goroutines when they start and stop",
+	},
+	{
+		"actors/runtime/internal/conformance", []string{"lock"},
+		"test code that runs on both runtimes, on real threads on the live one",
+	},
+	{
+		"actors/catalog/direct.go", []string{"lock"},
+		"lookups read the catalog between two messages, where the simulator's clients make them too",
+	},
+	{
+		"internal/data/links", []string{"lock"},
+		"blocking code above the edge, on goroutines that its Env starts; it holds no lock while it waits",
+	},
+	{
+		"internal/data/edge", []string{"clock", "lock", "goroutine", "future"},
+		"the blocking facade through which code that is no actor talks to actors; no actor may import it",
+	},
+}
+
+// excepted reports whether the table allows v.
+func excepted(table []exception, v Violation) bool {
+	for _, e := range table {
+		if under(v.Path, e.path) && slices.Contains(e.rules, v.Rule) {
+			return true
+		}
+	}
+	return false
+}
+
+// staleExceptions reports entries for paths that are gone, without a reason, or
+// for rules that do not exist.
+func staleExceptions(t *Tree, table []exception) []Violation {
+	var found []Violation
+	for _, e := range table {
+		if !slices.ContainsFunc(t.files, func(f *file) bool { return under(f.path, e.path) }) {
+			found = append(found, Violation{
+				e.path, 1, "exception", "no such path; remove it from tools/tidy/exceptions.go",
+			})
+		}
+		if len(strings.Fields(e.reason)) < 4 {
+			found = append(found, Violation{e.path, 1, "exception", "give the reason in a sentence"})
+		}
+		for _, name := range e.rules {
+			if !slices.ContainsFunc(rules, func(r rule) bool { return r.name == name }) {
+				found = append(found, Violation{e.path, 1, "exception", "there is no rule " + name})
+			}
+		}
+	}
+	return found
+}
