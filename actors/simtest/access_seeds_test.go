@@ -16,7 +16,6 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
-	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/trust/identity"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -44,8 +43,7 @@ func newAccessNode(t *testing.T, h *host, rt runtime.Runtime) *accessNode {
 	t.Cleanup(c.release)
 	n := &accessNode{coroutines: c, host: h, ctx: timeless{context.Background()}}
 	n.edge = edge.New(edge.Config{
-		Asker: c, Gateway: rt.Local(gatewayPath), BodyCredit: 64 << 20, StepTimeout: 10 * time.Second, Now: c.Now,
-		Reads: fetch.Config{Env: fetchEnv{c}},
+		Asker: c, Gateway: rt.Local(gatewayPath), BodyCredit: 64 << 20, StepTimeout: 10 * time.Second, Env: c,
 	})
 	n.directory = identity.New(identity.Config{Cluster: n, Clock: n})
 	n.Go(func() { n.directory.Run(n.ctx) })

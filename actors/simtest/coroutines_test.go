@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 // coroutines runs blocking code in one process of a simulated node. Only timers of that process resume a coroutine, so
-// it pauses and dies with its node. It implements links.Env and edge.Asker.
+// it pauses and dies with its node. It implements env.Env and edge.Asker.
 type coroutines struct {
 	runtime.Host
 	pid      *actor.PID
@@ -117,9 +118,57 @@ func (c *coroutines) Sleep(ctx context.Context, d time.Duration) bool {
 }
 
 func (c *coroutines) Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	stop := c.after(d, cancel)
-	return ctx, func() { stop(); cancel() }
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := c.after(d, func() { cancel(context.DeadlineExceeded) })
+	return expiring{ctx}, func() { stop(); cancel(nil) }
+}
+
+// expiring is a context whose error tells a virtual timeout from a cancellation.
+type expiring struct{ context.Context }
+
+func (e expiring) Err() error {
+	if errors.Is(context.Cause(e.Context), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return e.Context.Err()
+}
+
+func (c *coroutines) After(d time.Duration, f func()) (stop func() bool) {
+	pending := true
+	cancel := c.after(d, func() { pending = false; f() })
+	return func() (prevented bool) {
+		cancel()
+		prevented, pending = pending, false
+		return prevented
+	}
+}
+
+func (c *coroutines) Wait(ctx context.Context, signal <-chan struct{}) error {
+	received := receiveOnce(signal)
+	c.await(func() bool { return received() || ctx.Err() != nil })
+	if received() {
+		return nil
+	}
+	return ctx.Err()
+}
+
+func (c *coroutines) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}) bool {
+	return c.awaitFor(ctx, d, receiveOnce(signal))
+}
+
+// receiveOnce returns a condition that polls signal, and holds from the first value on.
+func receiveOnce(signal <-chan struct{}) func() bool {
+	received := false
+	return func() bool {
+		if !received {
+			select {
+			case <-signal:
+				received = true
+			default:
+			}
+		}
+		return received
+	}
 }
 
 func (c *coroutines) Random() uint64 { return c.Rand() }

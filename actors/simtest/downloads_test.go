@@ -18,24 +18,6 @@ import (
 	"tiercel/messages"
 )
 
-// fetchEnv runs the fetches of an edge as coroutines.
-type fetchEnv struct{ *coroutines }
-
-func (e fetchEnv) Go(f func())                     { e.coroutines.Go(f) }
-func (e fetchEnv) After(d time.Duration, f func()) { e.after(d, f) }
-
-func (e fetchEnv) Wait(ctx context.Context, done <-chan struct{}) error {
-	e.await(func() bool {
-		select {
-		case <-done:
-			return true
-		default:
-			return ctx.Err() != nil
-		}
-	})
-	return ctx.Err()
-}
-
 const hotPath, hotBytes = "/models/hot", 2 << 20
 
 // downloads is a cluster in two datacenters with one file, and the edge of a node that has no copy of it.
@@ -70,10 +52,10 @@ func newDownloads(t *testing.T) *downloads {
 	require.NoError(t, err)
 	t.Cleanup(d.tasks.release)
 	d.edge = edge.New(edge.Config{
-		Asker: d.tasks, Gateway: rt.Local(gatewayPath), StepTimeout: time.Minute, Now: d.tasks.Now,
+		Asker: d.tasks, Gateway: rt.Local(gatewayPath), StepTimeout: time.Minute, Env: d.tasks,
 		Worker:   func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 		Location: &messages.NodeLocation{Host: row.Host, Rack: row.Rack, Dc: row.Dc},
-		Reads:    fetch.Config{CacheBytes: 16 << 20, ReadAheadBytes: 16 << 20, Env: fetchEnv{d.tasks}},
+		Reads:    fetch.Config{CacheBytes: 16 << 20, ReadAheadBytes: 16 << 20},
 	})
 	return d
 }

@@ -14,7 +14,6 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
-	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/data/links"
 	"tiercel/internal/data/recovery"
 	"tiercel/messages"
@@ -128,7 +127,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
-		StepTimeout: stepTimeout, Now: c.Now, Reads: fetch.Config{Env: fetchEnv{c}},
+		StepTimeout: stepTimeout, Env: c,
 		Keys: s.keys(), Salts: randomReader{s.random},
 		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 	})

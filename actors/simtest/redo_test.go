@@ -20,6 +20,7 @@ import (
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -46,12 +47,16 @@ func (a asker) Ask(_ context.Context, to *actor.PID, msg messages.Headed) (proto
 	return reply, nil
 }
 
-// As a fetch.Env, an asker completes each request before the next one begins, so nothing waits or is hedged.
+// inline is an Env that completes each request before the next one begins, so nothing waits or is hedged.
+type inline struct {
+	env.Live
+	probe *probe
+}
 
-func (a asker) Now() time.Time                            { return a.probe.rt.Now() }
-func (asker) Go(f func())                                 { f() }
-func (asker) After(time.Duration, func())                 {}
-func (asker) Wait(context.Context, <-chan struct{}) error { return nil }
+func (i inline) Now() time.Time                            { return i.probe.rt.Now() }
+func (inline) Go(f func()) func()                          { f(); return func() {} }
+func (inline) After(time.Duration, func()) func() bool     { return func() bool { return true } }
+func (inline) Wait(context.Context, <-chan struct{}) error { return nil }
 
 // edgeOf is the interface that the process of a host has to its own actors; once in a life of it.
 func (p *probe) edgeOf(h *host) *edge.Client {
@@ -62,7 +67,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
 		Worker:     func(n model.NodeID) *actor.PID { return in.rt.Peer(n, messages.WorkerPath) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
-		Reads: fetch.Config{Env: asker{in}},
+		Env: inline{probe: in},
 	})
 }
 
@@ -70,7 +75,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 func (p *probe) outsideEdge() *edge.Client {
 	return edge.New(edge.Config{
 		Asker: asker{p}, Gateway: p.rt.Peer(p.host.name, messages.GatewayPath), BodyCredit: 64 << 20,
-		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" }, Reads: fetch.Config{Env: asker{p}},
+		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" }, Reads: fetch.Config{Env: inline{probe: p}},
 	})
 }
 

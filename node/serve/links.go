@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"runtime/debug"
 	"sync"
-	"time"
 
 	"tiercel/cluster/license"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -77,27 +76,14 @@ func (l *nodeLinks) checkLicense(ctx context.Context) error {
 	return license.Of(status.Cluster.GetLicense()).Deny(license.CrossDC).Err("add a link")
 }
 
-// linkEnv is the links.Env of a real node.
+// linkEnv is the env.Env of a real node.
 type linkEnv struct {
+	env.Live
 	log     *slog.Logger
 	running sync.WaitGroup
 }
 
-// Now implements links.Env.
-func (*linkEnv) Now() time.Time { return time.Now() }
-
-// Random implements links.Env.
-func (*linkEnv) Random() uint64 { return rand.Uint64() }
-
-// Sleep implements links.Env.
-func (*linkEnv) Sleep(ctx context.Context, d time.Duration) bool { return sleep(ctx, d) }
-
-// Timeout implements links.Env.
-func (*linkEnv) Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, d)
-}
-
-// Go implements links.Env. It logs a panic, so that an answer of another cluster can never end this node.
+// Go implements env.Env. It logs a panic, so that an answer of another cluster can never end this node.
 func (e *linkEnv) Go(f func()) (wait func()) {
 	done := make(chan struct{})
 	e.running.Go(func() {

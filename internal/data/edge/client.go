@@ -14,6 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
@@ -45,8 +46,8 @@ type Config struct {
 	Outside func() bool
 	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.
 	StatDirectly func(*messages.Stat) *messages.StatReply
-	// Now is the clock by which pins are renewed; nil: time.Now.
-	Now func() time.Time
+	// Env provides the clock and goroutines; nil: the real ones.
+	Env env.Env
 	// Location is where this node is, and Reads limits its reads from other nodes.
 	Location *messages.NodeLocation
 	Reads    fetch.Config
@@ -73,9 +74,8 @@ type Client struct {
 
 // New makes a client.
 func New(cfg Config) *Client {
-	if cfg.Now == nil {
-		cfg.Now = time.Now
-	}
+	cfg.Env = env.OrLive(cfg.Env)
+	cfg.Reads.Env = cfg.Env
 	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
 	return c

@@ -25,7 +25,8 @@ const (
 func (c *Client) Pin(
 	ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent,
 ) (model.Pin, error) {
-	p := &pin{client: c, id: c.pins.Add(1), kind: kind, tenant: tenant, path: path, lease: pinLease, at: c.cfg.Now()}
+	p := &pin{client: c, id: c.pins.Add(1), kind: kind, tenant: tenant, path: path, lease: pinLease}
+	p.at = c.cfg.Env.Now()
 	for _, e := range extents {
 		p.volumes = append(p.volumes, e.Volume)
 		p.bytes += e.BodyBytes
@@ -87,7 +88,7 @@ func (p *pin) Release(ctx context.Context, idle time.Duration) {
 // update sends the pin to the gateway if change says so. It ignores a failure: the lease ends the pin, and a reader
 // whose content is gone gets an error.
 func (p *pin) update(ctx context.Context, change func(now time.Time) bool) {
-	now := p.client.cfg.Now()
+	now := p.client.cfg.Env.Now()
 	p.mu.Lock()
 	if !change(now) {
 		p.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -29,7 +30,7 @@ func newPinRig() *pinRig {
 	r := &pinRig{now: time.Unix(1000, 0), pins: map[uint64]*messages.ReaderPin{}}
 	r.fakeCluster, r.whole = moving()
 	r.edge = r.client()
-	r.edge.cfg.Asker, r.edge.cfg.Now = r, func() time.Time { return r.now }
+	r.edge.cfg.Asker, r.edge.cfg.Env = r, setClock{now: &r.now}
 	r.edge.learn([]*messages.VolumeRow{r.volumes[1], r.volumes[2], r.volumes[3]}, nil)
 	return r
 }
@@ -171,3 +172,11 @@ func TestReadAt_LeavesNoPin(t *testing.T) {
 	assert.Equal(t, r.whole[50:250], got)
 	assert.Empty(t, r.pins)
 }
+
+// setClock is an Env whose time a test sets.
+type setClock struct {
+	env.Live
+	now *time.Time
+}
+
+func (c setClock) Now() time.Time { return *c.now }

@@ -46,9 +46,9 @@ func (p *putting) receive(into []byte) (int, error) {
 	if !p.uploads {
 		return p.req.Body.Read(into)
 	}
-	began := p.client.cfg.Now()
+	began := p.client.cfg.Env.Now()
 	n, err := p.req.Body.Read(into)
-	p.readTime += p.client.cfg.Now().Sub(began)
+	p.readTime += p.client.cfg.Env.Now().Sub(began)
 	return n, err
 }
 
@@ -128,7 +128,7 @@ func (p *putting) admit(ctx context.Context, class int) error {
 // what has arrived, or opens the upload again if it has no parts yet.
 func (p *putting) renew(ctx context.Context) error {
 	switch {
-	case !p.uploads || p.client.cfg.Now().Sub(p.activeAt) < p.client.cfg.StepTimeout:
+	case !p.uploads || p.client.cfg.Env.Now().Sub(p.activeAt) < p.client.cfg.StepTimeout:
 		return nil
 	case p.parts == 0:
 		p.drop()
@@ -148,7 +148,7 @@ func (p *putting) open(ctx context.Context) error {
 		r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
 			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 		if err == nil {
-			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Env.Now()
 			p.client.singleNode.Store(r.SingleNode)
 		}
 		return err
@@ -181,7 +181,7 @@ func (p *putting) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	p.activeAt = p.client.cfg.Now()
+	p.activeAt = p.client.cfg.Env.Now()
 	return p.awaitTurn(ctx)
 }
 

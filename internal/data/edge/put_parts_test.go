@@ -145,7 +145,7 @@ func TestPut_ASlowUploadDoesNotBecomeIdle(t *testing.T) {
 	g, c := newBusyGateway(256 << 20)
 	close(g.proceed)
 	now := time.Unix(1, 0)
-	c.cfg.Now = func() time.Time { return now }
+	c.cfg.Env = setClock{now: &now}
 	zeros := func(n int) io.Reader { return bytes.NewReader(make([]byte, n)) }
 	_, err := c.Put(t.Context(), &model.PutRequest{Path: "/a", Size: 9<<20 + 7,
 		Body: io.MultiReader(pause{&now}, zeros(1<<20), pause{&now}, zeros(7), zeros(8<<20))})

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"time"
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -30,23 +30,10 @@ type Cluster interface {
 	multipart.Store
 }
 
-// Env provides time, concurrency and randomness: real in a server, virtual in the simulator.
-type Env interface {
-	// Now returns the time of a monotonic clock.
-	Now() time.Time
-	// Sleep waits, and reports whether ctx is still alive.
-	Sleep(ctx context.Context, d time.Duration) bool
-	// Timeout returns a context that ends after d.
-	Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Go runs f concurrently. wait blocks until f returns.
-	Go(f func()) (wait func())
-	Random() uint64
-}
-
 // Config is what a Service needs.
 type Config struct {
 	Cluster Cluster
-	Env     Env
+	Env     env.Env
 	// Dial returns the other cluster of a link. It makes no call yet, and shares connections between its results.
 	Dial func(*messages.LinkDial) (Site, error)
 	Log  *slog.Logger

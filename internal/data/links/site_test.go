@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -75,7 +76,7 @@ func (c *oneLink) List(_ context.Context, m *messages.List) (*messages.ListReply
 }
 
 // sequential runs concurrent calls one after the other.
-type sequential struct{ Env }
+type sequential struct{ env.Env }
 
 func (sequential) Now() time.Time { return time.Time{} }
 

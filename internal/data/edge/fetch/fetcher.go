@@ -7,39 +7,15 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
-// Env provides time and concurrency, so that the simulator can replace them.
-type Env interface {
-	Now() time.Time
-	Go(f func())
-	// After calls f after d. f does not block.
-	After(d time.Duration, f func())
-	// Wait returns nil when done is closed, or the error of ctx.
-	Wait(ctx context.Context, done <-chan struct{}) error
-}
-
-type liveEnv struct{}
-
-func (liveEnv) Now() time.Time                  { return time.Now() }
-func (liveEnv) Go(f func())                     { go f() }
-func (liveEnv) After(d time.Duration, f func()) { time.AfterFunc(d, f) }
-
-func (liveEnv) Wait(ctx context.Context, done <-chan struct{}) error {
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Config holds the limits of a Fetcher.
 type Config struct {
-	CacheBytes     int64 // 0: concurrent reads share their fetches, but nothing is kept
-	ReadAheadBytes int64 // for all readers together; 0: no read-ahead
-	Env            Env   // nil: the real clock and goroutines
+	CacheBytes     int64   // 0: concurrent reads share their fetches, but nothing is kept
+	ReadAheadBytes int64   // for all readers together; 0: no read-ahead
+	Env            env.Env // nil: the real clock and goroutines
 }
 
 // Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
@@ -80,9 +56,7 @@ type Fetcher struct {
 
 // New returns a Fetcher. It has goroutines and a timer only while requests are in flight.
 func New(cfg Config, send Send) *Fetcher {
-	if cfg.Env == nil {
-		cfg.Env = liveEnv{}
-	}
+	cfg.Env = env.OrLive(cfg.Env)
 	f := &Fetcher{cfg: cfg, send: send, blocks: map[block][]*piece{}, convoys: map[record][]*Reader{}}
 	f.cache = cache{limit: cfg.CacheBytes, evicted: f.evict, ghosts: map[ghost]int{}}
 	f.small, f.large = newLane(f, reads.SmallBytes), newLane(f, reads.BlockBytes)
@@ -90,7 +64,7 @@ func New(cfg Config, send Send) *Fetcher {
 }
 
 // Env returns the environment, through which a simulated caller must wait.
-func (f *Fetcher) Env() Env { return f.cfg.Env }
+func (f *Fetcher) Env() env.Env { return f.cfg.Env }
 
 // Now returns the time of Config.Env.
 func (f *Fetcher) Now() time.Time { return f.cfg.Env.Now() }
