@@ -18,7 +18,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
-	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/data/recovery"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -75,7 +74,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 func (p *probe) outsideEdge() *edge.Client {
 	return edge.New(edge.Config{
 		Asker: asker{p}, Gateway: p.rt.Peer(p.host.name, messages.GatewayPath), BodyCredit: 64 << 20,
-		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" }, Reads: fetch.Config{Env: inline{probe: p}},
+		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" }, Env: inline{probe: p},
 	})
 }
 
