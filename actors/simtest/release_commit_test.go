@@ -46,10 +46,7 @@ func (l commitLedger) commit(c releaseClient) error {
 	if _, err = c.n.putBytes(model.PutRequest{Path: sent.From + sent.Message}, []byte(sent.Message)); err != nil {
 		return err
 	}
-	c.service.Sleep = func(ctx context.Context, d time.Duration) bool {
-		c.a.count("commit retried")
-		return c.n.Sleep(ctx, d)
-	}
+	c.service.Env = countedRetries{c.n.coroutines, c.a}
 	r, err := c.service.Commit(c.n.ctx, sent.Commit)
 	if err != nil {
 		sent.rejected = model.CodeOf(err) != model.CodeOutcomeUnknown
@@ -65,6 +62,17 @@ func (l commitLedger) commit(c releaseClient) error {
 	_, err = c.service.Tag(c.n.ctx, c.dir, r.Id, sent.Message, false)
 	sent.tagged = err == nil
 	return err
+}
+
+// countedRetries counts the pauses between the attempts of a commit.
+type countedRetries struct {
+	*coroutines
+	site *site
+}
+
+func (c countedRetries) Sleep(ctx context.Context, d time.Duration) bool {
+	c.site.count("commit retried")
+	return c.coroutines.Sleep(ctx, d)
 }
 
 // check replays the commits in the order of their releases. files has the paths of each release by its id.

@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/meters"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 )
 
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
@@ -64,7 +65,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
-	s.ReleaseTurns, s.Leases = credit.NewPool(releaseListings), releases.NewLeases()
+	s.ReleaseTurns, s.Leases = credit.NewPool(releaseListings), releases.NewLeases(env.Live{})
 	s.ScanTurns = credit.NewPool(int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))

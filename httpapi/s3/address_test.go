@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -39,7 +40,7 @@ func releasedSite(t *testing.T) (*site, *oneRelease) {
 	s, r := newSite(t), &messages.Release{Directory: "/pail/shut/", Name: "v1", Id: strings.Repeat("a", 40)}
 	store := &oneRelease{rowStore: s.store, release: r}
 	store.rows[model.DefaultTenant+releases.StoredPath(r, "/pail/shut/a")] = &messages.FileRow{Version: 1}
-	s.server.Store, s.server.Leases = store, releases.NewLeases()
+	s.server.Store, s.server.Leases = store, releases.NewLeases(env.Live{})
 	return s, store
 }
 

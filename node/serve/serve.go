@@ -26,6 +26,7 @@ import (
 	"tiercel/httpapi/s3"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/mirror"
+	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/identity"
@@ -157,6 +158,7 @@ type serving struct {
 	mirror      *mirror.Mirror // nil: off
 	tracer      trace.Tracer   // nil: off
 	closeTraces func()
+	stopMirror  func()
 }
 
 func (s *serving) open(ctx context.Context) error {
@@ -236,7 +238,12 @@ func (s *serving) startNode(ctx context.Context) error {
 	}
 	s.registerMetrics()
 	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client.List)
-	s.mirror = mirror.Start(s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
+	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
+	if s.mirror != nil {
+		running, cancel := context.WithCancel(context.Background())
+		wait := env.Live{}.Go(func() { _ = s.mirror.Run(running) }) // it logs a panic
+		s.stopMirror = func() { cancel(); wait() }
+	}
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
@@ -311,7 +318,9 @@ func (s *serving) close() error {
 		defer cancel()
 		errs = append(errs, s.http.Shutdown(ctx))
 	}
-	s.mirror.Stop()
+	if s.stopMirror != nil {
+		s.stopMirror()
+	}
 	if s.links != nil {
 		s.links.stop()
 	}

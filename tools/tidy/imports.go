@@ -137,7 +137,7 @@ var layers = []layer{
 	{dir: "internal/trust/identity", may: []string{"cluster", "messages"}, tests: []string{"store/kv"}},
 	{dir: "internal/version"},
 	{dir: "internal/data/upstream", may: []string{"cluster/model", "cluster/mirroring", "internal/data/upstream"}},
-	{dir: "internal/data/mirror", outside: []string{"golang.org/x/sync"}, may: []string{
+	{dir: "internal/data/mirror", may: []string{
 		"cluster", "messages", "httpapi/api", "internal/data/multipart", "internal/data/releases",
 		"internal/data/upstream",
 	}},

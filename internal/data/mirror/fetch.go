@@ -8,9 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
@@ -30,6 +29,8 @@ const (
 	failedRef = "/failed/" // begins the key of a failed fetch among the lookups
 )
 
+var errStopped = busy("the mirror of this node is not running")
+
 // Fetch is a node's part in fetching one commit.
 type Fetch struct {
 	Commit string
@@ -39,7 +40,8 @@ type Fetch struct {
 	req       Request // the first one
 	record    record
 	baselines []*messages.Release // whose unchanged files are reused
-	opened    chan struct{}       // closed when the fields above are set
+	listed    bool                // the fields above are set
+	opened    chan struct{}       // closed when listed is set, or the fetch has ended
 
 	ctx  context.Context
 	fail context.CancelCauseFunc
@@ -55,13 +57,16 @@ type Fetch struct {
 func (m *Mirror) join(req Request, commit string) (*Fetch, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.ctx.Err() != nil {
+		return nil, errStopped
+	}
 	k := key{req.Tenant, req.Repo, commit}
-	if l := m.lookups[key{req.Tenant, req.Repo, failedRef + commit}]; l != nil && !expired(k, l) {
+	if l := m.lookups[key{req.Tenant, req.Repo, failedRef + commit}]; l != nil && !m.expired(k, l) {
 		return nil, l.err
 	}
 	f := m.fetches[k]
 	if f == nil {
-		if len(m.fetches) == maxFetches || m.ctx.Err() != nil {
+		if len(m.fetches) == maxFetches {
 			return nil, busy("this node is fetching %d other repositories", maxFetches)
 		}
 		f = &Fetch{
@@ -70,7 +75,11 @@ func (m *Mirror) join(req Request, commit string) (*Fetch, error) {
 		}
 		f.ctx, f.fail = context.WithCancelCause(m.ctx)
 		m.fetches[k] = f
-		m.running.Go(func() { f.finish(f.run()) })
+		m.spawn(func() {
+			defer f.wake()
+			f.err = errStopped // remains after a panic
+			f.finish(f.run())
+		})
 	}
 	if _, known := f.revisions[req.Revision]; !known {
 		f.revisions[req.Revision] = req
@@ -82,6 +91,7 @@ func (f *Fetch) run() error {
 	if err := f.open(f.ctx); err != nil {
 		return err
 	}
+	f.listed = true
 	close(f.opened)
 	return f.retry(func() error {
 		err := f.record.withLock(f.ctx, partDriver, f.drive)
@@ -92,6 +102,14 @@ func (f *Fetch) run() error {
 	})
 }
 
+// wake tells the waiting requests that the fetch has ended.
+func (f *Fetch) wake() {
+	close(f.done)
+	if !f.listed {
+		close(f.opened)
+	}
+}
+
 func (f *Fetch) published() bool {
 	r, _ := f.m.release(f.m.ctx, f.req, f.Commit) // nil after an error
 	return r != nil
@@ -99,8 +117,8 @@ func (f *Fetch) published() bool {
 
 // finish ends the node's part. A transient failure keeps the staged content for the next attempt.
 func (f *Fetch) finish(err error) {
-	defer close(f.done)
 	m, ttl := f.m, lookupTTL
+	f.err = nil
 	if err != nil && !f.published() {
 		f.err = cmp.Or(context.Cause(f.ctx), err)
 	}
@@ -114,9 +132,9 @@ func (f *Fetch) finish(err error) {
 	m.mu.Lock()
 	delete(m.fetches, key{f.req.Tenant, f.req.Repo, f.Commit})
 	if f.err != nil {
-		maps.DeleteFunc(m.lookups, expired)
+		maps.DeleteFunc(m.lookups, m.expired)
 		failed := key{f.req.Tenant, f.req.Repo, failedRef + f.Commit}
-		m.lookups[failed] = &lookup{err: f.err, expires: time.Now().Add(ttl)}
+		m.lookups[failed] = &lookup{err: f.err, expires: m.env.Now().Add(ttl)}
 	}
 	m.mu.Unlock()
 	if f.err != nil {
@@ -139,7 +157,8 @@ func (f *Fetch) setRevisions() {
 			delete(f.revisions, mirroring.Main)
 		}
 	}
-	for _, req := range f.revisions {
+	for _, revision := range slices.Sorted(maps.Keys(f.revisions)) {
+		req := f.revisions[revision]
 		f.m.report(req, f.m.setRevision(f.m.ctx, req, f.Commit))
 	}
 }
@@ -158,7 +177,7 @@ func isTransient(err error) bool {
 
 func (f *Fetch) retry(try func() error) error {
 	for n := 1; ; n++ {
-		if err := try(); !isTransient(err) || n == attempts || sleep(f.ctx, time.Duration(n)*time.Second) != nil {
+		if err := try(); !isTransient(err) || n == attempts || !f.m.env.Sleep(f.ctx, time.Duration(n)*time.Second) {
 			return err
 		}
 	}
@@ -166,7 +185,7 @@ func (f *Fetch) retry(try func() error) error {
 
 // open finds or creates the record, and reads the file list.
 func (f *Fetch) open(ctx context.Context) error {
-	f.record = record{f.upload(recordPrefix(f.req.Repo) + f.Commit)}
+	f.record = record{f.upload(recordPrefix(f.req.Repo) + f.Commit), f.m}
 	all, err := f.m.releases(f.req.Tenant).List(ctx, f.req.Repo.Directory())
 	if err != nil {
 		return err
@@ -192,7 +211,7 @@ func (f *Fetch) open(ctx context.Context) error {
 
 // list reads the file list from the upstream, and applies the limits.
 func (f *Fetch) list(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*lookupTimeout)
+	ctx, cancel := f.m.env.Timeout(ctx, 10*lookupTimeout)
 	defer cancel()
 	f.Files, err = f.m.upstream.Via(f.req.Via).Files(ctx, f.req.Repo, f.Commit, maxFiles)
 	size := int64(0)
@@ -240,23 +259,20 @@ func (f *Fetch) drive(ctx context.Context) error {
 		return service.Discard(ctx, f.record.area())
 	}
 	// Many repositories have their weights in several formats, and clients prefer safetensors.
-	var small errgroup.Group
-	var preferred, others []upstream.File
-	small.SetLimit(smallAtOnce)
+	var small, preferred, others []upstream.File
 	for _, file := range f.Files {
 		switch {
 		case file.Size <= smallBytes:
-			small.Go(func() error { return f.await(ctx, file) })
+			small = append(small, file)
 		case strings.HasSuffix(file.Path, ".safetensors"):
 			preferred = append(preferred, file)
 		default:
 			others = append(others, file)
 		}
 	}
-	err := small.Wait()
-	for _, file := range slices.Concat(preferred, others) {
-		err = cmp.Or(err, f.await(ctx, file))
-	}
+	f.stage(ctx, small, smallAtOnce)
+	f.stage(ctx, slices.Concat(preferred, others), 1)
+	err := context.Cause(ctx)
 	if err != nil {
 		return err
 	}
@@ -274,28 +290,36 @@ func (f *Fetch) drive(ctx context.Context) error {
 	return err
 }
 
-// await returns when a file is staged.
-func (f *Fetch) await(ctx context.Context, file upstream.File) error {
-	if ctx.Err() == nil {
-		select {
-		case <-f.start(file, 0):
-		case <-ctx.Done():
-		}
+// stage transfers files in their order, so many at a time. It returns when they are staged, or ctx has ended.
+func (f *Fetch) stage(ctx context.Context, files []upstream.File, atOnce int) {
+	var taken atomic.Int64
+	for range atOnce {
+		wait := f.m.spawn(func() {
+			for n := taken.Add(1); n <= int64(len(files)) && ctx.Err() == nil; n = taken.Add(1) {
+				_ = f.m.env.Wait(ctx, f.start(files[n-1], 0)) // the caller checks ctx
+			}
+		})
+		defer wait()
 	}
-	return context.Cause(ctx)
 }
 
 // start begins the transfer of a file unless it has begun, and returns the channel of its end. It returns nil if the
 // node lacks so many download slots. A failed transfer fails the fetch.
-func (f *Fetch) start(file upstream.File, slots int64) <-chan struct{} {
+func (f *Fetch) start(file upstream.File, slots int) <-chan struct{} {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if f.transfers[file.Path] == nil && f.ctx.Err() == nil && f.m.downloads.TryAcquire(slots) {
+	if f.transfers[file.Path] == nil && f.ctx.Err() == nil && f.m.downloads+slots <= maxDownloads {
+		f.m.downloads += slots
 		done := make(chan struct{})
 		f.transfers[file.Path] = done
-		f.m.running.Go(func() {
+		f.m.spawn(func() {
 			defer close(done)
-			defer f.m.downloads.Release(slots)
+			defer func() {
+				f.m.mu.Lock()
+				defer f.m.mu.Unlock()
+				f.m.downloads -= slots
+			}()
+			defer f.m.cancelOnPanic(f.m.cancel) // before done is closed, which would otherwise mean success
 			if err := f.retry(func() error { return f.transfer(file) }); err != nil {
 				f.fail(err)
 			}

@@ -27,25 +27,27 @@ type lookup struct {
 	expires time.Time // zero while in flight; guarded by Mirror.mu
 }
 
-func expired(_ key, l *lookup) bool { return !l.expires.IsZero() && time.Now().After(l.expires) }
+func (m *Mirror) expired(_ key, l *lookup) bool {
+	return !l.expires.IsZero() && m.env.Now().After(l.expires)
+}
 
 // share returns the cached lookup of a key, or starts one. It returns nil if the node has no room for it.
 func (m *Mirror) share(k key, ttl time.Duration, run func(context.Context) (string, error)) *lookup {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l := m.lookups[k]; l != nil && !expired(k, l) {
+	if l := m.lookups[k]; l != nil && !m.expired(k, l) {
 		return l
 	}
-	maps.DeleteFunc(m.lookups, expired)
+	maps.DeleteFunc(m.lookups, m.expired)
 	if m.inFlight == maxLookups || len(m.lookups) >= maxCachedLookups || m.ctx.Err() != nil {
 		return nil
 	}
-	l := &lookup{done: make(chan struct{})}
+	l := &lookup{done: make(chan struct{}), err: errStopped} // the error remains after a panic
 	m.lookups[k] = l
 	m.inFlight++
-	m.running.Go(func() {
+	m.spawn(func() {
 		defer close(l.done)
-		ctx, cancel := context.WithTimeout(m.ctx, lookupTimeout)
+		ctx, cancel := m.env.Timeout(m.ctx, lookupTimeout)
 		defer cancel()
 		l.commit, l.err = run(ctx)
 		if isTransient(l.err) {
@@ -53,7 +55,7 @@ func (m *Mirror) share(k key, ttl time.Duration, run func(context.Context) (stri
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		l.expires = time.Now().Add(ttl)
+		l.expires = m.env.Now().Add(ttl)
 		m.inFlight--
 	})
 	return l
@@ -71,12 +73,10 @@ func (m *Mirror) cachedCommit(ctx context.Context, req Request) (string, error) 
 	if l == nil {
 		return "", busy("this node has too many requests for the upstream")
 	}
-	select {
-	case <-l.done:
-		return l.commit, l.err
-	case <-ctx.Done():
+	if m.env.Wait(ctx, l.done) != nil {
 		return "", busy("the upstream has not responded yet")
 	}
+	return l.commit, l.err
 }
 
 // commitOf resolves a revision. During a fetch it means the same commit on all nodes, even if the upstream moves it.
@@ -96,7 +96,7 @@ func (m *Mirror) commitOf(ctx context.Context, req Request) (string, error) {
 // refresh checks the upstream's main in the background, if that is due.
 func (m *Mirror) refresh(req Request, current *messages.Release) {
 	interval := m.settings.Refresh
-	if interval == 0 || current.Author != mirroring.Author || age(current.CreatedUnixMs) < interval {
+	if interval == 0 || current.Author != mirroring.Author || m.age(current.CreatedUnixMs) < interval {
 		return
 	}
 	m.share(key{req.Tenant, req.Repo, refreshRef}, interval, func(ctx context.Context) (string, error) {
@@ -112,4 +112,4 @@ func (m *Mirror) refresh(req Request, current *messages.Release) {
 	})
 }
 
-func age(unixMs int64) time.Duration { return time.Since(time.UnixMilli(unixMs)) }
+func (m *Mirror) age(unixMs int64) time.Duration { return m.env.Now().Sub(time.UnixMilli(unixMs)) }

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
@@ -19,6 +17,7 @@ import (
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -59,23 +58,26 @@ type Store interface {
 
 // Mirror is the mirror of one node. It is safe for concurrent use. A nil Mirror is off.
 type Mirror struct {
-	settings  Settings
-	store     Store
-	log       *slog.Logger
-	audit     func(api.AuditRecord)
-	upstream  upstream.Client
-	id        string // for upstream.HeaderVia
-	downloads *semaphore.Weighted
+	env      env.Env
+	settings Settings
+	store    Store
+	log      *slog.Logger
+	audit    func(api.AuditRecord)
+	upstream upstream.Client
+	id       string // for upstream.HeaderVia
 
-	ctx     context.Context
-	cancel  func()
-	running sync.WaitGroup
+	running atomic.Int64  // goroutines of spawn
+	ended   chan struct{} // signals that one of them has ended
 
-	mu       sync.Mutex
-	fetches  map[key]*Fetch
-	lookups  map[key]*lookup
-	inFlight int // of lookups
-	failures map[key]failure
+	mu sync.Mutex
+	// ctx belongs to the latest Run, whose goroutines read it without the lock.
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	downloads int // for waiting clients
+	fetches   map[key]*Fetch
+	lookups   map[key]*lookup
+	inFlight  int // of lookups
+	failures  map[key]failure
 }
 
 // key names a revision or a commit of a tenant's repository.
@@ -85,33 +87,19 @@ type key struct {
 	ref    string
 }
 
-// Start returns a running mirror, or nil if the settings have no upstream.
-func Start(s Settings, store Store, log *slog.Logger, audit func(api.AuditRecord)) *Mirror {
+// New returns a mirror, or nil if the settings have no upstream. It fetches only during Run.
+func New(e env.Env, s Settings, store Store, log *slog.Logger, audit func(api.AuditRecord)) *Mirror {
 	if s.Upstream.URL == nil {
 		return nil
 	}
+	s.Upstream.Env = e
 	m := &Mirror{
-		settings: s, store: store, log: log, audit: audit, upstream: upstream.New(s.Upstream),
-		id: fmt.Sprintf("%016x", rand.Uint64()), downloads: semaphore.NewWeighted(maxDownloads),
-		fetches: map[key]*Fetch{}, lookups: map[key]*lookup{}, failures: map[key]failure{},
+		env: e, settings: s, store: store, log: log, audit: audit, upstream: upstream.New(s.Upstream),
+		id: fmt.Sprintf("%016x", e.Random()), ended: make(chan struct{}, 1), failures: map[key]failure{},
 	}
-	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.running.Go(func() {
-		for sleep(m.ctx, sweepInterval) == nil {
-			m.resumeAbandoned()
-		}
-	})
+	m.ctx, m.cancel = context.WithCancelCause(context.Background())
+	m.cancel(nil)
 	return m
-}
-
-// Stop returns when the mirror no longer uses the store. Other nodes continue its fetches.
-func (m *Mirror) Stop() {
-	if m != nil {
-		m.mu.Lock() // goroutines start under the lock, and only before the cancellation
-		m.cancel()
-		m.mu.Unlock()
-		m.running.Wait()
-	}
 }
 
 // Request is an authorized read of a revision.
@@ -124,7 +112,7 @@ type Request struct {
 }
 
 func (m *Mirror) releases(tenant string) releases.Service {
-	return releases.Service{Store: m.store, Tenant: tenant}
+	return releases.Service{Store: m.store, Tenant: tenant, Env: m.env}
 }
 
 // release returns a release of the request's repository, or nil.
@@ -198,14 +186,13 @@ func (m *Mirror) obtain(ctx context.Context, req Request, commit string) (*Fetch
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-f.opened:
-		return f, nil
-	case <-f.done:
-		return nil, f.err
-	case <-ctx.Done():
+	if m.env.Wait(ctx, f.opened) != nil {
 		return nil, busy("the upstream has not listed the files of %s yet", req.Repo)
 	}
+	if !f.listed {
+		return nil, f.err
+	}
+	return f, nil
 }
 
 // setRevision activates or tags the release of a commit, as the request's revision requires.
@@ -243,13 +230,4 @@ func busy(format string, args ...any) error {
 	err := model.Errorf(model.CodeOverloaded, op, format+"; try again", args...)
 	err.RetryAfter = retryAfter
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -36,7 +37,7 @@ type Reader struct {
 // if the first byte does not arrive in time.
 func (f *Fetch) Open(ctx context.Context, file upstream.File, from, to int64) (*Reader, error) {
 	r := &Reader{f: f, ctx: ctx, file: file, at: from, to: to}
-	wait, cancel := context.WithTimeout(ctx, firstByteTimeout)
+	wait, cancel := f.m.env.Timeout(ctx, firstByteTimeout)
 	defer cancel()
 	err := r.await(wait)
 	if err != nil && (wait.Err() != nil || isTransient(err)) {
@@ -60,8 +61,8 @@ func (r *Reader) await(ctx context.Context) error {
 		if ended != nil {
 			return ended
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return err
+		if !r.f.m.env.Sleep(ctx, pause) {
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -131,7 +132,7 @@ func (r *Reader) read(p []byte) (n int, err error) {
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			failures++
-			if failures == attempts || sleep(r.ctx, pollInterval) != nil {
+			if failures == attempts || !r.f.m.env.Sleep(r.ctx, pollInterval) {
 				return n, err
 			}
 		}
@@ -145,39 +146,35 @@ func (r *Reader) Send(write func([]byte) error) (err error) {
 	var (
 		mu      sync.Mutex
 		reserve []byte
-		trickle sync.WaitGroup
 	)
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	r.ctx = ctx
-	send := func(n int) {
-		if n > 0 && ctx.Err() == nil {
+	// send adds bytes to the reserve, and writes at most limit bytes of it, leaving at least keep.
+	send := func(add []byte, limit, keep int) {
+		mu.Lock()
+		defer mu.Unlock()
+		reserve = append(reserve, add...)
+		if n := min(limit, len(reserve)-keep); n > 0 && ctx.Err() == nil {
 			if err := write(reserve[:n]); err != nil {
 				cancel(err)
 			}
 			reserve = append(reserve[:0], reserve[n:]...)
 		}
 	}
-	defer trickle.Wait()
-	defer cancel(nil)
-	trickle.Go(func() {
-		for sleep(ctx, trickleInterval) == nil {
-			mu.Lock()
-			send(min(1, len(reserve)-1))
-			mu.Unlock()
+	wait := r.f.m.env.Go(func() {
+		defer r.f.m.cancelOnPanic(cancel)
+		for r.f.m.env.Sleep(ctx, trickleInterval) {
+			send(nil, 1, 1)
 		}
 	})
+	defer wait()
+	defer cancel(nil)
 	for buf, n := make([]byte, 64<<10), 0; err == nil && ctx.Err() == nil; {
 		n, err = r.read(buf)
-		mu.Lock()
-		reserve = append(reserve, buf[:n]...)
-		if err == io.EOF {
-			send(len(reserve))
-		} else {
-			send(len(reserve) - reserveBytes)
-		}
-		mu.Unlock()
+		send(buf[:n], math.MaxInt, reserveBytes)
 	}
 	if err == io.EOF {
+		send(nil, math.MaxInt, 0)
 		err = nil
 	}
 	return cmp.Or(err, context.Cause(ctx))

@@ -17,7 +17,10 @@ import (
 
 // record is the shared state of a fetch: an upload into its staging area that is never completed. An upload is created
 // atomically, its parts have conditional writes, no client can name it, and it ends with the area.
-type record struct{ *multipart.Upload }
+type record struct {
+	*multipart.Upload
+	m *Mirror
+}
 
 const (
 	recordMark = "mirror-"
@@ -67,20 +70,18 @@ func (r record) withLock(ctx context.Context, name string, work func(context.Con
 		return err
 	}
 	locked, cancel := context.WithCancelCause(ctx)
-	released := make(chan struct{})
-	go func() {
-		defer close(released)
-		for sleep(locked, renewInterval) == nil {
+	awaitRelease := r.m.spawn(func() {
+		for r.m.env.Sleep(locked, renewInterval) {
 			if row, err := r.swap(ctx, name, held, nil); err == nil {
 				held = row
 			} else if lostRace(err) || errors.Is(err, multipart.ErrNoUpload) {
 				cancel(err)
 			}
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewInterval)
+		ctx, cancel := r.m.env.Timeout(context.WithoutCancel(ctx), renewInterval)
 		defer cancel()
 		_ = r.Remove(ctx, multipart.Parts{{Path: name, Row: held}}) // otherwise it times out
-	}()
+	})
 	if err = r.checkQuarantine(locked); err == nil {
 		err = work(locked)
 	}
@@ -88,28 +89,28 @@ func (r record) withLock(ctx context.Context, name string, work func(context.Con
 		err = cmp.Or(context.Cause(locked), err)
 	}
 	cancel(nil)
-	<-released
+	awaitRelease()
 	return err
 }
 
 // acquire takes a lock once it is free, or has not been renewed for lockTimeout on this node's clock.
 func (r record) acquire(ctx context.Context, name string) (*messages.FileRow, error) {
-	for version, since := uint64(0), time.Now(); ; {
+	for version, since := uint64(0), r.m.env.Now(); ; {
 		row, err := r.part(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		if row.GetVersion() != version {
-			version, since = row.GetVersion(), time.Now()
+			version, since = row.GetVersion(), r.m.env.Now()
 		}
-		if row == nil || time.Since(since) > lockTimeout {
+		if row == nil || r.m.env.Now().Sub(since) > lockTimeout {
 			row, err = r.swap(ctx, name, row, nil)
 			if !lostRace(err) && model.ReasonOf(err) != model.ReasonStagingSealed {
 				return row, err
 			}
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
-			return nil, err
+		if !r.m.env.Sleep(ctx, pollInterval) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }
@@ -120,11 +121,11 @@ func (r record) checkQuarantine(ctx context.Context) error {
 	switch {
 	case row == nil:
 		return err
-	case age(row.ModifiedUnixMs) > quarantine:
+	case r.m.age(row.ModifiedUnixMs) > quarantine:
 		return r.Remove(ctx, multipart.Parts{{Path: partRejected, Row: row}})
 	}
 	return model.Errorf(model.CodeCorrupt, op, "the upstream sent content that does not have its hash; try again in %s",
-		(quarantine - age(row.ModifiedUnixMs)).Round(time.Second))
+		(quarantine - r.m.age(row.ModifiedUnixMs)).Round(time.Second))
 }
 
 // unfinished returns the recent records whose names have a prefix, except for rejected ones.
@@ -134,10 +135,10 @@ func (m *Mirror) unfinished(ctx context.Context, tenant, prefix string) (records
 		Upload: &messages.MultipartRef{}, Prefix: prefix, Limit: model.MaxListLimit,
 	})
 	for _, u := range page.GetUploads() {
-		if age(u.Row.File.ModifiedUnixMs) > maxResumeAge {
+		if m.age(u.Row.File.ModifiedUnixMs) > maxResumeAge {
 			continue
 		}
-		r := record{&multipart.Upload{Store: m.store, Tenant: tenant, Name: u.Ref.Name, Row: u.Row}}
+		r := record{&multipart.Upload{Store: m.store, Tenant: tenant, Name: u.Ref.Name, Row: u.Row}, m}
 		if rejected, err := r.part(ctx, partRejected); rejected == nil && err == nil {
 			records = append(records, r)
 		}
@@ -152,7 +153,7 @@ func (m *Mirror) resumeAbandoned() {
 		for _, r := range records {
 			repo, _ := mirroring.ParseRepo(r.Row.File.Meta["repository"])
 			lock, err := r.part(m.ctx, partDriver)
-			if err == nil && age(lock.GetModifiedUnixMs()) > lockTimeout && m.Allows(tenant, repo) {
+			if err == nil && m.age(lock.GetModifiedUnixMs()) > lockTimeout && m.Allows(tenant, repo) {
 				_, _ = m.join(Request{Tenant: tenant, Repo: repo, Revision: r.revision(), Via: m.id}, r.commit())
 			}
 		}

@@ -37,7 +37,7 @@ func (m *Mirror) report(req Request, err error) {
 		byTime := func(a, b key) int { return m.failures[a].at.Compare(m.failures[b].at) }
 		delete(m.failures, slices.MinFunc(slices.Collect(maps.Keys(m.failures)), byTime))
 	}
-	m.failures[k] = failure{time.Now(),
+	m.failures[k] = failure{m.env.Now(),
 		fmt.Sprintf("%s@%s could not be mirrored: %.300s", req.Repo, req.Revision, messages.FromError(err).Message)}
 }
 
@@ -50,7 +50,7 @@ func (m *Mirror) Warnings() []*messages.Warning {
 	defer m.mu.Unlock()
 	var texts []string
 	for _, f := range m.failures {
-		if time.Since(f.at) < warningTTL {
+		if m.env.Now().Sub(f.at) < warningTTL {
 			texts = append(texts, f.text)
 		}
 	}
@@ -61,7 +61,7 @@ func (m *Mirror) Warnings() []*messages.Warning {
 // record audits a step of a fetch in the name of the client that caused it.
 func (m *Mirror) record(req Request, commit, step string, err error) {
 	a := req.By
-	a.At, a.Kind, a.Route, a.Method = time.Now().UTC(), api.AuditChange, op, ""
+	a.At, a.Kind, a.Route, a.Method = m.env.Now().UTC(), api.AuditChange, op, ""
 	a.Name, a.Affected, a.Subject, a.Outcome = cmp.Or(a.Name, "node"), req.Tenant, req.Repo.Directory(), "done"
 	a.Detail = fmt.Sprintf("%s: %s of %s is %s", step, req.Revision, m.settings.Upstream.URL, commit)
 	if err != nil {

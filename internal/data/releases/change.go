@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -29,9 +29,11 @@ type Service struct {
 	Turns Pool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
-	// Sleep waits between the attempts of a commit, and reports false if the context ends. nil: the real clock.
-	Sleep func(context.Context, time.Duration) bool
+	// Env provides the clock and randomness. nil: the real ones.
+	Env env.Env
 }
+
+func (s Service) env() env.Env { return env.OrLive(s.Env) }
 
 // Publication is a request to publish a release.
 type Publication struct {
@@ -63,7 +65,7 @@ func (s Service) change(
 func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
 	if s.StepTimeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.StepTimeout)
+		ctx, cancel = s.env().Timeout(ctx, s.StepTimeout)
 		defer cancel()
 	}
 	return s.Store.ChangeRelease(ctx, m)
@@ -183,7 +185,7 @@ func (s Service) StageFor(ctx context.Context, dir, name string, ifCurrent *stri
 // otherwise add to them, or replace one that was verified.
 func (s Service) StagePrivately(ctx context.Context, dir string) (string, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
-		&messages.ChangeRelease{From: model.PrivateStaging(model.AsDirectory(dir), rand.Uint64())})
+		&messages.ChangeRelease{From: model.PrivateStaging(model.AsDirectory(dir), s.env().Random())})
 	return res.GetDetails()["path"], err
 }
 

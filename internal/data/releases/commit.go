@@ -108,7 +108,7 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 		default:
 			return nil, err
 		}
-		if retry && interruptions < maxInterruptions && waited < maxCommitWait && s.sleep(ctx, pause) {
+		if retry && interruptions < maxInterruptions && waited < maxCommitWait && s.env().Sleep(ctx, pause) {
 			continue
 		}
 		if mayHaveApplied {
@@ -117,15 +117,4 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 		}
 		return nil, err
 	}
-}
-
-func (s Service) sleep(ctx context.Context, d time.Duration) bool {
-	if s.Sleep != nil {
-		return s.Sleep(ctx, d)
-	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

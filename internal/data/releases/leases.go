@@ -3,11 +3,11 @@ package releases
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -23,7 +23,7 @@ const (
 // clients of a node share one lease for each release, which expires.
 type Leases struct {
 	id  string // of this process's lease, in every release
-	now func() time.Time
+	env env.Env
 
 	mu     sync.Mutex
 	leased map[leaseKey]*renewal
@@ -32,13 +32,13 @@ type Leases struct {
 type leaseKey struct{ tenant, release string }
 
 type renewal struct {
-	mu      sync.Mutex // held while the lease is renewed, so that no response precedes the lease
+	turn    chan struct{} // its one token is taken while the lease is renewed, so that no response precedes the lease
 	renewAt time.Time
 }
 
 // NewLeases returns the leases of a node. They are safe for concurrent use.
-func NewLeases() *Leases {
-	return &Leases{id: fmt.Sprintf("%x", rand.Uint64()|1), now: time.Now, leased: map[leaseKey]*renewal{}}
+func NewLeases(e env.Env) *Leases {
+	return &Leases{id: fmt.Sprintf("%x", e.Random()|1), env: e, leased: map[leaseKey]*renewal{}}
 }
 
 // Get returns a release of exactly this directory, and holds it. No release has a malformed ref.
@@ -63,9 +63,9 @@ func (l *Leases) Get(ctx context.Context, s Service, dir, ref string) (r *messag
 // cannot write a lease still serves reads.
 func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error {
 	held := l.entry(leaseKey{s.Tenant, r.Id})
-	held.mu.Lock()
-	defer held.mu.Unlock()
-	now := l.now()
+	_ = l.env.Wait(context.WithoutCancel(ctx), held.turn) // a renewal times out
+	defer func() { held.turn <- struct{}{} }()
+	now := l.env.Now()
 	if now.Before(held.renewAt) {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error
 	case IsGone(err), ctx.Err() == context.Canceled:
 		return err
 	default:
-		held.renewAt = l.now().Add(retryInterval)
+		held.renewAt = l.env.Now().Add(retryInterval)
 	}
 	return nil
 }
@@ -87,7 +87,8 @@ func (l *Leases) entry(key leaseKey) *renewal {
 		if len(l.leased) >= maxLeased {
 			clear(l.leased) // costs one early renewal for each release in use
 		}
-		l.leased[key] = new(renewal)
+		l.leased[key] = &renewal{turn: make(chan struct{}, 1)}
+		l.leased[key].turn <- struct{}{}
 	}
 	return l.leased[key]
 }

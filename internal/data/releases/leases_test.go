@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -24,9 +25,16 @@ func (s *leaseLog) ChangeRelease(_ context.Context, m *messages.ChangeRelease) (
 	return &messages.CommandResult{Id: m.Lease}, s.err
 }
 
+type setClock struct {
+	env.Live
+	now *time.Time
+}
+
+func (c setClock) Now() time.Time { return *c.now }
+
 func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
-	now, log, l := time.Unix(1e9, 0), new(leaseLog), NewLeases()
-	l.now = func() time.Time { return now }
+	now, log := time.Unix(1e9, 0), new(leaseLog)
+	l := NewLeases(setClock{now: &now})
 	hold := func(tenant string) error {
 		return l.Hold(t.Context(), Service{Store: log, Tenant: tenant}, &messages.Release{Id: "1"})
 	}

@@ -21,7 +21,7 @@ func (s Service) TakeListingTurn(ctx context.Context, files uint64) (done func()
 	if s.Turns == nil || files <= model.MaxListLimit {
 		return func() {}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	ctx, cancel := s.env().Timeout(ctx, turnTimeout)
 	defer cancel()
 	if s.Turns.Wait(ctx, s.Tenant, 1) != nil {
 		return nil, model.Errorf(model.CodeOverloaded, "release",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 )
 
 const (
@@ -31,6 +32,9 @@ type Config struct {
 	URL           *url.URL // from ParseURL
 	TokenFile     string   // read for each request; empty: no token
 	RedirectHosts []string // HOST, HOST:PORT or *.DOMAIN that redirects may reach at any address
+
+	Env       env.Env           // nil: the real clock
+	Transport http.RoundTripper // replaces the network and its checks, for the simulator
 }
 
 // ParseURL parses the URL of a hub.
@@ -63,7 +67,11 @@ type Client struct {
 
 // New returns a client. It honors HTTPS_PROXY and SSL_CERT_FILE.
 func New(cfg Config) Client {
-	return Client{cfg: cfg, http: &http.Client{Transport: newTransport(cfg)}}
+	cfg.Env = env.OrLive(cfg.Env)
+	if cfg.Transport == nil {
+		cfg.Transport = newTransport(cfg)
+	}
+	return Client{cfg: cfg, http: &http.Client{Transport: cfg.Transport}}
 }
 
 // Via returns a client that sends HeaderVia.
@@ -87,9 +95,10 @@ func (c Client) get(ctx context.Context, target string, offset int64) (*http.Res
 		req.Header.Set("Range", "bytes="+strconv.FormatInt(offset, 10)+"-")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	stall := time.AfterFunc(stallTimeout, func() { cancel(os.ErrDeadlineExceeded) })
+	watched := &body{env: c.cfg.Env, cancel: cancel}
+	stop := watched.watch()
 	resp, err := c.http.Do(req.WithContext(ctx))
-	stall.Stop()
+	stop()
 	if err != nil {
 		cancel(nil)
 		if own, ok := errors.AsType[*model.Error](err); ok {
@@ -97,7 +106,7 @@ func (c Client) get(ctx context.Context, target string, offset int64) (*http.Res
 		}
 		return nil, unavailable("the upstream is unreachable: %.200v", errors.Unwrap(err)) // without a signed URL
 	}
-	resp.Body = &body{resp.Body, stall, cancel}
+	watched.ReadCloser, resp.Body = resp.Body, watched
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		defer resp.Body.Close()
 		return nil, statusError(resp)
@@ -134,16 +143,14 @@ func invalid(format string, args ...any) error {
 }
 
 // retry calls try until it returns something other than unavailable, at most so many times.
-func retry(ctx context.Context, attempts int, try func() error) error {
+func (c Client) retry(ctx context.Context, attempts int, try func() error) error {
 	for n := 0; ; n++ {
 		err := try()
 		failure, ok := errors.AsType[*model.Error](err)
 		if !ok || failure.Code != model.CodeUnavailable || n+1 == attempts {
 			return err
 		}
-		select {
-		case <-time.After(max(firstBackoff<<n, failure.RetryAfter)):
-		case <-ctx.Done():
+		if !c.cfg.Env.Sleep(ctx, max(firstBackoff<<n, failure.RetryAfter)) {
 			return err
 		}
 	}
@@ -152,14 +159,19 @@ func retry(ctx context.Context, attempts int, try func() error) error {
 // body cancels its request if a read makes no progress.
 type body struct {
 	io.ReadCloser
-	stall  *time.Timer
+	env    env.Env
 	cancel context.CancelCauseFunc
+}
+
+// watch cancels the request after stallTimeout, unless stop is called first.
+func (b *body) watch() (stop func() bool) {
+	return b.env.After(stallTimeout, func() { b.cancel(os.ErrDeadlineExceeded) })
 }
 
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
-	b.stall.Reset(stallTimeout)
-	defer b.stall.Stop()
+	stop := b.watch()
+	defer stop()
 	return b.ReadCloser.Read(p)
 }
 

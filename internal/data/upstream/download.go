@@ -36,7 +36,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 	p = p[:min(int64(len(p)), d.file.Size-d.at)]
-	err = retry(d.ctx, downloadAttempts, func() (err error) {
+	err = d.client.retry(d.ctx, downloadAttempts, func() (err error) {
 		if d.body == nil {
 			err = d.connect()
 		}

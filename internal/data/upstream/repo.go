@@ -26,7 +26,7 @@ var nextLink = regexp.MustCompile(`<([^>]*)>\s*;\s*rel="?next\b`)
 
 // getPage returns the body of a response, and the URL of the next page or "".
 func (c Client) getPage(ctx context.Context, target string) (page []byte, next string, err error) {
-	err = retry(ctx, metadataAttempts, func() error {
+	err = c.retry(ctx, metadataAttempts, func() error {
 		resp, err := c.get(ctx, target, 0)
 		if err != nil {
 			return err
