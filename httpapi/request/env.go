@@ -64,9 +64,10 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	}
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
-	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
-	s.ReleaseTurns, s.Leases = credit.NewPool(releaseListings), releases.NewLeases(env.Live{})
-	s.ScanTurns = credit.NewPool(int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
+	s.Gate = admission.NewGate(s.Config.MaxRequests, rejected("preempted"))
+	s.LinkTurns = credit.NewPool(env.Live{}, linkTurns)
+	s.ReleaseTurns, s.Leases = credit.NewPool(env.Live{}, releaseListings), releases.NewLeases(env.Live{})
+	s.ScanTurns = credit.NewPool(env.Live{}, int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

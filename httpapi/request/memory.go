@@ -6,6 +6,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/env"
 )
 
 // Memory limits the bytes that all batches hold for decoding and for unread answers. File content counts against the
@@ -20,7 +21,7 @@ type Memory struct {
 
 // NewMemory returns a limit of so many bytes. rejected counts a refusal and may be nil.
 func NewMemory(name string, bytes int64, rejected func()) *Memory {
-	return &Memory{name: name, credit: credit.New(bytes, 0), rejected: rejected}
+	return &Memory{name: name, credit: credit.New(env.Live{}, bytes, 0), rejected: rejected}
 }
 
 // shortFor is how long memory counts as short after a refusal: longer than clients wait before they try again.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/internal/data/credit"
+	"tiercel/internal/env"
 )
 
 const (
@@ -45,7 +46,10 @@ type Entry struct {
 
 // NewCache returns an empty cache.
 func NewCache() *Cache {
-	return &Cache{queued: credit.NewPool(maxQueued), reading: credit.NewPool(maxReading), entries: map[Key]*Entry{}}
+	return &Cache{
+		queued: credit.NewPool(env.Live{}, maxQueued), reading: credit.NewPool(env.Live{}, maxReading),
+		entries: map[Key]*Entry{},
+	}
 }
 
 // Start returns the entry of a release without waiting, and begins to read it if necessary. ctx and files must outlive

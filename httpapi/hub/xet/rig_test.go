@@ -26,6 +26,7 @@ import (
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -94,7 +95,8 @@ func startNode(t *testing.T) *node {
 		assert.NoError(t, data.Close())
 	})
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
-	may := budget{request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared}, credit.NewPool(1)}
+	may := budget{request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared},
+		credit.NewPool(env.Live{}, 1)}
 	t.Cleanup(func() { assert.Zero(t, may.memory.Of.Held.Load()) })
 	return &node{may: may, Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),

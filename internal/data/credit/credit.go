@@ -1,6 +1,10 @@
 package credit
 
-import "context"
+import (
+	"context"
+
+	"tiercel/internal/env"
+)
 
 // Part is a part of the credit. A request may use the shared part and one other.
 type Part int
@@ -38,10 +42,12 @@ const reserveShare = 16
 type Credit struct{ parts [Shared + 1]*Pool }
 
 // New divides bytes into the parts. The shared part gets at least leastShared, even if the total then exceeds bytes.
-func New(bytes, leastShared int64) *Credit {
+func New(e env.Env, bytes, leastShared int64) *Credit {
 	reserve := bytes / reserveShare
 	shared := max(bytes-2*reserve, leastShared)
-	return &Credit{parts: [...]*Pool{Whole: NewPool(reserve), Small: NewPool(reserve), Shared: NewPool(shared)}}
+	return &Credit{parts: [...]*Pool{
+		Whole: NewPool(e, reserve), Small: NewPool(e, reserve), Shared: NewPool(e, shared),
+	}}
 }
 
 // Try takes bytes without waiting, from the shared part or else from p. It returns the part to pass to Release.

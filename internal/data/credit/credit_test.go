@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/internal/env"
 )
 
 func TestCredit_LargeRequestsCannotTakeTheReserves(t *testing.T) {
@@ -23,7 +25,7 @@ func TestCredit_LargeRequestsCannotTakeTheReserves(t *testing.T) {
 		{"64 KiB competing with some of unknown length", -1, 64 * kib, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			credit := New(1600, 0)
+			credit := New(env.Live{}, 1600, 0)
 			for owner, ok := 0, true; ok; owner++ {
 				_, ok = credit.Try(strconv.Itoa(owner), For(c.holds), 1)
 			}
@@ -34,7 +36,7 @@ func TestCredit_LargeRequestsCannotTakeTheReserves(t *testing.T) {
 }
 
 func TestCredit_GivesBackWhereItWasTaken(t *testing.T) {
-	c := New(16, 0)
+	c := New(env.Live{}, 16, 0)
 	taken := map[Part]int{}
 	for i := range 15 {
 		from, ok := c.Try(strconv.Itoa(i), Small, 1)
@@ -52,6 +54,6 @@ func TestCredit_GivesBackWhereItWasTaken(t *testing.T) {
 }
 
 func TestCredit_TheSharedPartIsNeverSmallerThanTheLargestRequestsNeed(t *testing.T) {
-	_, ok := New(32, 32).Try("a", Shared, 32)
+	_, ok := New(env.Live{}, 32, 32).Try("a", Shared, 32)
 	assert.True(t, ok, "the reserves come on top")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"tiercel/internal/env"
 )
 
 // greed is how many times the free amount an owner may hold. An owner alone gets 3/4 of a pool, the next one 3/4 of
@@ -19,22 +21,25 @@ func Allows(held, n, free int64) bool {
 
 // Pool shares an amount, such as bytes or request slots, fairly between owners. Make one with NewPool.
 type Pool struct {
+	env   env.Env
 	limit int64
 
 	mu      sync.Mutex
 	free    int64
 	held    map[string]int64     // by owner; no entry is zero
 	waiting map[string][]*waiter // by owner, the oldest first; no entry is empty
+	tickets uint64               // of the newest waiter
 }
 
 type waiter struct {
 	n       int64
+	ticket  uint64 // orders the waiters of all owners
 	granted chan struct{}
 }
 
 // NewPool returns a pool of the size limit.
-func NewPool(limit int64) *Pool {
-	return &Pool{limit: limit, free: limit, held: make(map[string]int64), waiting: make(map[string][]*waiter)}
+func NewPool(e env.Env, limit int64) *Pool {
+	return &Pool{env: e, limit: limit, free: limit, held: map[string]int64{}, waiting: map[string][]*waiter{}}
 }
 
 // Try takes n without waiting, and reports whether it could. It never overtakes a waiter of the same owner.
@@ -55,13 +60,13 @@ func (p *Pool) Has(owner string, n int64) bool {
 func (p *Pool) Wait(ctx context.Context, owner string, n int64) error {
 	w := &waiter{n: n, granted: make(chan struct{})}
 	p.mu.Lock()
+	p.tickets++
+	w.ticket = p.tickets
 	p.waiting[owner] = append(p.waiting[owner], w)
 	p.grant()
 	p.mu.Unlock()
-	select {
-	case <-w.granted:
+	if p.env.Wait(ctx, w.granted) == nil {
 		return nil
-	case <-ctx.Done():
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,12 +114,12 @@ func (p *Pool) take(owner string, n int64) bool {
 	return true
 }
 
-// grant serves waiters for as long as possible, the owner that holds least first.
+// grant serves waiters for as long as possible.
 func (p *Pool) grant() {
 	for len(p.waiting) > 0 {
 		next, found := "", false
 		for owner, queue := range p.waiting {
-			if Allows(p.held[owner], queue[0].n, p.free) && (!found || p.held[owner] < p.held[next]) {
+			if Allows(p.held[owner], queue[0].n, p.free) && (!found || p.precedes(owner, next)) {
 				next, found = owner, true
 			}
 		}
@@ -126,6 +131,14 @@ func (p *Pool) grant() {
 		p.dequeue(next, 0)
 		close(w.granted)
 	}
+}
+
+// precedes reports whether owner a is served before b: it holds less, or as much and has waited longer.
+func (p *Pool) precedes(a, b string) bool {
+	if p.held[a] != p.held[b] {
+		return p.held[a] < p.held[b]
+	}
+	return p.waiting[a][0].ticket < p.waiting[b][0].ticket
 }
 
 func (p *Pool) dequeue(owner string, at int) {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/internal/env"
 )
 
 func TestAllows(t *testing.T) {
@@ -34,12 +36,12 @@ func takeAll(p *Pool, owner string) (n int) {
 }
 
 func TestPool_EachOwnerLeavesRoomForTheNext(t *testing.T) {
-	p := NewPool(1024)
+	p := NewPool(env.Live{}, 1024)
 	assert.Equal(t, []int{768, 192, 48}, []int{takeAll(p, "a"), takeAll(p, "b"), takeAll(p, "c")})
 }
 
 func TestPool_BusyOwnersConvergeOnEqualParts(t *testing.T) {
-	p := NewPool(700)
+	p := NewPool(env.Live{}, 700)
 	takeAll(p, "a")
 	takeAll(p, "b")
 	for range 1000 {
@@ -53,7 +55,7 @@ func TestPool_BusyOwnersConvergeOnEqualParts(t *testing.T) {
 }
 
 func TestPool_AWaiterHoldsUpOnlyItsOwner(t *testing.T) {
-	p := NewPool(100)
+	p := NewPool(env.Live{}, 100)
 	require.True(t, p.Try("a", 70))
 	wait := func(ctx context.Context) chan error {
 		done := make(chan error, 1)

@@ -2,7 +2,6 @@ package edge
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"tiercel/cluster/model"
@@ -14,19 +13,21 @@ const describeTimeout = 2 * time.Second
 
 // Actors returns the running actors of each node, or nil for one that does not respond in time.
 func (c *Client) Actors(ctx context.Context, nodes []string) [][]*messages.ActorInfo {
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	ctx, cancel := c.cfg.Env.Timeout(ctx, describeTimeout)
 	defer cancel()
 	out := make([][]*messages.ActorInfo, len(nodes))
-	var asking sync.WaitGroup
+	waits := make([]func(), len(nodes))
 	for i, node := range nodes {
-		asking.Go(func() {
+		waits[i] = c.cfg.Env.Go(func() {
 			reply, _ := c.cfg.Asker.Ask(ctx, c.cfg.Root(model.NodeID(node)),
 				&messages.DescribeActors{Header: &messages.Header{}})
 			described, _ := reply.(*messages.DescribeActorsReply)
 			out[i] = described.GetActors()
 		})
 	}
-	asking.Wait()
+	for _, wait := range waits {
+		wait()
+	}
 	return out
 }
 

@@ -46,7 +46,7 @@ type batching struct {
 
 	group    group               // being read
 	class    int                 // of the last group's buffer, up to pieceClass
-	underWay []*group            // being stored, the oldest first
+	underWay []*sentGroup        // being stored, the oldest first
 	items    int                 // in underWay
 	bytes    int64               // in underWay
 	paths    map[string]struct{} // in underWay
@@ -55,9 +55,15 @@ type batching struct {
 
 // group is the items that go to the gateway in one message.
 type group struct {
-	buf     *buffer // nil: no content yet
-	items   []item
-	outcome chan groupOutcome
+	buf   *buffer // nil: no content yet
+	items []item
+}
+
+// sentGroup is a group that is being stored.
+type sentGroup struct {
+	group
+	task
+	outcome groupOutcome // set by the task
 }
 
 // item is one file of a group: where its content is in the buffer, or why it is not stored.
@@ -248,24 +254,23 @@ func (b *batching) flush() (err error) {
 	if err == nil {
 		err = b.ctx.Err() // after a revocation, even the items that were read before it are not stored
 	}
-	g := b.group
-	g.outcome = make(chan groupOutcome, 1)
+	g := &sentGroup{group: b.group}
 	if b.group = (group{}); g.buf != nil {
 		b.class = min(g.buf.class, pieceClass)
 	}
-	b.underWay, b.items, b.bytes = append(b.underWay, &g), b.items+len(g.items), b.bytes+g.size()
+	b.underWay, b.items, b.bytes = append(b.underWay, g), b.items+len(g.items), b.bytes+g.size()
 	writes := g.writes(b.req.Tenant)
 	if err != nil || len(writes) == 0 {
-		g.outcome <- groupOutcome{err: err} // there is nothing to store, or a group before failed
+		g.outcome = groupOutcome{err: err} // there is nothing to store, or a group before failed
 		return err
 	}
 	for _, it := range g.items {
 		b.paths[it.path] = struct{}{}
 	}
-	go func() {
+	g.start(b.client.cfg.Env, func() {
 		replies, err := b.client.putAll(b.ctx, writes)
-		g.outcome <- groupOutcome{replies, slices.ContainsFunc(writes, func(w write) bool { return w.borrowed }), err}
-	}()
+		g.outcome = groupOutcome{replies, slices.ContainsFunc(writes, func(w write) bool { return w.borrowed }), err}
+	})
 	return nil
 }
 
@@ -313,7 +318,7 @@ func (b *batching) awaitAll() (err error) {
 
 // reap answers the items of groups that have their outcome already.
 func (b *batching) reap() error {
-	for len(b.underWay) > 0 && len(b.underWay[0].outcome) > 0 {
+	for len(b.underWay) > 0 && b.underWay[0].finished() {
 		if err := b.await(); err != nil {
 			return err
 		}
@@ -325,7 +330,8 @@ func (b *batching) reap() error {
 // because there is no master or no answer: the next group would fail, too.
 func (b *batching) await() error {
 	g := b.underWay[0]
-	out := <-g.outcome
+	g.wait()
+	out := g.outcome
 	b.underWay, b.items, b.bytes = b.underWay[1:], b.items-len(g.items), b.bytes-g.size()
 	if len(b.underWay) == 0 {
 		clear(b.paths)

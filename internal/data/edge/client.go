@@ -76,7 +76,7 @@ type Client struct {
 func New(cfg Config) *Client {
 	cfg.Env = env.OrLive(cfg.Env)
 	cfg.Reads.Env = cfg.Env
-	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
+	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
 	return c
 }
@@ -92,9 +92,7 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
 	for waited := time.Duration(0); err != nil && noActor(err) && waited < c.cfg.StepTimeout; waited += noActorPause {
 		// The node has not been admitted yet, or its gateway is being restarted.
-		select {
-		case <-time.After(noActorPause):
-		case <-ctx.Done():
+		if !c.cfg.Env.Sleep(ctx, noActorPause) {
 			return none, cmp.Or(c.outside(), err)
 		}
 		msg.GetHeader().BudgetMs = max(1, (c.cfg.StepTimeout - waited).Milliseconds())
@@ -204,7 +202,7 @@ func (c *Client) Status(ctx context.Context, nodes ...string) (*messages.Cluster
 	if err != nil {
 		return nil, err
 	}
-	if r.License = describeLicense(r); r.License != nil {
+	if r.License = c.describeLicense(r); r.License != nil {
 		r.Warnings = append(r.Warnings, r.License.Warnings...)
 	}
 	return r, nil

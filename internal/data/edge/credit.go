@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/env"
 	"tiercel/store/codec"
 )
 
@@ -23,6 +24,7 @@ const (
 // bodyCredit bounds the memory of all bodies in flight, and shares it between tenants.
 type bodyCredit struct {
 	*credit.Credit
+	env          env.Env
 	pools        [len(classes)]sync.Pool
 	crowdedAfter time.Duration // how long a body waits before Crowded reports it
 	starved      atomic.Int64  // bodies that have waited for longer
@@ -36,10 +38,10 @@ func (c *Client) Crowded() bool { return c.credit.starved.Load() > 0 }
 // BodyMemory returns the bytes that bodies hold, and their limit.
 func (c *Client) BodyMemory() (held, limit int64) { return c.credit.Use() }
 
-func newCredit(bytes int64) *bodyCredit {
+func newCredit(e env.Env, bytes int64) *bodyCredit {
 	const least = 4 * model.MaxExtentBytes
 	bytes = max(bytes, least)
-	return &bodyCredit{Credit: credit.New(bytes, least), bytes: bytes, crowdedAfter: 5 * time.Second}
+	return &bodyCredit{Credit: credit.New(e, bytes, least), env: e, bytes: bytes, crowdedAfter: 5 * time.Second}
 }
 
 // buffer holds a piece of a body. It counts against the credit with the size of its class.
@@ -73,9 +75,9 @@ func (c *bodyCredit) acquire(ctx context.Context, tenant string, from credit.Par
 	if b := c.try(tenant, from, class); b != nil {
 		return b, nil
 	}
-	late := time.AfterFunc(c.crowdedAfter, func() { c.starved.Add(1) })
+	stop := c.env.After(c.crowdedAfter, func() { c.starved.Add(1) })
 	err := c.Wait(ctx, tenant, from, int64(classes[class]))
-	if !late.Stop() {
+	if !stop() {
 		c.starved.Add(-1)
 	}
 	if err != nil {

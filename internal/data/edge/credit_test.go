@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/env"
 )
 
 func ready() (bool, string) { return true, "" }
@@ -27,7 +28,7 @@ func fill(c *Client, from credit.Part, class int) (held []*buffer) {
 }
 
 func TestCredit_OnlySharedCreditMakesABufferLarger(t *testing.T) {
-	client := &Client{credit: newCredit(0), cfg: Config{Ready: ready}}
+	client := &Client{credit: newCredit(env.Live{}, 0), cfg: Config{Ready: ready}}
 	for class := len(classes) - 1; class >= 0; class-- { // to the last byte
 		fill(client, credit.Shared, class)
 	}
@@ -44,7 +45,7 @@ func TestCredit_OnlySharedCreditMakesABufferLarger(t *testing.T) {
 }
 
 func TestCredit_IsWholeAgainWhenEveryBufferIsBack(t *testing.T) {
-	c := &Client{credit: newCredit(0)}
+	c := &Client{credit: newCredit(env.Live{}, 0)}
 	for range 2 {
 		var all []*buffer
 		counts := []int{}
@@ -67,7 +68,7 @@ func TestCredit_IsWholeAgainWhenEveryBufferIsBack(t *testing.T) {
 }
 
 func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
-	c := &Client{credit: newCredit(0), cfg: Config{Ready: ready}}
+	c := &Client{credit: newCredit(env.Live{}, 0), cfg: Config{Ready: ready}}
 	held := fill(c, credit.Shared, len(classes)-1)
 	require.Len(t, held, 4)
 	assert.False(t, c.Crowded(), "all is in use, and nobody waits")
@@ -100,7 +101,7 @@ func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
 func TestBuffer_WithoutAMasterWhoeverFindsTheQueueFullIsToldAtOnce(t *testing.T) {
 	ready := false
 	c := &Client{
-		credit: newCredit(0), cfg: Config{Ready: func() (bool, string) { return ready, "a master is being elected" }},
+		credit: newCredit(env.Live{}, 0), cfg: Config{Ready: func() (bool, string) { return ready, "a master is being elected" }},
 	}
 	var held []*buffer
 	for range 4 {
@@ -123,7 +124,7 @@ func TestBuffer_WithoutAMasterWhoeverFindsTheQueueFullIsToldAtOnce(t *testing.T)
 }
 
 func TestCredit_OneTenantLeavesMemoryToAnother(t *testing.T) {
-	c := newCredit(256 << 20)
+	c := newCredit(env.Live{}, 256<<20)
 	for class := len(classes) - 1; class >= 0; class-- {
 		for c.try("slow", credit.Small, class) != nil {
 		}

@@ -31,7 +31,7 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	if !t.Valid() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, licenseTimeout)
+	ctx, cancel := c.cfg.Env.Timeout(ctx, licenseTimeout)
 	defer cancel()
 	now, err := c.Cluster(ctx)
 	if err != nil || now.Unchecked || now.Cluster == nil {
@@ -68,9 +68,9 @@ func (c *Client) InstallLicense(
 }
 
 // describeLicense returns nil if the cluster's row is not known.
-func describeLicense(r *messages.ClusterStatusReply) *messages.LicenseInfo {
+func (c *Client) describeLicense(r *messages.ClusterStatusReply) *messages.LicenseInfo {
 	if r.GetCluster() == nil {
 		return nil
 	}
-	return license.DescribeIn(r.Cluster.License, r.WorkerNodes, r.Workers, time.Now())
+	return license.DescribeIn(r.Cluster.License, r.WorkerNodes, r.Workers, c.cfg.Env.Now())
 }

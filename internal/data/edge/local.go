@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,59 +60,48 @@ func (l *localReads) hangs(now time.Time, disk vfs.Progress) bool {
 	return false
 }
 
-// pieces holds buffers for reads that may have to be abandoned.
-var pieces = sync.Pool{New: func() any { return new([]byte) }}
+// diskRead is a read of this node's disk that its caller may abandon. It therefore has its own buffer.
+type diskRead struct {
+	body []byte
+	err  error
+	done chan struct{} // receives when body and err are set
+}
 
-// readHere reads from this node's copy. If other members have the content, too, it gives up on a stalled disk. The
-// abandoned read then continues in a separate buffer.
+// diskReads holds completed reads for reuse. The garbage collector frees abandoned ones.
+var diskReads = sync.Pool{New: func() any { return &diskRead{done: make(chan struct{}, 1)} }}
+
+// readHere reads from this node's copy. If other members have the content, too, it gives up on a stalled disk.
 func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, others bool) ([]byte, error) {
-	read := func(dst []byte) ([]byte, error) {
-		return c.cfg.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, from, to, dst)
-	}
 	if !others {
-		return read(dst)
+		return c.readBody(e, from, to, dst)
 	}
 	silent := func() error {
 		return model.Errorf(model.CodeUnavailable, "read", "the disk of %s does not answer", c.cfg.Node)
 	}
-	began := time.Now()
+	began := c.cfg.Env.Now()
 	if c.local.hangs(began, c.diskProgress()) {
 		return dst, silent()
 	}
-	type result struct {
-		piece *[]byte
-		err   error
-	}
-	slot, done := c.local.begin(began), make(chan result)
-	givenUp := make(chan struct{})
-	go func() {
-		r := result{piece: pieces.Get().(*[]byte)}
-		*r.piece, r.err = read((*r.piece)[:0])
-		c.local.end(slot, time.Now())
-		select {
-		case done <- r:
-		case <-givenUp:
-			pieces.Put(r.piece)
-		}
-	}()
-	poll := time.NewTicker(localTimeout / 10)
-	defer poll.Stop()
-	for {
-		select {
-		case r := <-done:
-			out := dst
-			if r.err == nil {
-				out = append(dst, *r.piece...)
-			}
-			pieces.Put(r.piece)
-			return out, r.err
-		case now := <-poll.C:
-			if c.diskProgress().ReadStall(began, now) >= localTimeout {
-				close(givenUp)
-				return dst, silent()
-			}
+	slot, r := c.local.begin(began), diskReads.Get().(*diskRead)
+	c.cfg.Env.Go(func() {
+		r.body, r.err = c.readBody(e, from, to, r.body[:0])
+		c.local.end(slot, c.cfg.Env.Now())
+		r.done <- struct{}{}
+	})
+	for !c.cfg.Env.WaitFor(context.Background(), localTimeout/10, r.done) {
+		if c.diskProgress().ReadStall(began, c.cfg.Env.Now()) >= localTimeout {
+			return dst, silent()
 		}
 	}
+	defer diskReads.Put(r)
+	if r.err != nil {
+		return dst, r.err
+	}
+	return append(dst, r.body...), nil
+}
+
+func (c *Client) readBody(e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
+	return c.cfg.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, from, to, dst)
 }
 
 func (c *Client) diskProgress() vfs.Progress {

@@ -67,7 +67,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 			return out, err
 		}
 		if !read.retry {
-			failedAt = c.fetcher.Now()
+			failedAt = c.cfg.Env.Now()
 		}
 		tried, timedOut := memberNodes(row), errors.Is(err, context.DeadlineExceeded)
 		if !read.retry || timedOut { // after a long wait, the row is old again
@@ -84,7 +84,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 			}
 		}
 		unchanged := slices.Equal(tried, memberNodes(row)) && !isLost(row, e)
-		resumes := read.begun && timedOut && c.fetcher.Now().Sub(failedAt) < resumeTimeout
+		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
 		if read.retry && !resumes || unchanged && !c.worthRetry(err, row, silent) {
 			return dst, stranded(err, row, silent)
 		}

@@ -28,7 +28,7 @@ func (c *Client) Cluster(ctx context.Context) (*messages.ClusterStatusReply, err
 	r, err := consult[*messages.ClusterStatusReply](ctx, c, "read the cluster's row",
 		&messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{}})
 	if err == nil {
-		r.License = describeLicense(r)
+		r.License = c.describeLicense(r)
 	}
 	return r, err
 }

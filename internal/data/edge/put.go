@@ -111,7 +111,7 @@ type putting struct {
 	parts       uint64
 	flight      []*part // oldest first
 	flightBytes int
-	hashed      chan struct{} // of the newest part, or nil
+	awaitHash   func()        // waits until the digest includes the newest part; may be nil
 	activeAt    time.Time     // when the gateway last heard of the upload
 	readTime    time.Duration // see receive
 	finished    bool

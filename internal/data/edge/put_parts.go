@@ -13,10 +13,9 @@ const maxFlightBytes = 3 * model.MaxExtentBytes
 
 // part is a part of an upload that is being stored.
 type part struct {
-	bytes  int
-	hashed chan struct{} // closed when the digest includes it
-	done   chan struct{} // closed when err is set
-	err    error
+	task
+	bytes int
+	err   error // set by the task
 }
 
 // partClass returns the class of the buffer for the part that begins at an offset. The links between nodes are idle
@@ -176,7 +175,7 @@ func (p *putting) flush(ctx context.Context) error {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
 	} else {
-		<-p.sendPart(ctx, p.client.credit.reuse).done
+		p.sendPart(ctx, p.client.credit.reuse).wait()
 		if err := p.await(0); err != nil {
 			return err
 		}
@@ -187,33 +186,37 @@ func (p *putting) flush(ctx context.Context) error {
 
 // sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
 func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
-	buf, hashedBefore := p.buf, p.hashed
-	sent := &part{bytes: len(buf.data), hashed: make(chan struct{}), done: make(chan struct{})}
+	buf, sent := p.buf, &part{bytes: len(p.buf.data)}
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
-	p.flight, p.flightBytes, p.hashed = append(p.flight, sent), p.flightBytes+sent.bytes, sent.hashed
+	p.flight, p.flightBytes = append(p.flight, sent), p.flightBytes+sent.bytes
 	p.parts++
-	ended := p.turns.Send(int64(sent.bytes))
-	go func() {
-		if hashedBefore != nil {
-			<-hashedBefore
-		}
-		if p.req.Digest != nil {
-			p.req.Digest.Write(buf.data)
-		}
-		close(sent.hashed)
-	}()
-	go func() {
+	ended, awaitHash := p.turns.Send(int64(sent.bytes)), p.hash(buf.data)
+	sent.start(p.client.cfg.Env, func() {
 		if !p.options.Plain() {
-			<-sent.hashed // encoding overwrites the content
+			awaitHash() // encoding overwrites the content
 		}
 		r, err := p.storePart(ctx, msg)
 		ended(err == nil)
-		<-sent.hashed
+		awaitHash()
 		then(buf, err == nil && !r.BodyHeld)
 		sent.err = err
-		close(sent.done)
-	}()
+	})
 	return sent
+}
+
+// hash adds a part to the digest in the background, after the parts before it.
+func (p *putting) hash(content []byte) (wait func()) {
+	if p.req.Digest == nil {
+		return func() {}
+	}
+	awaitPrevious := p.awaitHash
+	p.awaitHash = p.client.cfg.Env.Go(func() {
+		if awaitPrevious != nil {
+			awaitPrevious()
+		}
+		p.req.Digest.Write(content)
+	})
+	return p.awaitHash
 }
 
 // storePart encodes the body of a part, and sends it.
@@ -228,14 +231,10 @@ func (p *putting) storePart(ctx context.Context, msg *messages.UploadPart) (_ *m
 func (p *putting) await(mostBytes int) error {
 	for len(p.flight) > 0 {
 		oldest := p.flight[0]
-		select {
-		case <-oldest.done:
-		default:
-			if p.flightBytes <= mostBytes {
-				return nil
-			}
-			<-oldest.done
+		if !oldest.finished() && p.flightBytes <= mostBytes {
+			return nil
 		}
+		oldest.wait()
 		if oldest.err != nil {
 			return oldest.err
 		}

@@ -62,7 +62,7 @@ func (c *Client) rulesAfter(ctx context.Context, tenant string, cause error) (*m
 	if c.rules.refreshing.CompareAndSwap(nil, &done) {
 		defer func() { close(*c.rules.refreshing.Swap(nil)) }()
 	} else if other := c.rules.refreshing.Load(); other != nil {
-		_ = c.fetcher.Env().Wait(ctx, *other) // if ctx has ended, the next request fails
+		_ = c.cfg.Env.Wait(ctx, *other) // if ctx has ended, the next request fails
 	}
 	if cached := c.rules.get(tenant); encoding.IsCurrent(cached.GetVersion(), cause) {
 		return cached, nil

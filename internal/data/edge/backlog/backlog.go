@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 )
 
 // Backlog holds the queues of a node. It is safe for concurrent use.
 type Backlog struct {
+	env   env.Env
 	ready func() (bool, string)
 
 	mu     sync.Mutex
@@ -20,8 +22,8 @@ type Backlog struct {
 }
 
 // New returns an empty backlog. If ready keeps reporting false, uploads stop waiting, so they get the node's error.
-func New(ready func() (ok bool, reason string)) *Backlog {
-	return &Backlog{ready: ready, queues: make(map[string]*queue)}
+func New(e env.Env, ready func() (ok bool, reason string)) *Backlog {
+	return &Backlog{env: e, ready: ready, queues: make(map[string]*queue)}
 }
 
 // Upload is one body. Its reader calls Await and Send for each part, and then Close.
@@ -32,12 +34,13 @@ type Upload struct {
 	size, sent int64     // size is -1 if unknown
 	admittedAt time.Time // zero before the first part
 
-	since   time.Time  // of the current wait or read
-	part    int64      // bytes that it waits for, or was granted
-	outcome chan error // of the current wait
+	since   time.Time     // of the current wait or read
+	part    int64         // bytes that it waits for, or was granted
+	ended   chan struct{} // receives when the current wait ends
+	outcome error         // of that wait
 
 	reading    int64        // its share of queue.reading
-	lease      *time.Timer  // ends reading
+	stopLease  func() bool  // stops the timer that ends reading
 	leaseBytes int64        // that its client can send within readLease
 	received   atomic.Int64 // bytes during the lease
 }
@@ -71,7 +74,7 @@ func (b *Backlog) Expect(owner string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if q := b.queues[owner]; q != nil && b.full(q) {
-		q.arrive(time.Now())
+		q.arrive(b.env.Now())
 		return errFull()
 	}
 	return nil
@@ -82,7 +85,7 @@ func (b *Backlog) Overloaded(owner string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := b.queues[owner]
-	return q != nil && q.overloaded(time.Now())
+	return q != nil && q.overloaded(b.env.Now())
 }
 
 // Open adds an upload of size bytes (-1 if unknown). A full queue rejects its oldest upload, whose client has most
@@ -99,9 +102,9 @@ func (b *Backlog) Open(owner string, size int64) *Upload {
 		q.fresh[0].endWait(errFull())
 	}
 	q.uploads++
-	q.arrive(time.Now())
+	q.arrive(b.env.Now())
 	return &Upload{
-		backlog: b, owner: owner, queue: q, size: size, outcome: make(chan error, 1), leaseBytes: firstLeaseBytes,
+		backlog: b, owner: owner, queue: q, size: size, ended: make(chan struct{}, 1), leaseBytes: firstLeaseBytes,
 	}
 }
 
@@ -113,16 +116,13 @@ func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 		*u.line() = append(*u.line(), u)
 	})
 	for wasReady := true; ; {
-		select {
-		case err := <-u.outcome:
-			return u.part, err
-		case <-ctx.Done():
-		case <-time.After(recheckEvery):
+		if u.backlog.env.WaitFor(ctx, recheckEvery, u.ended) {
+			return u.part, u.outcome
 		}
 		ready, _ := u.backlog.ready()
 		u.change(func(now time.Time) {
 			switch {
-			case len(u.outcome) > 0:
+			case len(u.ended) > 0:
 			case ctx.Err() != nil:
 				u.endWait(model.Errorf(model.CodeOverloaded, "admit upload",
 					"the request ended while it waited for other uploads: %w", ctx.Err()))
@@ -142,10 +142,11 @@ func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	u.backlog.mu.Lock() // without change: the upload competes for the room that this frees
 	defer u.backlog.mu.Unlock()
 	u.endReading()
-	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(time.Since(u.since)+1))
+	now := u.backlog.env.Now()
+	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(now.Sub(u.since)+1))
 	u.sent += bytes
 	u.queue.storing += bytes
-	u.backlog.pace.begin(time.Now())
+	u.backlog.pace.begin(now)
 	return func(stored bool) {
 		u.change(func(now time.Time) {
 			u.queue.storing -= bytes
@@ -179,7 +180,7 @@ func (u *Upload) change(f func(now time.Time)) {
 	b, q := u.backlog, u.queue
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	now := time.Now()
+	now := b.env.Now()
 	f(now)
 	for q.waiting() > 0 {
 		window := baseBytes/int64(len(b.queues)) + q.drain(now, 0)
@@ -208,7 +209,8 @@ func (u *Upload) line() *[]*Upload {
 func (u *Upload) endWait(err error) {
 	at := slices.Index(*u.line(), u)
 	*u.line() = slices.Delete(*u.line(), at, at+1)
-	u.outcome <- err
+	u.outcome = err
+	u.ended <- struct{}{}
 }
 
 // grant lets the upload read its part, halved until it has at most mostBytes.
@@ -217,14 +219,19 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 		u.part /= 2
 	}
 	u.endWait(nil)
-	q, sent := u.queue, u.sent
+	q := u.queue
 	u.since, u.reading = now, max(u.part, min(u.left(), u.leaseBytes))
 	if u.admittedAt.IsZero() {
 		u.admittedAt, q.admittedAt = now, now
 	}
 	q.reading += u.reading
 	u.received.Store(0)
-	u.lease = time.AfterFunc(readLease, func() {
+	u.startLease()
+}
+
+func (u *Upload) startLease() {
+	sent := u.sent
+	u.stopLease = u.backlog.env.After(readLease, func() {
 		u.change(func(now time.Time) {
 			if u.sent == sent && u.reading > 0 {
 				u.onLeaseEnd(now)
@@ -244,7 +251,7 @@ func (u *Upload) onLeaseEnd(now time.Time) {
 		if pace.bytes == 0 && q.reading+q.storing == u.reading && len(q.fresh) > 0 {
 			q.fresh[0].grant(now, leastPartBytes) // to measure the pace, since this client may be slow
 		}
-		u.lease.Reset(readLease)
+		u.startLease()
 		return
 	}
 	if u.sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients
@@ -255,7 +262,7 @@ func (u *Upload) onLeaseEnd(now time.Time) {
 
 func (u *Upload) endReading() {
 	if u.reading > 0 {
-		u.lease.Stop()
+		u.stopLease()
 		u.queue.reading -= u.reading
 		u.reading = 0
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 )
 
 const (
@@ -33,7 +34,7 @@ func onNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		n := &node{ctx: ctx, link: make(chan struct{}, 1)}
-		n.Backlog = New(func() (bool, string) { return !n.noMaster.Load(), "" })
+		n.Backlog = New(env.Live{}, func() (bool, string) { return !n.noMaster.Load(), "" })
 		test(t, n)
 		cancel()
 		n.Wait()
