@@ -154,6 +154,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	 "master":{"worker_id":"n-1","address":"a:1","since":"2026-03-04T05:06:07Z"},
 	 "workers":{"total":1,"healthy":1,"degraded":0,"unreachable":0,"decommissioned":0,"draining":0},
 	 "capacity":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null,
+	 "reserved_bytes":0,
 	 "by_disk_type":{"nvme":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null}}},
 	 "files":{"count":3,"logical_bytes":100,"raw_bytes":300},
 	 "replication":{"debt_bytes":{"1":64,"2":0,"3":0},"oldest_debt_seconds":7.5,"pending_operations":2},

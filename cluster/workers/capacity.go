@@ -2,6 +2,7 @@ package workers
 
 import (
 	"tiercel/cluster/capacity"
+	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
@@ -11,9 +12,9 @@ import (
 const MaxNamed = 16
 
 // Capacity sums what the workers reported of their disks, by disk type and by whether they
-// take new content. Decommissioned workers do not count. The free bytes of a sum are what can
-// be written: above reserves and watermarks, and nothing on workers that are unreachable or
-// being drained.
+// take new content. Decommissioned workers do not count. In a sum, FreeBytes is what every tier
+// may write, and WritableBytes is what tier 1 may write. Both leave out reserves, watermarks,
+// and workers that are unreachable or being drained.
 func (v *View) Capacity() []*messages.CapacityReport {
 	type kind struct {
 		diskType string
@@ -32,12 +33,22 @@ func (v *View) Capacity() []*messages.CapacityReport {
 			out = append(out, sum)
 		}
 		sum.TotalBytes += parts[i].Total
-		sum.FreeBytes += parts[i].Free
+		sum.FreeBytes += v.roomOf(parts[i], r, model.TierRebuildable)
+		sum.WritableBytes += v.roomOf(parts[i], r, model.TierCritical)
 		sum.UsedBytes += r.UsedBytes
 		sum.Volumes += r.Volumes
 		v.nameDisk(sum, node, r)
 	}
 	return out
+}
+
+// roomOf returns how much of a worker's part of the free space a tier may use.
+func (v *View) roomOf(part capacity.Part, r *messages.CapacityReport, t model.Tier) uint64 {
+	room := placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t)
+	if room <= 0 {
+		return 0
+	}
+	return uint64(float64(room) * (float64(part.Free) / float64(r.WritableBytes)))
 }
 
 // parts returns the workers that count, and what each adds to the whole.

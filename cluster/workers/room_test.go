@@ -25,3 +25,24 @@ func TestView_SaysUpToWhatTheDisksAreFull(t *testing.T) {
 	assert.InDelta(t, 0.5, placement.WorkerOf("a", &messages.WorkerRow{}, view, v.Cluster).ReadOnlyShare, 0,
 		"explain says the same")
 }
+
+func TestCapacity_FreeBytesAreWhatEveryTierMayWrite(t *testing.T) {
+	for name, c := range map[string]struct{ used, free, critical uint64 }{
+		"empty":                {0, 8100, 9000},
+		"too full for tier 3":  {8200, 0, 800},
+		"beyond the watermark": {9200, 0, 0},
+	} {
+		report := &messages.CapacityReport{
+			TotalBytes: 10_000, UsedBytes: c.used, FreeBytes: 10_000 - c.used, WritableBytes: 9700 - c.used,
+			FileSystem: "shared", FileSystemTotalBytes: 10_000, FileSystemWritableBytes: 9700 - c.used,
+		}
+		v := &workers.View{
+			Cluster: &messages.ClusterRow{Settings: &messages.Settings{FullUsedShare: 0.9}},
+			Nodes:   []string{"a", "b"}, Rows: []*messages.WorkerRow{{}, {}},
+			Space: map[string]*placement.Space{"a": {Report: report}, "b": {Report: report}},
+		}
+		sum := v.Capacity()[0]
+		assert.InDelta(t, c.free, sum.FreeBytes, 2, name)
+		assert.InDelta(t, c.critical, sum.WritableBytes, 2, name)
+	}
+}

@@ -158,6 +158,7 @@ func CapacityOf(reports []*messages.CapacityReport) *api.StatusCapacity {
 		c.TotalBytes += int64(r.TotalBytes)
 		c.UsedBytes += int64(r.UsedBytes)
 		c.FreeBytes += int64(r.FreeBytes)
+		c.ReservedBytes += max(0, int64(r.WritableBytes)-int64(r.FreeBytes))
 		d := c.ByDiskType[r.DiskType]
 		if d == nil {
 			d = new(api.DiskCapacity)

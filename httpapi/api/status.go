@@ -48,10 +48,12 @@ type StatusWorkers struct {
 
 // StatusCapacity is the room on all disks together, each disk counted once.
 type StatusCapacity struct {
-	TotalBytes int64                    `json:"total_bytes"`
-	UsedBytes  int64                    `json:"used_bytes"`
-	FreeBytes  int64                    `json:"free_bytes"`
-	ByDiskType map[string]*DiskCapacity `json:"by_disk_type"` // by nvme, ssd, hdd
+	TotalBytes int64 `json:"total_bytes"`
+	UsedBytes  int64 `json:"used_bytes"`
+	FreeBytes  int64 `json:"free_bytes"` // what every tier may write
+	// ReservedBytes is further space that tier 1 may write, and tier 2 half of.
+	ReservedBytes int64                    `json:"reserved_bytes"`
+	ByDiskType    map[string]*DiskCapacity `json:"by_disk_type"` // by nvme, ssd, hdd
 	// ForecastFullAt is when the free bytes are used up at the growth of the last day; null: not known.
 	ForecastFullAt *Timestamp `json:"forecast_full_at"`
 }

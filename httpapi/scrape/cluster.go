@@ -87,7 +87,7 @@ var clusterFamilies = []metrics.Family[*figures]{
 		func(d *api.DiskCapacity) int64 { return d.TotalBytes }),
 	byDiskType("tiercel_cluster_used_bytes", "Space that volumes take, all copies counted.",
 		func(d *api.DiskCapacity) int64 { return d.UsedBytes }),
-	byDiskType("tiercel_cluster_free_bytes", "Space that can still be written.",
+	byDiskType("tiercel_cluster_free_bytes", "Space that every tier may write.",
 		func(d *api.DiskCapacity) int64 { return d.FreeBytes }),
 	metrics.One("tiercel_cluster_files", "Files of all tenants.",
 		func(f *figures) int64 { return f.files().Count }),

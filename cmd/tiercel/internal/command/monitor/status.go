@@ -66,6 +66,9 @@ func (s clusterStatus) table() string {
 	if c := s.Capacity; c != nil {
 		row("capacity", "%s free of %s, %s used", cli.Bytes(c.FreeBytes), cli.Bytes(c.TotalBytes),
 			cli.Bytes(c.UsedBytes))
+		if c.ReservedBytes > c.FreeBytes {
+			row("reserved", "%s more for tiers 1 and 2", cli.Bytes(c.ReservedBytes))
+		}
 		if at := c.ForecastFullAt; at != nil {
 			row("forecast", "full on %s at the present growth", at.Time().Format(time.DateOnly))
 		}
