@@ -167,6 +167,9 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 		kept, _ := s.contents(conflictsOf(linkedDir))
 		conflicts = append(conflicts, kept...)
 		s.checkAgreement()
+		for _, u := range uploadsIn(s.newestCatalog()) {
+			require.NotContains(w.t, u.Ref.Name, link.UploadPrefix, "the link is in sync, but keeps parts of %s", u.Row.Key)
+		}
 	}
 	w.checkKept(slices.Concat(files, conflicts, w.keptOnce))
 	w.inSync()

@@ -41,6 +41,7 @@ func (t tree) replicate(path string) bool {
 	}
 	l.requeue()
 	l.may(l.name, "changes deletions_after missing")
+	l.endUploads(uploadName(partOf(link.UploadID(path), "")))
 	for _, table := range []string{"d", "p", "w"} {
 		l.may(l.root+table+path, "*")
 	}
@@ -63,8 +64,16 @@ func (l linked) remove(fields string) {
 	l.dropIncomplete()
 }
 
-// dropIncomplete may remove the files of releases that have not arrived completely.
+// dropIncomplete may remove the files and releases that have not arrived completely.
 func (l linked) dropIncomplete() {
+	for path := range rowsBefore[proto.Message](l.frame, l.root+"w") {
+		l.endUploads(uploadName(partOf(link.UploadID(path), "")))
+	}
+	for _, row := range rowsBefore[*messages.MultipartRow](l.frame, "U/") {
+		if link.Covers(l.scope, l.tenant, row.Key) {
+			l.endUploads(uploadName(partOf(link.UploadID(row.Key), "")))
+		}
+	}
 	for stored := range rowsBefore[proto.Message](l.frame, l.root+"x") {
 		l.may(l.root+"x"+stored, "-")
 		if place, _ := release.Parse(stored); l.release(place.Directory, place.Key) == nil {

@@ -101,10 +101,13 @@ func CheckScope(s *messages.LinkScope) error {
 	return model.CheckTenant(s.Tenant)
 }
 
+// UploadPrefix begins every UploadID.
+const UploadPrefix = "link-"
+
 // UploadID returns the id of the multipart upload in which a large file arrives.
 func UploadID(path string) string {
 	sum := sha256.Sum256([]byte(path))
-	return fmt.Sprintf("link-%x", sum[:16])
+	return fmt.Sprintf("%s%x", UploadPrefix, sum[:16])
 }
 
 // ConflictsDir returns the directory in which a link keeps the versions that lost a conflict.

@@ -71,6 +71,8 @@ func (c *State) forgetMissing(l *End, path string, done func(*messages.LinkEntry
 		c.Touch(l)
 		if stored := filesDirOf(path, in.Release); stored != "" {
 			c.endIncomplete(l, stored)
+		} else {
+			c.EndMultipart(l.Row.Scope.Tenant, arriving(path))
 		}
 	}
 }
@@ -90,16 +92,18 @@ func (c *State) endIncomplete(l *End, stored string) {
 	c.dropIncomplete(l, stored)
 }
 
-// dropIncomplete removes the files that have arrived of a release, unless it is complete.
+// dropIncomplete removes the parts that have arrived of a release, and its files unless it is complete.
 func (c *State) dropIncomplete(l *End, stored string) {
+	c.endArriving(l, stored)
 	place, _ := release.Parse(stored)
 	if tenant := l.Row.Scope.Tenant; !c.Exists(releases.IDKey(tenant, place.Directory, place.Key)) {
 		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Id: place.Key})
 	}
 }
 
-// dropAllIncomplete removes the files of all incomplete releases. Their records stay missing.
+// dropAllIncomplete removes all incomplete files and releases. They stay missing.
 func (c *State) dropAllIncomplete(l *End) {
+	c.endArriving(l, "")
 	for _, stored := range c.KeysBelow(l.incompleteKey("")) {
 		c.dropIncomplete(l, stored)
 	}

@@ -238,11 +238,6 @@ func (c *State) awaitContent(
 	return messages.LinkVerdict_LINK_NO_QUOTA
 }
 
-// arriving names the upload in which a large file arrives.
-func arriving(path string) *messages.MultipartRef {
-	return &messages.MultipartRef{Name: link.UploadID(path)}
-}
-
 // changesInPlace reports whether a file from a link replaces a local one, which may be nil, without a new version. Of a
 // locked version a link may change only what a client may: tags and ACL. Other metadata can be needed to read the
 // content, such as its encoding or a wrapped key.

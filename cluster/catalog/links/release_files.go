@@ -108,7 +108,6 @@ func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts
 	}
 	c.dropIncomplete(l, stored)
 	for _, i := range wanted {
-		c.EndMultipart(l.Row.Scope.Tenant, arriving(entries[i].Path))
 		verdicts[i] = byte(messages.LinkVerdict_LINK_NO_QUOTA)
 	}
 }

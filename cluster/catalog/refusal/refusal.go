@@ -195,6 +195,7 @@ var refusals = map[Reason]refusal{
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
 		"{directory} has more than {limit} files, or too much metadata for one change; split the directory. " +
 			"Renames have a lower limit than releases"},
+	"not_awaited": {model.CodeConflict, "no link waits for this file"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
 	"link_exists": {model.CodeConflict,

@@ -22,8 +22,8 @@ const (
 	partsPerCompose = 4000
 )
 
-// upload is a large file on its way into this cluster. Its parts survive failovers, and expire if the file is never
-// completed. All versions of a path share one upload; the name of a part says which content it has.
+// upload is a large file on its way into this cluster. Its parts survive failovers, and are freed when the file is no
+// longer awaited. All versions of a path share one upload; the name of a part says which content it has.
 type upload struct {
 	*multipart.Upload
 	entry *messages.LinkEntry
@@ -66,7 +66,7 @@ func (u upload) joinChain(ctx context.Context) {
 }
 
 // linked returns the local state of an entry's path, or an error unless the link exists and covers it. The catalog
-// cannot check that when parts are written or removed: their upload names no path. It also checks the entry's lock.
+// does not check that when parts are written or removed. It also checks the entry's lock.
 func (s *Service) linked(
 	ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry,
 ) (*messages.LinkEntry, error) {
@@ -90,7 +90,8 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 		return 0, conflict("the receiving cluster has this change or a newer one by now")
 	}
 	u := s.upload(ref, entry)
-	if _, err := u.Begin(ctx, multipart.Target{File: &messages.FileAttributes{Tier: entry.Row.Tier}}); err != nil {
+	target := multipart.Target{File: &messages.FileAttributes{Tier: entry.Row.Tier}, Key: entry.Path}
+	if _, err := u.Begin(ctx, target); err != nil {
 		return 0, conflict("%s", reason(err)) // the cluster has just answered, so only this file is held
 	}
 	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
