@@ -20,7 +20,7 @@ DATA     ?= ./tiercel-data
 # the program takes development licences, and no others.
 LICENSE_KEY ?=
 STAMP    := -X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)
-FUZZTIME ?= 30s
+FUZZTIME ?= 5s
 SPECTRAL := 6.16.3
 # The sim targets play SEEDS seeds, starting at SEED. SEED alone replays one seed.
 SEED     ?= 1
@@ -94,7 +94,7 @@ ci:
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and SOAK_SEED repeats a run's random seeds.
 PARTS := sim-random lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
-	drill-upgrade drill-oidc kubernetes monitoring dashboard-test ml race planted
+	drill-upgrade drill-oidc kubernetes monitoring dashboard-test ml s3-conformance race fuzz planted
 soak:
 	@.ci/soak $(PARTS)
 
@@ -372,16 +372,8 @@ lint: format
 	go vet -tags $(TAGS),readme ./...
 	go tool staticcheck ./...
 
-# Each fuzz target for FUZZTIME. Making an input smaller that only reached new code is not
-# worth the minute that it may take by default.
 fuzz:
-	@for file in $$(grep -rlE '^func Fuzz' --include='*_test.go' .); do \
-		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
-			echo "fuzz $$target in $$(dirname $$file) for $(FUZZTIME)"; \
-			go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x \
-				"$$(dirname $$file)" || exit 1; \
-		done; \
-	done
+	@.ci/fuzz $(FUZZTIME)
 
 clean:
 	rm -rf bin

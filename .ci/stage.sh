@@ -7,6 +7,9 @@ export CI=true
 # Variables left over from debugging would narrow the checks.
 unset "${!TIERCEL_@}" "${!DRILL_@}"
 
+# Compiling is a large part of both. GOFLAGS cannot hold a path with spaces.
+[[ $PWD == *" "* ]] || export GOFLAGS="${GOFLAGS:-$(go env GOFLAGS)} -toolexec=$PWD/.ci/compile"
+
 # .ci/tools installs boto3 for Debian's Python, which pyenv or a virtual environment may hide.
 if ! python3 -c 'import boto3' 2>/dev/null; then
 	mkdir -p bin/debian

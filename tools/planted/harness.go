@@ -182,7 +182,7 @@ func (e Edit) apply(text string) (string, error) {
 // build compiles the tests of a package and returns the binary. It skips vet and the debugger's tables, for speed.
 func (h *Harness) build(ctx context.Context, name, pkg, overlay string) (string, error) {
 	binary := filepath.Join(h.temp, strings.ReplaceAll(name, "/", "_")+".test")
-	args := []string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary}
+	args := []string{"test", "-c", "-vet=off", "-gcflags=tiercel/...=-dwarf=false", "-ldflags=-s -w", "-o", binary}
 	if overlay != "" {
 		args = append(args, "-overlay", overlay)
 	}
