@@ -52,7 +52,7 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
-	s.pacer.PeerBytes = s.env.Config.PeerBytes
+	s.pacer.PeerBytes, s.pacer.Waits = s.env.Config.PeerBytes, s.env.Config.Waits
 	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
 	return s
 }

@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -101,4 +103,23 @@ func TestUpload_AsksForItsSchemeAndReportsPartsThatGotReplicas(t *testing.T) {
 		assert.Equal(t, f.Erasure, r.begun[i].Erasure)
 	}
 	assert.Equal(t, f.Erasure, r.received[2].(*messages.PutReply).ErasureWanted)
+}
+
+func TestFlow_ReportsWhereWritesWait(t *testing.T) {
+	r := newWriteRig(t)
+	r.put("/same")
+	r.put("/same")
+	r.mute = true
+	r.putExtents("busy", 6)
+	waited := map[pace.Resource]time.Duration{}
+	meters := r.world.Node("here").Runtime().(runtime.Host).Meters()
+	meters.Waits = func(r pace.Resource, d time.Duration) { waited[r] += d }
+	defer func() { meters.Waits = nil }() // all simulated nodes share them
+	r.world.Run(time.Second)
+	for resource, writes := range map[pace.Resource]float64{
+		pace.Log: 1, pace.PathOrder: 1, pace.Replicas: 4, pace.TierWindow: 2,
+	} {
+		assert.InEpsilon(t, writes, waited[resource].Seconds(), 0.11, resource)
+	}
+	assert.Len(t, waited, 4)
 }

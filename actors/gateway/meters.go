@@ -1,8 +1,11 @@
 package gateway
 
 import (
+	"slices"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 )
 
 // meter updates the metrics that describe the gateway's state. The sweep calls it, so requests pay nothing.
@@ -11,6 +14,10 @@ func (g *Gateway) meter(ctx *runtime.Context) {
 	m.QueuedWrites.Set(float64(len(g.ops)))
 	m.QueuedBytes.Set(float64(g.held))
 	m.QueuedReads.Set(float64(g.reads.count))
+	waiters := g.waiters()
+	for _, r := range pace.Resources {
+		m.Waits.Add(r, waiters[r], sweepEvery)
+	}
 	if !g.serving() {
 		m.HasMaster.Set(0)
 		return
@@ -21,6 +28,33 @@ func (g *Gateway) meter(ctx *runtime.Context) {
 		m.MasterChanges.Inc()
 	}
 	g.metered = epoch
+}
+
+// waiters counts the writes by the resource for which they wait.
+func (g *Gateway) waiters() map[pace.Resource]int {
+	counts := make(map[pace.Resource]int)
+	for _, o := range g.ops {
+		counts[g.waitsFor(o)]++
+	}
+	return counts
+}
+
+func (g *Gateway) waitsFor(o *op) pace.Resource {
+	switch {
+	case o.state == appending:
+		return pace.Replicas
+	case !g.serving():
+		return pace.Master
+	case o.waitsIn != nil:
+		return pace.TierWindow
+	case o.state == committing:
+		return pace.Log
+	case o.state != inLane:
+		return pace.Volume
+	case slices.Contains(o.lanes, o.bulkLane):
+		return pace.BulkTurn
+	}
+	return pace.PathOrder
 }
 
 // meterStep tells metrics and traces that a write is about to enter the state s.

@@ -2,15 +2,21 @@ package runtime
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tiercel/cluster/pace"
 )
 
 // Meters are the metrics that actors record. Actors cannot read them, so they have no effect on a simulation.
 type Meters struct {
 	// MasterTerm is the term in which this node is the master, or 0.
 	MasterTerm interface{ Store(uint64) }
+
+	// Waits is shared with the owners of resources that are not actors.
+	Waits pace.Waits
 
 	MasterChanges, Retries, FailedScrubs interface{ Inc() }
 
@@ -56,6 +62,17 @@ func NewMeters(reg prometheus.Registerer, masterTerm *atomic.Uint64) *Meters {
 		VolumeBatchBytes: histogram("tiercel_volume_batch_bytes", bytes, "Content in one batch of a primary."),
 		FailedScrubs:     counter("tiercel_volume_failed_scrubs_total", "Checks of a whole copy that found damage."),
 	}
+}
+
+// NewWaits declares the metric of waits. A node needs it before it has a runtime.
+func NewWaits(reg prometheus.Registerer) pace.Waits {
+	waits := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+		Name: "tiercel_flow_wait_seconds_total", Help: "Time spent waiting for a resource, summed over all waiters.",
+	}, []string{"resource"})
+	for _, r := range pace.Resources {
+		waits.WithLabelValues(string(r))
+	}
+	return func(r pace.Resource, d time.Duration) { waits.WithLabelValues(string(r)).Add(d.Seconds()) }
 }
 
 // Meters returns the metrics of this node.

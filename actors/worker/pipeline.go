@@ -12,6 +12,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -226,6 +227,7 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 		lags[t.stream] = l
 	}
 	p.lags.Store(&lags)
+	ctx.Meters().Waits.Add(pace.PeerWindow, len(p.queue), checkEvery.Get(ctx))
 	timeout := p.ackTimeout + ctx.Slack()
 	maps.DeleteFunc(p.progressAt, func(_ uint64, at time.Time) bool { return ctx.Now().Sub(at) > timeout })
 	for _, s := range streams {

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/cluster/access/policy"
+	"tiercel/cluster/pace"
 	"tiercel/httpapi/admission"
 	"tiercel/internal/data/mirror"
 	"tiercel/messages"
@@ -70,6 +71,8 @@ type Config struct {
 	NodeID string
 	// PeerBytes returns the bytes of content that this node has sent to other nodes; nil: none.
 	PeerBytes func() uint64
+	// Waits receives the time for which downloads are paced.
+	Waits pace.Waits
 
 	// MaxHeaderBytes bounds the request line and all headers; it is also the
 	// read buffer of each connection. Default 24 KiB: metadata and a path at

@@ -17,6 +17,8 @@ const downloadBytes = 128 << 10
 type Pacer struct {
 	// PeerBytes returns the bytes of content that the node has sent to other nodes.
 	PeerBytes func() uint64
+	// Waits receives the time for which downloads have a limit.
+	Waits pace.Waits
 
 	limit atomic.Int64 // bytes per second; 0: none
 
@@ -75,6 +77,9 @@ func (p *Pacer) run() {
 			return !active
 		})
 		egress.DownloadRate = bytes / (now.Sub(last) + lag - lastLag).Seconds()
+		if rule.Limit > 0 {
+			p.Waits.Add(pace.OutboundLink, len(downloads), now.Sub(last))
+		}
 		rule, last, lastLag, lastSent = rule.Next(egress), now, lag, sent
 		p.limit.Store(int64(rule.Limit))
 		for _, d := range downloads {

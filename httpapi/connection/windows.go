@@ -20,7 +20,12 @@ const (
 
 // Windows applies pace.Windows to the connections on which a node receives content, from clients and from other nodes.
 // The zero value is ready for use. It has a goroutine only while content arrives.
-type Windows struct{ sampled sampled[*inflow] }
+type Windows struct {
+	// Waits receives the time for which connections have a limit. Set it before the first connection.
+	Waits pace.Waits
+
+	sampled sampled[*inflow]
+}
 
 // inflow is the receiving side of a connection.
 type inflow struct {
@@ -78,6 +83,11 @@ func (w *Windows) run() {
 	for flows := w.sampled.adopt(nil); len(flows) > 0; flows = w.sampled.adopt(flows) {
 		time.Sleep(pace.WindowsEvery)
 		now := time.Now()
+		for _, f := range flows {
+			if f.limit > 0 {
+				w.Waits.Add(pace.InboundLink, 1, now.Sub(last))
+			}
+		}
 		flows, last = adjustWindows(&rule, w.sampled.adopt(flows), now.Sub(last)), now
 	}
 }

@@ -20,6 +20,7 @@ func TestMetrics_TheGuideListsExactlyThoseOfTheCode(t *testing.T) {
 	s := &serving{registry: prometheus.NewRegistry()}
 	s.registerMetrics()
 	runtime.NewMeters(s.registry, nil)
+	runtime.NewWaits(s.registry)
 	descs := make(chan *prometheus.Desc, 1000)
 	httpapi.New(httpapi.Config{Registry: s.registry}, nil).Metrics().Describe(descs)
 	close(descs)

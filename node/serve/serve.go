@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/actors"
+	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/httpapi"
@@ -210,12 +211,14 @@ func (s *serving) startNode(ctx context.Context) error {
 	}
 	id := s.data.Dir.Identity()
 	s.registry = prometheus.NewRegistry()
+	waits := runtime.NewWaits(s.registry)
+	s.windows.Waits = waits
 	s.node, err = live.New(live.Config{
 		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC,
 		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) { s.halted <- reason },
 		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage, NodeOf: certs.NodeOf, Joins: joins,
-		Fence: s.data,
+		Fence: s.data, Waits: waits,
 	})
 	if err != nil {
 		return err
@@ -229,7 +232,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},
 		PeerGateway: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.GatewayPath) },
-		Keys:        s.secrets.keys,
+		Keys:        s.secrets.keys, Waits: waits,
 	})
 	s.secrets.keys.Cluster = s.client
 	s.openIdentity()
@@ -249,6 +252,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
+		Waits:      waits,
 		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror,
 	}), s.client)
 	s.http.Windows = &s.windows
@@ -280,6 +284,7 @@ func (s *serving) options() actors.Options {
 	// Check the disk for each heartbeat and at least every second, so that a full disk is noticed before the log runs
 	// out of space.
 	opt.ReportEvery = min(opt.ReportEvery, s.cfg.HeartbeatInterval)
+	opt.QueueBytes += s.memory.bodies + s.memory.batches // the gateway must not reject what the edge has admitted
 	opt.CapacityBytes = uint64(s.cfg.Capacity)
 	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy

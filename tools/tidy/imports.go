@@ -64,7 +64,8 @@ var layers = []layer{
 	},
 	{dir: "store", may: belowStore, tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless},
 	{
-		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime", "internal/traces"},
+		dir: "actors/runtime", may: []string{"cluster/model", "cluster/pace",
+			"messages", "store", "actors/runtime", "internal/traces"},
 		outside: anyModule,
 	},
 	{

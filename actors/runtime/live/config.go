@@ -13,6 +13,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -79,6 +80,8 @@ type Config struct {
 
 	// Metrics gets the metrics that actors record. It may be nil.
 	Metrics prometheus.Registerer
+	// Waits receives the time for which writes wait in actors.
+	Waits pace.Waits
 	// Tracer gets a span for each message of a sampled request; nil: tracing is off.
 	Tracer trace.Tracer
 

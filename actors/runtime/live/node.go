@@ -73,6 +73,7 @@ func New(config Config) (*Node, error) {
 		lookupHost: net.DefaultResolver.LookupHost,
 	}
 	n.meters = runtime.NewMeters(config.Metrics, &n.term)
+	n.meters.Waits = config.Waits
 	if config.Tracer != nil {
 		n.tracer = spans.New(config.Tracer)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/env"
@@ -48,6 +49,8 @@ type Config struct {
 	StatDirectly func(*messages.Stat) *messages.StatReply
 	// Env provides the clock and goroutines; nil: the real ones.
 	Env env.Env
+	// Waits receives the time for which requests wait in the edge.
+	Waits pace.Waits
 	// Location is where this node is, and Reads limits its reads from other nodes.
 	Location *messages.NodeLocation
 	Reads    fetch.Config
@@ -75,10 +78,19 @@ type Client struct {
 // New makes a client.
 func New(cfg Config) *Client {
 	cfg.Env = env.OrLive(cfg.Env)
-	cfg.Reads.Env = cfg.Env
+	cfg.Reads.Env, cfg.Reads.Waits = cfg.Env, cfg.Waits
 	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
 	return c
+}
+
+// waitFor begins a wait for a resource. The caller calls ended when the wait is over.
+func (c *Client) waitFor(r pace.Resource) (ended func()) {
+	if c.cfg.Waits == nil {
+		return func() {}
+	}
+	began := c.cfg.Env.Now()
+	return func() { c.cfg.Waits.Add(r, 1, c.cfg.Env.Now().Sub(began)) }
 }
 
 // Ready reports whether the node can serve, and why not.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/env"
 	"tiercel/store/codec"
@@ -97,6 +98,7 @@ func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, cl
 		return nil, model.Errorf(model.CodeNoMaster, "read body",
 			"the queue for writes is full while this node waits: %s; nothing was read or stored", reason)
 	}
+	defer c.waitFor(pace.BodyMemory)()
 	return c.credit.acquire(ctx, tenant, from, class)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -69,6 +70,7 @@ func (p *putting) awaitTurn(ctx context.Context) error {
 	if p.turns == nil {
 		p.turns = p.client.backlog.Open(p.owner(), p.req.Size)
 	}
+	defer p.client.waitFor(pace.UploadTurn)()
 	bytes, err := p.turns.Await(ctx, int64(classes[p.partClass(p.size)]))
 	p.granted = classFor(bytes)
 	return err
@@ -168,14 +170,19 @@ func (p *putting) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := p.await(maxFlightBytes - len(p.buf.data)); err != nil {
+	ended := p.client.waitFor(pace.UploadWindow)
+	err := p.await(maxFlightBytes - len(p.buf.data))
+	ended()
+	if err != nil {
 		return err
 	}
 	if next := p.client.credit.spare(p.owner(), min(p.partClass(p.size), p.granted+1)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
 	} else {
+		ended = p.client.waitFor(pace.BodyMemory)
 		p.sendPart(ctx, p.client.credit.reuse).wait()
+		ended()
 		if err := p.await(0); err != nil {
 			return err
 		}

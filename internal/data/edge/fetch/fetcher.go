@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/reads"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -16,6 +17,7 @@ type Config struct {
 	CacheBytes     int64   // 0: concurrent reads share their fetches, but nothing is kept
 	ReadAheadBytes int64   // for all readers together; 0: no read-ahead
 	Env            env.Env // nil: the real clock and goroutines
+	Waits          pace.Waits
 }
 
 // Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
@@ -107,6 +109,7 @@ func (f *Fetcher) tick() {
 	f.mu.Lock()
 	defer f.unlock()
 	f.ticking = false
+	f.cfg.Waits.Add(pace.HolderWindow, len(f.small.queue)+len(f.large.queue), reads.MinHedgeDelay)
 	f.small.hedge()
 	f.large.hedge()
 }
