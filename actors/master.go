@@ -43,8 +43,8 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 				})
 			}),
 		}
-		if drive := t.opt.DriveLink; drive != nil {
-			children = append(children, child(messages.LinkPath, func() runtime.Actor { return link.New(drive) }))
+		if t.opt.DriveLink != nil {
+			children = append(children, child(messages.LinkPath, func() runtime.Actor { return link.New(t.spawnLink) }))
 		}
 		return master.New(children, repair.NewSupervisor(jobs))
 	}

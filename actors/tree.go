@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -10,11 +11,11 @@ import (
 	"tiercel/actors/catalog"
 	"tiercel/actors/gateway"
 	"tiercel/actors/history"
-	"tiercel/actors/master/link"
 	"tiercel/actors/member"
 	"tiercel/actors/node"
 	"tiercel/actors/raftlog"
 	"tiercel/actors/runtime"
+	"tiercel/actors/task"
 	"tiercel/actors/worker"
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/license/signed"
@@ -22,6 +23,7 @@ import (
 	"tiercel/cluster/settings"
 	"tiercel/cluster/upgrade"
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/kv"
 )
@@ -73,8 +75,12 @@ type Options struct {
 	Notices func() []*messages.Warning
 	// Traffic returns the requests that the node has answered since the last call. Nil: the node keeps no history.
 	Traffic func() []*messages.RequestCounts
-	// DriveLink runs a session of a link between clusters. Nil: the node drives no links.
-	DriveLink link.Driver
+	// Runner runs the node's blocking code. It may be nil if there is none.
+	Runner *task.Runner
+	// Tasks run for the life of the node, also before it is admitted to a cluster.
+	Tasks []task.Task
+	// DriveLink drives a link between clusters until ctx ends. Nil: the node drives no links.
+	DriveLink func(ctx context.Context, name string)
 	// StartCall runs the services that nodes call. Nil: the node has none.
 	StartCall node.StartCall
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
@@ -108,7 +114,7 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	}
 	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
-			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
+			Early: t.early(), Children: append(t.children(), t.history()...),
 			Master: t.master, StartCall: opt.StartCall,
 		})
 	})
@@ -138,6 +144,24 @@ type tree struct {
 // masterInterval returns the interval of the leader's heartbeats and of the master's announcements.
 func (o *Options) masterInterval() time.Duration {
 	return time.Duration(o.HeartbeatTicks) * o.Tick
+}
+
+// early returns the children that do not wait for the node's admission.
+func (t *tree) early() []node.Child {
+	children := []node.Child{{Name: "member", Producer: t.member}}
+	if len(t.opt.Tasks) > 0 {
+		tasks := func() runtime.Actor { return t.opt.Runner.Parent(t.opt.Tasks) }
+		children = append(children, node.Child{Name: "task", Producer: tasks})
+	}
+	return children
+}
+
+// spawnLink implements link.SpawnDriver.
+func (t *tree) spawnLink(parent *runtime.Context, name string) *actor.PID {
+	return t.opt.Runner.Spawn(parent, task.Task{Name: name, Run: func(ctx context.Context, _ env.Env) error {
+		t.opt.DriveLink(ctx, name)
+		return nil
+	}})
 }
 
 func (t *tree) member() runtime.Actor {
@@ -212,6 +236,9 @@ func (t *tree) notices() (out []*messages.Warning) {
 	}
 	if w := t.addressWarning.Load(); w != nil {
 		out = append(out, w)
+	}
+	if t.opt.Runner != nil {
+		out = append(out, t.opt.Runner.Warnings()...)
 	}
 	if t.opt.Notices != nil {
 		out = append(out, t.opt.Notices()...)

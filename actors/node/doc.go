@@ -1,4 +1,4 @@
-// Package node is the supervisor of one node. The member actor runs alone until the node is admitted to its cluster.
+// Package node is the supervisor of one node. Only the member actor and the tasks run until the node is admitted.
 // Then the log, catalog, worker, gateway and history run until the node stops. The master tree runs while this node
 // leads the log.
 //

@@ -27,8 +27,8 @@ type callEnded struct {
 
 // Config configures the node actor.
 type Config struct {
-	// Member decides whether this node may take part. It runs alone at first.
-	Member   Child
+	// Early are started first. One of them is the member, which decides whether this node may take part.
+	Early    []Child
 	Children []Child // started in this order once the node is admitted
 	// Master makes the tree of one epoch.
 	Master    func(term uint64, election *messages.Election) runtime.Producer
@@ -54,7 +54,7 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		ctx.Meters().MasterTerm.Store(0) // a restart has ended the master tree
-		ctx.Spawn(n.cfg.Member.Name, n.cfg.Member.Producer)
+		spawn(ctx, n.cfg.Early)
 	case *messages.Admitted:
 		n.onAdmitted(ctx)
 	case *messages.LeadershipChanged:
@@ -93,7 +93,11 @@ func (n *Node) onAdmitted(ctx *runtime.Context) {
 		return
 	}
 	n.admitted = true
-	for _, c := range n.cfg.Children {
+	spawn(ctx, n.cfg.Children)
+}
+
+func spawn(ctx *runtime.Context, children []Child) {
+	for _, c := range children {
 		ctx.Spawn(c.Name, c.Producer)
 	}
 }

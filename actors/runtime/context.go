@@ -114,6 +114,9 @@ func (c *Context) Stop(pid *actor.PID) {
 	c.inner.Stop(pid)
 }
 
+// Fail fails this actor as a panic does, but logs nothing. It does not return.
+func (c *Context) Fail(reason any) { panic(&failed{reason: reason}) }
+
 // Watch asks for *actor.Terminated when pid stops, when it does not exist, or when its node is lost. A watch ends with
 // that message: watch again to get another. A parent gets the message for its children without watching.
 func (c *Context) Watch(pid *actor.PID) {

@@ -68,6 +68,9 @@ func RunWork(work func() any) (result any, failure *WorkPanic) {
 // Unwind is the panic value with which a simulated Halt aborts its caller. Only the simulator may recover it.
 type Unwind struct{ Node model.NodeID }
 
+// Unwinding keeps env.Catch from recovering the panic.
+func (Unwind) Unwinding() {}
+
 // timer is a pending After, and the message that its firing sends.
 type timer struct {
 	shell   *Shell

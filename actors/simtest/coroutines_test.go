@@ -36,6 +36,8 @@ type coroutine struct {
 // stopped is the panic that unwinds a coroutine of a dead process.
 type stopped struct{}
 
+func (stopped) Unwinding() {}
+
 // timeless is the root of all contexts in coroutines. It never ends, but claims a deadline in the past, so that
 // context.WithTimeout starts no real timer below it.
 type timeless struct{ context.Context }

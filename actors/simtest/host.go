@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,9 +12,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors"
-	"tiercel/actors/master/link"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/actors/task"
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
@@ -26,7 +27,10 @@ import (
 
 // host is one node of the story: a machine, and the state of its latest process.
 type host struct {
-	driveLink link.Driver // set by story.booted
+	// The blocking code of the process, which story.booted sets.
+	runner    *task.Runner
+	tasks     []task.Task
+	driveLink func(ctx context.Context, name string)
 
 	story   *story
 	name    model.NodeID
@@ -90,10 +94,13 @@ func (h *host) boot(rt runtime.Runtime) error {
 	}
 	h.data = data
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
-	_, err = actors.Start(rt, data, h.options(rt))
-	if err == nil && h.story.booted != nil {
-		return h.story.booted(h, rt)
+	h.runner, h.tasks, h.driveLink = nil, nil, nil
+	if h.story.booted != nil {
+		if err := h.story.booted(h, rt); err != nil {
+			return err
+		}
 	}
+	_, err = actors.Start(rt, data, h.options(rt))
 	return err
 }
 
@@ -114,9 +121,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.History {
 		opt.Traffic = func() []*messages.RequestCounts { return []*messages.RequestCounts{{Durations: []uint64{1}}} }
 	}
-	if h.story.booted != nil {
-		opt.DriveLink = func(name string, ended func(bool)) func() { return h.driveLink(name, ended) }
-	}
+	opt.Runner, opt.Tasks, opt.DriveLink = h.runner, h.tasks, h.driveLink
 	if h.story.params.StoredIndex && h.number%2 == 1 {
 		opt.Indexes = h.index.boot()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/actors/task"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
@@ -136,7 +137,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },
 	})
 	s.nodes[h] = n
-	h.driveLink = func(name string, ended func(bool)) func() { return n.links.Drive(n.ctx, name, ended) }
+	h.runner, h.driveLink = task.NewRunner(n.ctx, c), n.links.Drive
 	return n, nil
 }
 

@@ -45,6 +45,7 @@ var (
 	Unprotected         = declare("unprotected", Warning, "tiercel certs --help")
 	MirrorFailing       = declare("mirror_failing", Warning, "")
 	AuditFailing        = declare("audit_failing", Warning, "")
+	TaskFailing         = declare("task_failing", Warning, "tiercel actors")
 	PeerUnreachable     = declare("peer_unreachable", Warning, "")
 	NetworkCut          = declare("network_cut", Warning, "")
 	NetworkSlow         = declare("network_slow", Warning, "")

@@ -21,6 +21,7 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
+	"tiercel/actors/task"
 	"tiercel/cluster/model"
 	"tiercel/httpapi"
 	"tiercel/httpapi/connection"
@@ -55,6 +56,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{}),
 	}
 	s.state.Store(&readiness{reason: "the node is starting"})
+	s.runner = task.NewRunner(context.Background(), env.Live{})
 	s.memory = limitMemory(log)
 	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
 	// CPU. It is never touched, so it takes no memory.
@@ -130,6 +132,7 @@ type readiness struct {
 type serving struct {
 	cfg      config.Server
 	log      *slog.Logger
+	runner   *task.Runner
 	data     *actors.Data
 	indexes  *lsm.Dir
 	node     *live.Node
@@ -269,7 +272,7 @@ func (s *serving) peerBytes() (sent uint64) {
 
 func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
-	opt.DriveLink, opt.Indexes = s.links.drive, s.indexes.Attach
+	opt.Runner, opt.DriveLink, opt.Indexes = s.runner, s.links.Drive, s.indexes.Attach
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
@@ -326,9 +329,7 @@ func (s *serving) close() error {
 	if s.stopMirror != nil {
 		s.stopMirror()
 	}
-	if s.links != nil {
-		s.links.stop()
-	}
+	s.runner.Stop()
 	if s.listener != nil {
 		_ = s.listener.Close() // closed already when HTTP was served
 	}

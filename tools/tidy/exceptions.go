@@ -45,6 +45,7 @@ var exceptions = []exception{
 		"actors/runtime/internal/conformance", []string{"lock"},
 		"test code that runs on both runtimes, on real threads on the live one",
 	},
+	{"actors/task/runner.go", []string{"lock"}, "the actors of tasks share it with the goroutines that they start"},
 	{
 		"actors/catalog/direct.go", []string{"lock"},
 		"lookups read the catalog between two messages, where the simulator's clients make them too",

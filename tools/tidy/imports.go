@@ -212,7 +212,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	switch {
 	case inner == f.dir: // the package's external test
 		return ""
-	case inner == "internal/env" && (under(f.dir, "internal") || under(f.dir, "httpapi")):
+	case inner == "internal/env" && (under(f.dir, "internal") || under(f.dir, "httpapi") || under(f.dir, "actors")):
 		return ""
 	case under(inner, "cmd") && !under(f.dir, "cmd"), under(inner, "bench") && !under(f.dir, "bench"):
 		return "nobody imports " + inner + "; it wires or measures, move what is shared below it"

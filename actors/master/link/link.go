@@ -11,33 +11,32 @@ import (
 	"tiercel/messages"
 )
 
-// Driver starts one session of a link and returns immediately. It calls ended on any goroutine when the session has
-// ended.
-type Driver func(name string, ended func(panicked bool)) (cancel func())
+// SpawnDriver starts the child that drives a link.
+type SpawnDriver func(ctx *runtime.Context, name string) *actor.PID
 
-// retryEvery is the interval at which the links are listed, and the pause before each session.
-const retryEvery = time.Second
+// listEvery is the interval at which the links are listed.
+const listEvery = time.Second
 
 type tick struct{}
 
 // Links is the parent of the links' actors.
 type Links struct {
-	drive    Driver
+	spawn    SpawnDriver
 	children map[string]*actor.PID // by name, until they have terminated
 }
 
 // New makes the actor.
-func New(drive Driver) *Links {
-	return &Links{drive: drive, children: make(map[string]*actor.PID)}
+func New(spawn SpawnDriver) *Links {
+	return &Links{spawn: spawn, children: make(map[string]*actor.PID)}
 }
 
 // Receive handles one message.
 func (l *Links) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started, tick:
-		ctx.After(retryEvery, tick{})
+		ctx.After(listEvery, tick{})
 		ctx.Request(ctx.Runtime().Local(messages.GatewayPath), &messages.ReadLink{
-			Header: &messages.Header{CheckedOnly: true, BudgetMs: retryEvery.Milliseconds()},
+			Header: &messages.Header{CheckedOnly: true, BudgetMs: listEvery.Milliseconds()},
 			Query:  &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, AsMaster: true,
 		})
 	case *messages.ReadLinkReply:
@@ -57,38 +56,7 @@ func (l *Links) reconcile(ctx *runtime.Context, names []string) {
 	}
 	for _, name := range names {
 		if l.children[name] == nil {
-			// A session starts at most once a second, so a response of another cluster can never exhaust the restarts.
-			l.children[name] = ctx.Spawn(name, func() runtime.Actor { return &link{name: name, drive: l.drive} },
-				runtime.WithRestarts(100, time.Minute))
-		}
-	}
-}
-
-// link runs the sessions of one link.
-type link struct {
-	name   string
-	drive  Driver
-	cancel func() // of the latest session, or nil
-}
-
-type sessionEnded struct{ panicked bool }
-
-// Receive handles one message.
-func (l *link) Receive(ctx *runtime.Context, msg any) {
-	switch m := msg.(type) {
-	case *actor.Started:
-		ctx.After(retryEvery, tick{})
-	case tick:
-		notify := ctx.Callback()
-		l.cancel = l.drive(l.name, func(panicked bool) { notify(sessionEnded{panicked}, nil) })
-	case sessionEnded:
-		if m.panicked {
-			panic("the driver of the link has panicked")
-		}
-		ctx.After(retryEvery, tick{})
-	case *actor.Restarting, *actor.Stopping:
-		if l.cancel != nil {
-			l.cancel()
+			l.children[name] = l.spawn(ctx, name)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -22,36 +23,20 @@ func (g *gateway) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-func TestLinks_SuperviseTheirSessions(t *testing.T) {
-	world, g := sim.NewWorld(1, sim.Options{}), &gateway{names: []string{"good", "bad"}}
-	started, running := map[string]int{}, 0
-	drive := func(name string, ended func(bool)) func() {
-		if started[name]++; name == "bad" {
-			ended(true)
-			return func() {}
-		}
-		running++
-		return func() { running-- }
+func TestLinks_HaveOneChildEach(t *testing.T) {
+	world, g := sim.NewWorld(1, sim.Options{}), &gateway{names: []string{"a", "b"}}
+	spawn := func(ctx *runtime.Context, name string) *actor.PID {
+		return ctx.Spawn(name, func() runtime.Actor { return &gateway{} })
 	}
-	var tree *runtime.Tree
 	node := world.AddNode("n", vfs.NewMemFS(1), 1, func(rt runtime.Runtime) error {
-		tree = rt.Tree()
 		_, _ = rt.SpawnRoot(messages.GatewayPath, func() runtime.Actor { return g })
-		_, err := rt.SpawnRoot("link", func() runtime.Actor { return New(drive) })
+		_, err := rt.SpawnRoot("link", func() runtime.Actor { return New(spawn) })
 		return err
 	})
-	world.Run(5 * time.Minute)
-	require.Equal(t, []string{"link", "link/bad", "link/good", messages.GatewayPath}, node.Actors())
-	assert.Greater(t, started["bad"], 100)
-	assert.Greater(t, tree.Describe()[1].Restarts, uint64(100))
-	assert.Equal(t, 1, started["good"], "another link's panics do not disturb it")
-
-	node.Fail("link/good")
 	world.Run(3 * time.Second)
-	assert.Equal(t, []int{2, 1}, []int{started["good"], running}, "the old session is cancelled")
+	require.Equal(t, []string{"link", "link/a", "link/b", messages.GatewayPath}, node.Actors())
 
-	g.names = nil
+	g.names = []string{"b", "c"}
 	world.Run(3 * time.Second)
-	assert.Equal(t, []string{"link", messages.GatewayPath}, node.Actors())
-	assert.Zero(t, running)
+	assert.Equal(t, []string{"link", "link/b", "link/c", messages.GatewayPath}, node.Actors())
 }

@@ -1,10 +1,11 @@
 package links
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"strings"
+	"time"
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
@@ -52,18 +53,11 @@ type Service struct {
 // New returns a service. The master supervises its sessions (package actors/master/link).
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-// Drive starts one session of a link, and calls ended after it. The session ends with ctx or with cancel at the latest.
-func (s *Service) Drive(ctx context.Context, name string, ended func(panicked bool)) (cancel func()) {
-	ctx, cancel = context.WithCancel(ctx)
-	s.cfg.Env.Go(func() {
-		err := errPanic // unless drive returns
-		defer func() {
-			cancel()
-			ended(errors.Is(err, errPanic))
-		}()
-		err = s.drive(ctx, name)
-	})
-	return cancel
+// Drive runs the sessions of a link, a second apart, until ctx ends.
+func (s *Service) Drive(ctx context.Context, name string) {
+	for s.cfg.Env.Sleep(ctx, time.Second) {
+		_ = s.drive(ctx, name) // the link's status has the error
+	}
 }
 
 // drive runs one session of a link, and records why it has ended.
@@ -98,28 +92,11 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), link.MaxReasonBytes)], "")
 }
 
-var errPanic error = model.Errorf(model.CodeInternal, "link", "internal error; the log of the master says more")
-
-// together runs n calls concurrently. The first error ends the others and is returned.
+// together runs n calls concurrently. The first error ends the others and is returned. It also fails if ctx has ended,
+// because a call may then have stopped early.
 func (s *Service) together(ctx context.Context, n int, call func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	waits := make([]func(), n)
-	for i := range n {
-		waits[i] = s.cfg.Env.Go(func() {
-			err := errPanic // unless the call returns
-			defer func() {
-				if err != nil {
-					cancel(err)
-				}
-			}()
-			err = call(ctx, i)
-		})
-	}
-	for _, wait := range waits {
-		wait()
-	}
-	return context.Cause(ctx)
+	err := env.All(ctx, s.cfg.Env, n, n, call)
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 func invalid(format string, args ...any) error {

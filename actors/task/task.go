@@ -1,0 +1,80 @@
+package task
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/internal/env"
+)
+
+// Task is blocking background work.
+type Task struct {
+	Name string // of its actor
+	// Run works until ctx ends, or returns nil when nothing is left to do. It may be called again after any return or
+	// panic, but never concurrently.
+	Run func(ctx context.Context, e env.Env) error
+	// After, if not nil, delays Run until it is closed.
+	After <-chan struct{}
+}
+
+// busyRetry is how often an actor checks whether the previous run has ended.
+const busyRetry = 100 * time.Millisecond
+
+// Spawn starts the actor of a task, as a child of the calling actor. Stopping the child cancels the task.
+func (r *Runner) Spawn(ctx *runtime.Context, t Task) *actor.PID {
+	return ctx.Spawn(t.Name, func() runtime.Actor { return &supervisor{runner: r, task: t} },
+		runtime.WithRestarts(math.MaxInt, 0)) // the runner counts the failures
+}
+
+// Parent returns an actor that has one child for each task.
+func (r *Runner) Parent(tasks []Task) runtime.Actor { return parent{r, tasks} }
+
+type parent struct {
+	runner *Runner
+	tasks  []Task
+}
+
+// Receive handles one message.
+func (p parent) Receive(ctx *runtime.Context, msg any) {
+	if _, started := msg.(*actor.Started); started {
+		for _, t := range p.tasks {
+			p.runner.Spawn(ctx, t)
+		}
+	}
+}
+
+// supervisor is the actor of a task. Each incarnation starts one run.
+type supervisor struct {
+	runner *Runner
+	task   Task
+}
+
+type (
+	startRun  struct{}
+	runFailed struct{ reason string }
+)
+
+// Receive handles one message.
+func (s *supervisor) Receive(ctx *runtime.Context, msg any) {
+	path := ctx.Self().Id
+	switch m := msg.(type) {
+	case *actor.Started:
+		ctx.After(s.runner.backoff(path), startRun{})
+	case startRun:
+		if !s.runner.start(ctx, s.task) {
+			ctx.After(busyRetry, startRun{})
+		}
+	case runFailed:
+		s.runner.recordFailure(path, m.reason)
+		ctx.Fail(m.reason)
+	case *actor.Restarting:
+		s.runner.cancel(path)
+	case *actor.Stopping:
+		s.runner.cancel(path)
+		s.runner.clearFailures(path)
+	}
+}

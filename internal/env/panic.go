@@ -1,0 +1,69 @@
+package env
+
+import (
+	"fmt"
+	"runtime/debug"
+	"time"
+)
+
+// Panic is a recovered panic.
+type Panic struct {
+	Value any
+	Stack []byte // of the goroutine on which it began
+}
+
+// Error includes the stack, which would otherwise be lost when the panic continues on another goroutine.
+func (p *Panic) Error() string { return fmt.Sprintf("%v\n%s", p.Value, p.Stack) }
+
+// unwinding marks the panics with which the simulator ends the code of a dead process.
+type unwinding interface{ Unwinding() }
+
+// Catch calls f, and returns its panic or nil.
+func Catch(f func()) (caught *Panic) {
+	defer func() {
+		switch r := recover().(type) {
+		case nil:
+		case unwinding:
+			panic(r)
+		case *Panic:
+			caught = r
+		default:
+			caught = &Panic{Value: r, Stack: debug.Stack()}
+		}
+	}()
+	f()
+	return nil
+}
+
+// Guard is an Env whose goroutines and timers cannot end the process. Their code must release locks and wake its
+// waiters in deferred calls.
+type Guard struct {
+	Env
+	// Report is called with each panic. It must not block.
+	Report func(*Panic)
+}
+
+// Go implements Env. If f has panicked then so does wait, so that the caller never uses an unfinished result.
+func (g Guard) Go(f func()) (wait func()) {
+	var caught *Panic
+	returned := g.Env.Go(func() { caught = g.call(f) })
+	return func() {
+		returned()
+		if caught != nil {
+			panic(caught)
+		}
+	}
+}
+
+// After implements Env.
+func (g Guard) After(d time.Duration, f func()) (stop func() bool) {
+	return g.Env.After(d, func() { _ = g.call(f) }) // it is reported
+}
+
+func (g Guard) call(f func()) *Panic {
+	caught := Catch(f)
+	if caught != nil {
+		g.Report(caught)
+	}
+	return caught
+}
