@@ -41,6 +41,7 @@ type fakeGateway struct {
 	onPut    func(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	onDelete func() (*messages.CommandResult, error)
 	onItem   func(it *model.BatchItem) error
+	byRef    map[string]*messages.Release
 	onList   func(req *messages.List) (*messages.ListReply, error)
 	onMove   func() (*messages.CommandResult, error)
 	onCopy   func() (*messages.PutReply, error)
@@ -247,10 +248,19 @@ func (g *fakeGateway) Delete(
 	return &messages.CommandResult{}, nil
 }
 
-func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	if req.Upload != nil {
-		return g.ListUploads(req)
+func (g *fakeGateway) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	switch {
+	case q.GetUploads() != nil || q.GetParts() != nil:
+		return g.Uploads.Query(ctx, q)
+	case q.GetRelease() != nil && g.byRef != nil:
+		return &messages.QueryReply{Release: g.byRef[q.GetRelease().Ref]}, nil
+	case q.GetRelease() != nil:
+		return nil, model.Errorf(model.CodeNotFound, "query", "none").With(model.DetailReason, model.ReasonNoRelease)
 	}
+	return &messages.QueryReply{Unchecked: g.unchecked, Releases: &messages.ReleasesPage{}}, nil
+}
+
+func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
 	if g.onList != nil {
 		return g.onList(req)
 	}

@@ -86,12 +86,13 @@ func (g *wary) Delete(
 	return g.fakeGateway.Delete(ctx, tenant, path, cond)
 }
 
+func (g *wary) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	g.check("query", g.own(q.Tenant), q.Check())
+	return g.fakeGateway.Query(ctx, q)
+}
+
 func (g *wary) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	prefix := req.Prefix
-	if req.Of == messages.List_UPLOADS { // names are not paths
-		prefix = "/" + prefix
-	}
-	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(prefix))
+	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(req.Prefix))
 	if req.Limit < 1 || req.Limit > model.MaxListLimit || req.Delimiter != "" && req.Delimiter != "/" {
 		g.check("list", fmt.Errorf("%v", req))
 	}

@@ -39,28 +39,34 @@ func (g *tripwire) trip() error {
 	return model.Errorf(model.CodeConflict, "test", "reached")
 }
 
-func (g *tripwire) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	switch req.Of {
-	case messages.List_RULES:
-		return &messages.ListReply{Rules: []*messages.VersioningRow{{Prefix: modelDir}}}, nil
-	case messages.List_STAGINGS:
-		return &messages.ListReply{Prefixes: []string{model.StagingAddress(modelDir, 1)}}, nil
-	case messages.List_RELEASE_DIRECTORIES:
-		return &messages.ListReply{Prefixes: []string{modelDir}}, nil
-	case messages.List_CURRENT_RELEASES: // without an id, so no metadata is read
-		page := &messages.ListReply{}
+func (g *tripwire) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	reply := &messages.QueryReply{}
+	switch k := q.Kind.(type) {
+	case *messages.Query_Versioning:
+		reply.Versioning = &messages.VersioningRules{Rules: []*messages.VersioningRow{{Prefix: modelDir}}}
+	case *messages.Query_Stagings:
+		reply.Stagings = &messages.StagingsPage{Areas: []string{model.StagingAddress(modelDir, 1)}}
+	case *messages.Query_ReleaseDirectories:
+		reply.ReleaseDirectories = &messages.ReleaseDirectories{Directories: []string{modelDir}}
+	case *messages.Query_CurrentReleases: // without an id, so no metadata is read
+		reply.Releases = &messages.ReleasesPage{}
 		for _, dir := range []string{modelDir, datasetDir} {
-			if strings.HasPrefix(dir, req.Prefix) {
-				page.Releases = append(page.Releases, &messages.Release{Directory: dir})
+			if strings.HasPrefix(dir, k.CurrentReleases.Prefix) {
+				reply.Releases.Releases = append(reply.Releases.Releases, &messages.Release{Directory: dir})
 			}
 		}
-		return page, nil
-	case messages.List_UPLOADS:
-		return &messages.ListReply{Uploads: []*messages.ListedUpload{{
+	case *messages.Query_Uploads:
+		reply.Uploads = &messages.UploadsPage{Uploads: []*messages.ListedUpload{{
 			Ref: &messages.MultipartRef{Name: uploadName},
 			Row: &messages.MultipartRow{Path: modelFile, File: &messages.FileRow{Version: 1}},
-		}}}, nil
+		}}}
+	default:
+		return nil, g.trip()
 	}
+	return reply, nil
+}
+
+func (g *tripwire) List(context.Context, *messages.List) (*messages.ListReply, error) {
 	return nil, g.trip()
 }
 

@@ -45,11 +45,12 @@ func withRepos(t *testing.T, n int, grants ...string) (*world, *repoStore) {
 	return w, s
 }
 
-func (s *repoStore) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	if req.Of != messages.List_CURRENT_RELEASES {
-		return s.hubStore.List(ctx, req)
+func (s *repoStore) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	req := q.GetCurrentReleases()
+	if req == nil {
+		return s.hubStore.Query(ctx, q)
 	}
-	page := &messages.ListReply{}
+	page := &messages.ReleasesPage{}
 	for _, r := range s.current {
 		if len(page.Releases) == 500 {
 			page.Next = page.Releases[499].Directory
@@ -59,7 +60,7 @@ func (s *repoStore) List(ctx context.Context, req *messages.List) (*messages.Lis
 			page.Releases = append(page.Releases, r)
 		}
 	}
-	return page, nil
+	return &messages.QueryReply{Releases: page}, nil
 }
 
 func listedModels(w *world, query string) (ids []string) {

@@ -93,19 +93,26 @@ func (s *hubStore) ChangeRelease(_ context.Context, m *messages.ChangeRelease) (
 	return &messages.CommandResult{Id: m.Lease, Release: r}, err
 }
 
-func (s *hubStore) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	switch req.Of {
-	case messages.List_FILES:
-		return s.fakeGateway.List(ctx, req)
-	case messages.List_RELEASES:
-		if r, err := s.release(req.Tenant, req.Prefix, "latest"); err == nil {
-			return &messages.ListReply{Releases: []*messages.Release{r}}, nil
+func (s *hubStore) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	if m := q.GetRelease(); m != nil {
+		r, err := s.release(q.Tenant, m.Directory, m.Ref)
+		return &messages.QueryReply{Release: r}, err
+	}
+	if m := q.GetReleases(); m != nil {
+		if r, err := s.release(q.Tenant, m.Directory, "latest"); err == nil {
+			return &messages.QueryReply{Releases: &messages.ReleasesPage{Releases: []*messages.Release{r}}}, nil
 		}
-		return &messages.ListReply{}, nil
+	}
+	return s.fakeGateway.Query(ctx, q)
+}
+
+func (s *hubStore) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.Of == messages.List_FILES {
+		return s.fakeGateway.List(ctx, req)
 	}
 	r, err := s.release(req.Tenant, req.ReleaseDirectory, req.Release)
-	if err != nil || req.Of == messages.List_RELEASE {
-		return &messages.ListReply{Releases: []*messages.Release{r}}, err
+	if err != nil {
+		return nil, err
 	}
 	root := releases.StoredPath(r, hubRepo)
 	stored := func(path string) string { return root + strings.TrimPrefix(path, hubRepo) }
@@ -120,7 +127,7 @@ func (s *hubStore) List(ctx context.Context, req *messages.List) (*messages.List
 	for i, prefix := range page.Prefixes {
 		page.Prefixes[i] = user(prefix)
 	}
-	page.Next, page.Releases = user(page.Next), []*messages.Release{r}
+	page.Next = user(page.Next)
 	return page, err
 }
 

@@ -88,8 +88,10 @@ func TestListingOfLatest_StaysInItsReleaseAcrossPages(t *testing.T) {
 	first := &messages.Release{Directory: "/m/", Name: "first", Id: strings.Repeat("1", 40)}
 	second := &messages.Release{Directory: "/m/", Name: "second", Id: strings.Repeat("2", 40)}
 	byRef := map[string]*messages.Release{"latest": first, first.Id: first, second.Id: second}
+	w.gw.byRef = byRef
 	w.gw.onList = func(req *messages.List) (*messages.ListReply, error) {
-		return &messages.ListReply{Releases: []*messages.Release{byRef[req.Release]}, Next: req.After + "x"}, nil
+		assert.Equal(t, first.Id, req.Release)
+		return &messages.ListReply{Next: req.After + "x"}, nil
 	}
 	var page api.Listing
 	for range 2 {

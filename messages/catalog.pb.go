@@ -79,73 +79,25 @@ func (ContentState) EnumDescriptor() ([]byte, []int) {
 type List_Of int32
 
 const (
-	List_FILES               List_Of = 0
-	List_VERSIONS            List_Of = 1   // all versions and delete markers, those of a path newest first
-	List_MOMENT              List_Of = 2   // the versions that were current at at_unix_us
-	List_RULES               List_Of = 3   // no files, but the versioning rules that apply at and below the prefix
-	List_BUCKETS             List_Of = 70  // no files, but the buckets whose names have the prefix
-	List_UPLOADS             List_Of = 71  // no files, but the uploads of upload.bucket, or without `upload` all
-	List_PARTS               List_Of = 72  // the parts of `upload`, with their names as paths
-	List_RECORDS             List_Of = 250 // no files, but the records of all versions, releases and parts of all tenants
-	List_LIFECYCLE           List_Of = 4   // no files, but the lifecycle rules whose prefix begins with this one
-	List_EFFECT              List_Of = 5   // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES           List_Of = 6   // of all tenants; rejected immediately (no_master) unless this node is the master
-	List_STAGINGS            List_Of = 80  // no files, but as prefixes the addresses of the staging areas below the prefix
-	List_RELEASES            List_Of = 7   // no files, but all releases of the directory `prefix`, newest first
-	List_RELEASE             List_Of = 8   // no files, but `release` of the deepest directory above `prefix` that has it
-	List_RELEASE_FILES       List_Of = 9   // the files of `release` of release_directory, with the paths that users see
-	List_RELEASE_DIRECTORIES List_Of = 10  // no files, but as prefixes the first directories with releases at and below the prefix
-	List_RELEASE_ROWS        List_Of = 11  // no files, but the release rows of all directories
-	List_CURRENT_RELEASES    List_Of = 12  // no files, but in brief the current release of each directory with the prefix
-	List_ENCODING            List_Of = 230 // no files, but all encoding rules; with `encoding`, as they would be after it
-	List_ACCESS              List_Of = 260 // no files, but the changes of the access table after after_version
+	List_FILES         List_Of = 0
+	List_VERSIONS      List_Of = 1 // all versions and delete markers, those of a path newest first
+	List_MOMENT        List_Of = 2 // the versions that were current at at_unix_us
+	List_RELEASE_FILES List_Of = 3 // the files of a release, with the paths that users see
 )
 
 // Enum value maps for List_Of.
 var (
 	List_Of_name = map[int32]string{
-		0:   "FILES",
-		1:   "VERSIONS",
-		2:   "MOMENT",
-		3:   "RULES",
-		70:  "BUCKETS",
-		71:  "UPLOADS",
-		72:  "PARTS",
-		250: "RECORDS",
-		4:   "LIFECYCLE",
-		5:   "EFFECT",
-		6:   "DUE_MOVES",
-		80:  "STAGINGS",
-		7:   "RELEASES",
-		8:   "RELEASE",
-		9:   "RELEASE_FILES",
-		10:  "RELEASE_DIRECTORIES",
-		11:  "RELEASE_ROWS",
-		12:  "CURRENT_RELEASES",
-		230: "ENCODING",
-		260: "ACCESS",
+		0: "FILES",
+		1: "VERSIONS",
+		2: "MOMENT",
+		3: "RELEASE_FILES",
 	}
 	List_Of_value = map[string]int32{
-		"FILES":               0,
-		"VERSIONS":            1,
-		"MOMENT":              2,
-		"RULES":               3,
-		"BUCKETS":             70,
-		"UPLOADS":             71,
-		"PARTS":               72,
-		"RECORDS":             250,
-		"LIFECYCLE":           4,
-		"EFFECT":              5,
-		"DUE_MOVES":           6,
-		"STAGINGS":            80,
-		"RELEASES":            7,
-		"RELEASE":             8,
-		"RELEASE_FILES":       9,
-		"RELEASE_DIRECTORIES": 10,
-		"RELEASE_ROWS":        11,
-		"CURRENT_RELEASES":    12,
-		"ENCODING":            230,
-		"ACCESS":              260,
+		"FILES":         0,
+		"VERSIONS":      1,
+		"MOMENT":        2,
+		"RELEASE_FILES": 3,
 	}
 )
 
@@ -663,6 +615,7 @@ func (x *ReadManifestReply) GetLocations() []*NodeLocation {
 	return nil
 }
 
+// One page of files. Query reads all other rows.
 type List struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Header    *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -672,17 +625,14 @@ type List struct {
 	Limit     uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	After     string                 `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"` // exclusive
 	Of        List_Of                `protobuf:"varint,7,opt,name=of,proto3,enum=tiercel.v1.List_Of" json:"of,omitempty"`
-	Upload    *MultipartRef          `protobuf:"bytes,70,opt,name=upload,proto3" json:"upload,omitempty"`
 	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
 	// its group if it has one.
-	AfterVersion     uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	AtUnixUs         int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`              // a positive time, the highest int64 for "now", or ListReply.at_unix_us
-	OnePath          bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
-	DirectoryFile    string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
-	Lifecycle        *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
-	Encoding         *SetEncoding  `protobuf:"bytes,230,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Release          string        `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`                                           // a name, "latest" or an id
-	ReleaseDirectory string        `protobuf:"bytes,14,opt,name=release_directory,json=releaseDirectory,proto3" json:"release_directory,omitempty"` // with RELEASE: only this directory is searched
+	AfterVersion     uint64 `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	AtUnixUs         int64  `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`              // a positive time, the highest int64 for "now", or ListReply.at_unix_us
+	OnePath          bool   `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
+	DirectoryFile    string `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
+	Release          string `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`
+	ReleaseDirectory string `protobuf:"bytes,14,opt,name=release_directory,json=releaseDirectory,proto3" json:"release_directory,omitempty"` // of RELEASE_FILES; as in ReleaseQuery
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -766,13 +716,6 @@ func (x *List) GetOf() List_Of {
 	return List_FILES
 }
 
-func (x *List) GetUpload() *MultipartRef {
-	if x != nil {
-		return x.Upload
-	}
-	return nil
-}
-
 func (x *List) GetAfterVersion() uint64 {
 	if x != nil {
 		return x.AfterVersion
@@ -801,20 +744,6 @@ func (x *List) GetDirectoryFile() string {
 	return ""
 }
 
-func (x *List) GetLifecycle() *SetLifecycle {
-	if x != nil {
-		return x.Lifecycle
-	}
-	return nil
-}
-
-func (x *List) GetEncoding() *SetEncoding {
-	if x != nil {
-		return x.Encoding
-	}
-	return nil
-}
-
 func (x *List) GetRelease() string {
 	if x != nil {
 		return x.Release
@@ -840,18 +769,7 @@ type ListReply struct {
 	NextVersion uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
 	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. It is
 	// the whole stamp with the sign bit set, because a clock can show a time twice.
-	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
-	Records       []*FileRecords   `protobuf:"bytes,250,rep,name=records,proto3" json:"records,omitempty"`
-	Buckets       []*NamedBucket   `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`
-	Uploads       []*ListedUpload  `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`
-	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
-	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
-	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
-	Moves         []*DueMove       `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
-	Releases      []*Release       `protobuf:"bytes,13,rep,name=releases,proto3" json:"releases,omitempty"`
-	ReleaseRows   []*ListedRelease `protobuf:"bytes,14,rep,name=release_rows,json=releaseRows,proto3" json:"release_rows,omitempty"`
-	Encoding      *EncodingRules   `protobuf:"bytes,230,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Access        *AccessPage      `protobuf:"bytes,260,opt,name=access,proto3" json:"access,omitempty"`
+	AtUnixUs      int64 `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -942,268 +860,6 @@ func (x *ListReply) GetAtUnixUs() int64 {
 	return 0
 }
 
-func (x *ListReply) GetRecords() []*FileRecords {
-	if x != nil {
-		return x.Records
-	}
-	return nil
-}
-
-func (x *ListReply) GetBuckets() []*NamedBucket {
-	if x != nil {
-		return x.Buckets
-	}
-	return nil
-}
-
-func (x *ListReply) GetUploads() []*ListedUpload {
-	if x != nil {
-		return x.Uploads
-	}
-	return nil
-}
-
-func (x *ListReply) GetRules() []*VersioningRow {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *ListReply) GetLifecycle() []*LifecycleRule {
-	if x != nil {
-		return x.Lifecycle
-	}
-	return nil
-}
-
-func (x *ListReply) GetEffect() *LifecycleEffect {
-	if x != nil {
-		return x.Effect
-	}
-	return nil
-}
-
-func (x *ListReply) GetMoves() []*DueMove {
-	if x != nil {
-		return x.Moves
-	}
-	return nil
-}
-
-func (x *ListReply) GetReleases() []*Release {
-	if x != nil {
-		return x.Releases
-	}
-	return nil
-}
-
-func (x *ListReply) GetReleaseRows() []*ListedRelease {
-	if x != nil {
-		return x.ReleaseRows
-	}
-	return nil
-}
-
-func (x *ListReply) GetEncoding() *EncodingRules {
-	if x != nil {
-		return x.Encoding
-	}
-	return nil
-}
-
-func (x *ListReply) GetAccess() *AccessPage {
-	if x != nil {
-		return x.Access
-	}
-	return nil
-}
-
-type ListedFile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
-	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"`         // among VERSIONS: the path has no newer version or delete marker
-	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // only for the system's tenant: content is lost, or all its copies are damaged
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListedFile) Reset() {
-	*x = ListedFile{}
-	mi := &file_messages_catalog_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListedFile) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListedFile) ProtoMessage() {}
-
-func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
-func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *ListedFile) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
-func (x *ListedFile) GetRow() *FileRow {
-	if x != nil {
-		return x.Row
-	}
-	return nil
-}
-
-func (x *ListedFile) GetNewest() bool {
-	if x != nil {
-		return x.Newest
-	}
-	return false
-}
-
-func (x *ListedFile) GetUnreadable() bool {
-	if x != nil {
-		return x.Unreadable
-	}
-	return false
-}
-
-// Consecutive records of one file row or part row.
-type FileRecords struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Row           string                 `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
-	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // its key, and FileRow.version
-	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
-	Tier          uint32                 `protobuf:"varint,5,opt,name=tier,proto3" json:"tier,omitempty"`
-	Rule          *EncodingRule          `protobuf:"bytes,6,opt,name=rule,proto3" json:"rule,omitempty"` // of its final path
-	First         uint64                 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
-	Extents       []*Extent              `protobuf:"bytes,8,rep,name=extents,proto3" json:"extents,omitempty"`
-	More          bool                   `protobuf:"varint,9,opt,name=more,proto3" json:"more,omitempty"`          // the next page has further records of this row
-	Unmarked      bool                   `protobuf:"varint,10,opt,name=unmarked,proto3" json:"unmarked,omitempty"` // it is a file row without FileRow.encryption
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FileRecords) Reset() {
-	*x = FileRecords{}
-	mi := &file_messages_catalog_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FileRecords) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FileRecords) ProtoMessage() {}
-
-func (x *FileRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FileRecords.ProtoReflect.Descriptor instead.
-func (*FileRecords) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *FileRecords) GetRow() string {
-	if x != nil {
-		return x.Row
-	}
-	return ""
-}
-
-func (x *FileRecords) GetVersion() uint64 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
-func (x *FileRecords) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *FileRecords) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
-func (x *FileRecords) GetTier() uint32 {
-	if x != nil {
-		return x.Tier
-	}
-	return 0
-}
-
-func (x *FileRecords) GetRule() *EncodingRule {
-	if x != nil {
-		return x.Rule
-	}
-	return nil
-}
-
-func (x *FileRecords) GetFirst() uint64 {
-	if x != nil {
-		return x.First
-	}
-	return 0
-}
-
-func (x *FileRecords) GetExtents() []*Extent {
-	if x != nil {
-		return x.Extents
-	}
-	return nil
-}
-
-func (x *FileRecords) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
-}
-
-func (x *FileRecords) GetUnmarked() bool {
-	if x != nil {
-		return x.Unmarked
-	}
-	return false
-}
-
 // Quorum-checked read of a link. It waits for a master.
 type ReadLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1217,7 +873,7 @@ type ReadLink struct {
 
 func (x *ReadLink) Reset() {
 	*x = ReadLink{}
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +885,7 @@ func (x *ReadLink) String() string {
 func (*ReadLink) ProtoMessage() {}
 
 func (x *ReadLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +898,7 @@ func (x *ReadLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLink.ProtoReflect.Descriptor instead.
 func (*ReadLink) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadLink) GetHeader() *Header {
@@ -1287,7 +943,7 @@ type ReadLinkReply struct {
 
 func (x *ReadLinkReply) Reset() {
 	*x = ReadLinkReply{}
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +955,7 @@ func (x *ReadLinkReply) String() string {
 func (*ReadLinkReply) ProtoMessage() {}
 
 func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +968,7 @@ func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLinkReply.ProtoReflect.Descriptor instead.
 func (*ReadLinkReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReadLinkReply) GetHeader() *Header {
@@ -1368,7 +1024,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +1036,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1393,7 +1049,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -1428,7 +1084,7 @@ type VolumeSelection struct {
 
 func (x *VolumeSelection) Reset() {
 	*x = VolumeSelection{}
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1096,7 @@ func (x *VolumeSelection) String() string {
 func (*VolumeSelection) ProtoMessage() {}
 
 func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1109,7 @@ func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSelection.ProtoReflect.Descriptor instead.
 func (*VolumeSelection) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeSelection) GetOnNodes() []string {
@@ -1481,7 +1137,7 @@ type VolumeCursor struct {
 
 func (x *VolumeCursor) Reset() {
 	*x = VolumeCursor{}
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1149,7 @@ func (x *VolumeCursor) String() string {
 func (*VolumeCursor) ProtoMessage() {}
 
 func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1162,7 @@ func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeCursor.ProtoReflect.Descriptor instead.
 func (*VolumeCursor) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeCursor) GetIndex() uint64 {
@@ -1536,7 +1192,7 @@ type VolumeChanges struct {
 
 func (x *VolumeChanges) Reset() {
 	*x = VolumeChanges{}
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1204,7 @@ func (x *VolumeChanges) String() string {
 func (*VolumeChanges) ProtoMessage() {}
 
 func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1217,7 @@ func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChanges.ProtoReflect.Descriptor instead.
 func (*VolumeChanges) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VolumeChanges) GetContinues() bool {
@@ -1608,7 +1264,7 @@ type VolumeTotals struct {
 
 func (x *VolumeTotals) Reset() {
 	*x = VolumeTotals{}
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1276,7 @@ func (x *VolumeTotals) String() string {
 func (*VolumeTotals) ProtoMessage() {}
 
 func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1289,7 @@ func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals.ProtoReflect.Descriptor instead.
 func (*VolumeTotals) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeTotals) GetClasses() []*VolumeTotals_Class {
@@ -1723,7 +1379,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1391,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1404,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -1973,7 +1629,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +1641,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +1654,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -2036,7 +1692,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +1704,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +1717,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -2114,7 +1770,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +1782,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +1795,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -2190,7 +1846,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +1858,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +1871,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -2269,7 +1925,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +1937,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +1950,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -2366,7 +2022,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2378,7 +2034,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2391,7 +2047,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -2440,7 +2096,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2108,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2121,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -2503,7 +2159,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2171,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2184,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -2578,7 +2234,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2590,7 +2246,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2603,7 +2259,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -2644,7 +2300,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2312,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2325,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -2698,7 +2354,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2366,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2379,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -2763,7 +2419,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2431,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2444,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -2857,7 +2513,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2525,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +2538,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -2912,7 +2568,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +2580,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +2593,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -2984,7 +2640,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +2652,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +2665,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -3030,7 +2686,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +2698,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +2711,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -3096,7 +2752,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +2764,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +2777,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -3184,7 +2840,7 @@ type RebuildIndex struct {
 
 func (x *RebuildIndex) Reset() {
 	*x = RebuildIndex{}
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +2852,7 @@ func (x *RebuildIndex) String() string {
 func (*RebuildIndex) ProtoMessage() {}
 
 func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +2865,7 @@ func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndex.ProtoReflect.Descriptor instead.
 func (*RebuildIndex) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RebuildIndex) GetCause() string {
@@ -3232,7 +2888,7 @@ type IndexState struct {
 
 func (x *IndexState) Reset() {
 	*x = IndexState{}
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +2900,7 @@ func (x *IndexState) String() string {
 func (*IndexState) ProtoMessage() {}
 
 func (x *IndexState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +2913,7 @@ func (x *IndexState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexState.ProtoReflect.Descriptor instead.
 func (*IndexState) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *IndexState) GetRaftId() uint64 {
@@ -3297,7 +2953,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +2965,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +2978,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -3340,7 +2996,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3352,7 +3008,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3365,7 +3021,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -3377,7 +3033,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3045,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3058,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -3414,7 +3070,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3082,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3095,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -3456,7 +3112,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3468,7 +3124,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3481,7 +3137,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -3531,7 +3187,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3199,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3212,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -3595,7 +3251,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +3263,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +3276,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -3686,7 +3342,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3698,7 +3354,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3711,7 +3367,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -3753,7 +3409,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +3421,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +3434,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -3814,7 +3470,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3826,7 +3482,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3839,7 +3495,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -3876,7 +3532,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3888,7 +3544,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3901,7 +3557,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -3947,6 +3603,7 @@ type LookupItem struct {
 	//	*LookupItem_SurveyUsage
 	//	*LookupItem_FindAffected
 	//	*LookupItem_Link
+	//	*LookupItem_Query
 	Kind          isLookupItem_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3954,7 +3611,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +3623,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +3636,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -4088,6 +3745,15 @@ func (x *LookupItem) GetLink() *ReadLink {
 	return nil
 }
 
+func (x *LookupItem) GetQuery() *Query {
+	if x != nil {
+		if x, ok := x.Kind.(*LookupItem_Query); ok {
+			return x.Query
+		}
+	}
+	return nil
+}
+
 type isLookupItem_Kind interface {
 	isLookupItem_Kind()
 }
@@ -4136,6 +3802,10 @@ type LookupItem_Link struct {
 	Link *ReadLink `protobuf:"bytes,11,opt,name=link,proto3,oneof"`
 }
 
+type LookupItem_Query struct {
+	Query *Query `protobuf:"bytes,12,opt,name=query,proto3,oneof"`
+}
+
 func (*LookupItem_Stat) isLookupItem_Kind() {}
 
 func (*LookupItem_Manifest) isLookupItem_Kind() {}
@@ -4158,6 +3828,8 @@ func (*LookupItem_FindAffected) isLookupItem_Kind() {}
 
 func (*LookupItem_Link) isLookupItem_Kind() {}
 
+func (*LookupItem_Query) isLookupItem_Kind() {}
+
 type LookupReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4169,7 +3841,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +3853,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +3866,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -4233,6 +3905,7 @@ type LookupAnswer struct {
 	//	*LookupAnswer_SurveyUsage
 	//	*LookupAnswer_FindAffected
 	//	*LookupAnswer_Link
+	//	*LookupAnswer_Query
 	Kind          isLookupAnswer_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4240,7 +3913,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4252,7 +3925,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4265,7 +3938,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -4374,6 +4047,15 @@ func (x *LookupAnswer) GetLink() *ReadLinkReply {
 	return nil
 }
 
+func (x *LookupAnswer) GetQuery() *QueryReply {
+	if x != nil {
+		if x, ok := x.Kind.(*LookupAnswer_Query); ok {
+			return x.Query
+		}
+	}
+	return nil
+}
+
 type isLookupAnswer_Kind interface {
 	isLookupAnswer_Kind()
 }
@@ -4422,6 +4104,10 @@ type LookupAnswer_Link struct {
 	Link *ReadLinkReply `protobuf:"bytes,11,opt,name=link,proto3,oneof"`
 }
 
+type LookupAnswer_Query struct {
+	Query *QueryReply `protobuf:"bytes,12,opt,name=query,proto3,oneof"`
+}
+
 func (*LookupAnswer_Stat) isLookupAnswer_Kind() {}
 
 func (*LookupAnswer_Manifest) isLookupAnswer_Kind() {}
@@ -4444,6 +4130,8 @@ func (*LookupAnswer_FindAffected) isLookupAnswer_Kind() {}
 
 func (*LookupAnswer_Link) isLookupAnswer_Kind() {}
 
+func (*LookupAnswer_Query) isLookupAnswer_Kind() {}
+
 // Compaction -> catalog, inside a Lookup: one page of the extents that files and uploads have in these volumes. Pass
 // the reply's next as after; an empty next is the end.
 type FindExtents struct {
@@ -4459,7 +4147,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4471,7 +4159,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4484,7 +4172,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -4534,7 +4222,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4234,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4247,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -4606,7 +4294,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4618,7 +4306,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4631,7 +4319,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -4689,7 +4377,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4701,7 +4389,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4714,7 +4402,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -4753,7 +4441,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4765,7 +4453,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4778,7 +4466,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -4846,7 +4534,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +4546,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +4559,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -4923,7 +4611,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +4623,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +4636,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{56}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -5009,7 +4697,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_catalog_proto_msgTypes[57]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +4709,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[57]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +4722,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{57}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -5106,7 +4794,7 @@ type VolumeTotals_Class struct {
 
 func (x *VolumeTotals_Class) Reset() {
 	*x = VolumeTotals_Class{}
-	mi := &file_messages_catalog_proto_msgTypes[58]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5118,7 +4806,7 @@ func (x *VolumeTotals_Class) String() string {
 func (*VolumeTotals_Class) ProtoMessage() {}
 
 func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[58]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +4819,7 @@ func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals_Class.ProtoReflect.Descriptor instead.
 func (*VolumeTotals_Class) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{15, 0}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *VolumeTotals_Class) GetTier() uint32 {
@@ -5174,7 +4862,7 @@ var File_messages_catalog_proto protoreflect.FileDescriptor
 const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/catalog.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
+	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x16messages/queries.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -5221,7 +4909,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xea\x06\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xdb\x03\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -5229,42 +4917,21 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tdelimiter\x18\x04 \x01(\tR\tdelimiter\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\tR\x05after\x12#\n" +
-	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x120\n" +
-	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12#\n" +
+	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x12#\n" +
 	"\rafter_version\x18\b \x01(\x04R\fafterVersion\x12\x1c\n" +
 	"\n" +
 	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12\x19\n" +
 	"\bone_path\x18\v \x01(\bR\aonePath\x12%\n" +
 	"\x0edirectory_file\x18\n" +
-	" \x01(\tR\rdirectoryFile\x126\n" +
-	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x124\n" +
-	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingR\bencoding\x12\x18\n" +
+	" \x01(\tR\rdirectoryFile\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xaa\x02\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"<\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
 	"\n" +
-	"\x06MOMENT\x10\x02\x12\t\n" +
-	"\x05RULES\x10\x03\x12\v\n" +
-	"\aBUCKETS\x10F\x12\v\n" +
-	"\aUPLOADS\x10G\x12\t\n" +
-	"\x05PARTS\x10H\x12\f\n" +
-	"\aRECORDS\x10\xfa\x01\x12\r\n" +
-	"\tLIFECYCLE\x10\x04\x12\n" +
-	"\n" +
-	"\x06EFFECT\x10\x05\x12\r\n" +
-	"\tDUE_MOVES\x10\x06\x12\f\n" +
-	"\bSTAGINGS\x10P\x12\f\n" +
-	"\bRELEASES\x10\a\x12\v\n" +
-	"\aRELEASE\x10\b\x12\x11\n" +
-	"\rRELEASE_FILES\x10\t\x12\x17\n" +
-	"\x13RELEASE_DIRECTORIES\x10\n" +
-	"\x12\x10\n" +
-	"\fRELEASE_ROWS\x10\v\x12\x14\n" +
-	"\x10CURRENT_RELEASES\x10\f\x12\r\n" +
-	"\bENCODING\x10\xe6\x01\x12\v\n" +
-	"\x06ACCESS\x10\x84\x02\"\xda\x06\n" +
+	"\x06MOMENT\x10\x02\x12\x11\n" +
+	"\rRELEASE_FILES\x10\x03\"\x9d\x02\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -5274,39 +4941,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tunchecked\x18\x06 \x01(\bR\tunchecked\x12!\n" +
 	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
 	"\n" +
-	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x122\n" +
-	"\arecords\x18\xfa\x01 \x03(\v2\x17.tiercel.v1.FileRecordsR\arecords\x121\n" +
-	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x122\n" +
-	"\auploads\x18G \x03(\v2\x18.tiercel.v1.ListedUploadR\auploads\x12/\n" +
-	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\x127\n" +
-	"\tlifecycle\x18\n" +
-	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
-	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
-	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
-	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\x12<\n" +
-	"\frelease_rows\x18\x0e \x03(\v2\x19.tiercel.v1.ListedReleaseR\vreleaseRows\x126\n" +
-	"\bencoding\x18\xe6\x01 \x01(\v2\x19.tiercel.v1.EncodingRulesR\bencoding\x12/\n" +
-	"\x06access\x18\x84\x02 \x01(\v2\x16.tiercel.v1.AccessPageR\x06access\"\x7f\n" +
-	"\n" +
-	"ListedFile\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
-	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12\x16\n" +
-	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
-	"\n" +
-	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\x9b\x02\n" +
-	"\vFileRecords\x12\x10\n" +
-	"\x03row\x18\x01 \x01(\tR\x03row\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\tR\x04path\x12\x12\n" +
-	"\x04tier\x18\x05 \x01(\rR\x04tier\x12,\n" +
-	"\x04rule\x18\x06 \x01(\v2\x18.tiercel.v1.EncodingRuleR\x04rule\x12\x14\n" +
-	"\x05first\x18\a \x01(\x04R\x05first\x12,\n" +
-	"\aextents\x18\b \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12\x12\n" +
-	"\x04more\x18\t \x01(\bR\x04more\x12\x1a\n" +
-	"\bunmarked\x18\n" +
-	" \x01(\bR\bunmarked\"\xa7\x01\n" +
+	"at_unix_us\x18\b \x01(\x03R\batUnixUs\"\xa7\x01\n" +
 	"\bReadLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x03ref\x18\x02 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12+\n" +
@@ -5536,7 +5171,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\vmin_applied\x18\x02 \x01(\x04R\n" +
 	"minApplied\x12,\n" +
 	"\x05items\x18\x03 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\x129\n" +
-	"\fconfirmed_by\x18\x14 \x01(\v2\x16.tiercel.v1.ClusterRowR\vconfirmedBy\"\xfd\x04\n" +
+	"\fconfirmed_by\x18\x14 \x01(\v2\x16.tiercel.v1.ClusterRowR\vconfirmedBy\"\xa8\x05\n" +
 	"\n" +
 	"LookupItem\x12&\n" +
 	"\x04stat\x18\x01 \x01(\v2\x10.tiercel.v1.StatH\x00R\x04stat\x126\n" +
@@ -5551,12 +5186,13 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fsurvey_usage\x18\t \x01(\v2\x17.tiercel.v1.SurveyUsageH\x00R\vsurveyUsage\x12?\n" +
 	"\rfind_affected\x18\n" +
 	" \x01(\v2\x18.tiercel.v1.FindAffectedH\x00R\ffindAffected\x12*\n" +
-	"\x04link\x18\v \x01(\v2\x14.tiercel.v1.ReadLinkH\x00R\x04linkB\x06\n" +
+	"\x04link\x18\v \x01(\v2\x14.tiercel.v1.ReadLinkH\x00R\x04link\x12)\n" +
+	"\x05query\x18\f \x01(\v2\x11.tiercel.v1.QueryH\x00R\x05queryB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\vLookupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\aanswers\x18\x02 \x03(\v2\x18.tiercel.v1.LookupAnswerR\aanswers\x12\x18\n" +
-	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\xb6\x05\n" +
+	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\xe6\x05\n" +
 	"\fLookupAnswer\x12+\n" +
 	"\x04stat\x18\x01 \x01(\v2\x15.tiercel.v1.StatReplyH\x00R\x04stat\x12;\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1d.tiercel.v1.ReadManifestReplyH\x00R\bmanifest\x12+\n" +
@@ -5570,7 +5206,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fsurvey_usage\x18\t \x01(\v2\x1c.tiercel.v1.SurveyUsageReplyH\x00R\vsurveyUsage\x12D\n" +
 	"\rfind_affected\x18\n" +
 	" \x01(\v2\x1d.tiercel.v1.FindAffectedReplyH\x00R\ffindAffected\x12/\n" +
-	"\x04link\x18\v \x01(\v2\x19.tiercel.v1.ReadLinkReplyH\x00R\x04linkB\x06\n" +
+	"\x04link\x18\v \x01(\v2\x19.tiercel.v1.ReadLinkReplyH\x00R\x04link\x12.\n" +
+	"\x05query\x18\f \x01(\v2\x16.tiercel.v1.QueryReplyH\x00R\x05queryB\x06\n" +
 	"\x04kind\"\x9d\x01\n" +
 	"\vFindExtents\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
@@ -5645,7 +5282,7 @@ func file_messages_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_messages_catalog_proto_goTypes = []any{
 	(ContentState)(0),            // 0: tiercel.v1.ContentState
 	(List_Of)(0),                 // 1: tiercel.v1.List.Of
@@ -5656,242 +5293,215 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*ReadManifestReply)(nil),    // 6: tiercel.v1.ReadManifestReply
 	(*List)(nil),                 // 7: tiercel.v1.List
 	(*ListReply)(nil),            // 8: tiercel.v1.ListReply
-	(*ListedFile)(nil),           // 9: tiercel.v1.ListedFile
-	(*FileRecords)(nil),          // 10: tiercel.v1.FileRecords
-	(*ReadLink)(nil),             // 11: tiercel.v1.ReadLink
-	(*ReadLinkReply)(nil),        // 12: tiercel.v1.ReadLinkReply
-	(*ClusterStatus)(nil),        // 13: tiercel.v1.ClusterStatus
-	(*VolumeSelection)(nil),      // 14: tiercel.v1.VolumeSelection
-	(*VolumeCursor)(nil),         // 15: tiercel.v1.VolumeCursor
-	(*VolumeChanges)(nil),        // 16: tiercel.v1.VolumeChanges
-	(*VolumeTotals)(nil),         // 17: tiercel.v1.VolumeTotals
-	(*ClusterStatusReply)(nil),   // 18: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),              // 19: tiercel.v1.TierUse
-	(*UsageDifference)(nil),      // 20: tiercel.v1.UsageDifference
-	(*QuotaStand)(nil),           // 21: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),        // 22: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),      // 23: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),          // 24: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),         // 25: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),          // 26: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),     // 27: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),          // 28: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),          // 29: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),     // 30: tiercel.v1.SurveyUsageReply
-	(*ApplyEntries)(nil),         // 31: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),             // 32: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),       // 33: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),      // 34: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),        // 35: tiercel.v1.CatalogLoaded
-	(*RebuildIndex)(nil),         // 36: tiercel.v1.RebuildIndex
-	(*IndexState)(nil),           // 37: tiercel.v1.IndexState
-	(*AttachCatalog)(nil),        // 38: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),         // 39: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),        // 40: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),     // 41: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),        // 42: tiercel.v1.SnapshotTaken
-	(*FetchSnapshot)(nil),        // 43: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),   // 44: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),      // 45: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),    // 46: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),      // 47: tiercel.v1.SnapshotRefused
-	(*Lookup)(nil),               // 48: tiercel.v1.Lookup
-	(*LookupItem)(nil),           // 49: tiercel.v1.LookupItem
-	(*LookupReply)(nil),          // 50: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),         // 51: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),          // 52: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),     // 53: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),          // 54: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),      // 55: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil), // 56: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),         // 57: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),    // 58: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),         // 59: tiercel.v1.AffectedFile
-	(*VolumeTotals_Class)(nil),   // 60: tiercel.v1.VolumeTotals.Class
-	(*Header)(nil),               // 61: tiercel.v1.Header
-	(*Error)(nil),                // 62: tiercel.v1.Error
-	(*FileRow)(nil),              // 63: tiercel.v1.FileRow
-	(*VolumeRow)(nil),            // 64: tiercel.v1.VolumeRow
-	(*MultipartRef)(nil),         // 65: tiercel.v1.MultipartRef
-	(*Extent)(nil),               // 66: tiercel.v1.Extent
-	(*SetLifecycle)(nil),         // 67: tiercel.v1.SetLifecycle
-	(*SetEncoding)(nil),          // 68: tiercel.v1.SetEncoding
-	(*NamedBucket)(nil),          // 69: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),         // 70: tiercel.v1.ListedUpload
-	(*VersioningRow)(nil),        // 71: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 72: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 73: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 74: tiercel.v1.DueMove
-	(*Release)(nil),              // 75: tiercel.v1.Release
-	(*ListedRelease)(nil),        // 76: tiercel.v1.ListedRelease
-	(*EncodingRules)(nil),        // 77: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),           // 78: tiercel.v1.AccessPage
-	(*EncodingRule)(nil),         // 79: tiercel.v1.EncodingRule
-	(*LinkRef)(nil),              // 80: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 81: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 82: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 83: tiercel.v1.EventQuery
-	(*ContentByScheme)(nil),      // 84: tiercel.v1.ContentByScheme
-	(*ContentByKey)(nil),         // 85: tiercel.v1.ContentByKey
-	(*ClusterRow)(nil),           // 86: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 87: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 88: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 89: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 90: tiercel.v1.Warning
-	(*EventPage)(nil),            // 91: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 92: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 93: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 94: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 95: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 96: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 97: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 98: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 99: tiercel.v1.ReaderPin
+	(*ReadLink)(nil),             // 9: tiercel.v1.ReadLink
+	(*ReadLinkReply)(nil),        // 10: tiercel.v1.ReadLinkReply
+	(*ClusterStatus)(nil),        // 11: tiercel.v1.ClusterStatus
+	(*VolumeSelection)(nil),      // 12: tiercel.v1.VolumeSelection
+	(*VolumeCursor)(nil),         // 13: tiercel.v1.VolumeCursor
+	(*VolumeChanges)(nil),        // 14: tiercel.v1.VolumeChanges
+	(*VolumeTotals)(nil),         // 15: tiercel.v1.VolumeTotals
+	(*ClusterStatusReply)(nil),   // 16: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),              // 17: tiercel.v1.TierUse
+	(*UsageDifference)(nil),      // 18: tiercel.v1.UsageDifference
+	(*QuotaStand)(nil),           // 19: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),        // 20: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),      // 21: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),          // 22: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),         // 23: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),          // 24: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),     // 25: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),          // 26: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),          // 27: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),     // 28: tiercel.v1.SurveyUsageReply
+	(*ApplyEntries)(nil),         // 29: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),             // 30: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),       // 31: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),      // 32: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),        // 33: tiercel.v1.CatalogLoaded
+	(*RebuildIndex)(nil),         // 34: tiercel.v1.RebuildIndex
+	(*IndexState)(nil),           // 35: tiercel.v1.IndexState
+	(*AttachCatalog)(nil),        // 36: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),         // 37: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),        // 38: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),     // 39: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),        // 40: tiercel.v1.SnapshotTaken
+	(*FetchSnapshot)(nil),        // 41: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),   // 42: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),      // 43: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),    // 44: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),      // 45: tiercel.v1.SnapshotRefused
+	(*Lookup)(nil),               // 46: tiercel.v1.Lookup
+	(*LookupItem)(nil),           // 47: tiercel.v1.LookupItem
+	(*LookupReply)(nil),          // 48: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),         // 49: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),          // 50: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),     // 51: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),          // 52: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),      // 53: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil), // 54: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),         // 55: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),    // 56: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),         // 57: tiercel.v1.AffectedFile
+	(*VolumeTotals_Class)(nil),   // 58: tiercel.v1.VolumeTotals.Class
+	(*Header)(nil),               // 59: tiercel.v1.Header
+	(*Error)(nil),                // 60: tiercel.v1.Error
+	(*FileRow)(nil),              // 61: tiercel.v1.FileRow
+	(*VolumeRow)(nil),            // 62: tiercel.v1.VolumeRow
+	(*MultipartRef)(nil),         // 63: tiercel.v1.MultipartRef
+	(*Extent)(nil),               // 64: tiercel.v1.Extent
+	(*ListedFile)(nil),           // 65: tiercel.v1.ListedFile
+	(*LinkRef)(nil),              // 66: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 67: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 68: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 69: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 70: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 71: tiercel.v1.ContentByKey
+	(*ClusterRow)(nil),           // 72: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 73: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 74: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 75: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 76: tiercel.v1.Warning
+	(*EventPage)(nil),            // 77: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 78: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 79: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 80: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 81: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 82: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 83: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 84: tiercel.v1.CommitOutcome
+	(*Query)(nil),                // 85: tiercel.v1.Query
+	(*QueryReply)(nil),           // 86: tiercel.v1.QueryReply
+	(*ReaderPin)(nil),            // 87: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
-	61,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	61,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	62,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	63,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	64,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	59,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	59,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	60,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	61,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	62,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	65,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
-	61,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	62,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	66,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	64,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	59,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	63,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
+	59,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	60,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	64,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	62,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	59,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	65,  // 15: tiercel.v1.List.upload:type_name -> tiercel.v1.MultipartRef
-	67,  // 16: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	68,  // 17: tiercel.v1.List.encoding:type_name -> tiercel.v1.SetEncoding
-	61,  // 18: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	62,  // 19: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	9,   // 20: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	10,  // 21: tiercel.v1.ListReply.records:type_name -> tiercel.v1.FileRecords
-	69,  // 22: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
-	70,  // 23: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
-	71,  // 24: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	72,  // 25: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	73,  // 26: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	74,  // 27: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	75,  // 28: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	76,  // 29: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
-	77,  // 30: tiercel.v1.ListReply.encoding:type_name -> tiercel.v1.EncodingRules
-	78,  // 31: tiercel.v1.ListReply.access:type_name -> tiercel.v1.AccessPage
-	63,  // 32: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	79,  // 33: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	66,  // 34: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	61,  // 35: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	80,  // 36: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	81,  // 37: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	61,  // 38: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	62,  // 39: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	82,  // 40: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	64,  // 41: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 42: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 43: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	14,  // 44: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	83,  // 45: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	15,  // 46: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	15,  // 47: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	60,  // 48: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	84,  // 49: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
-	85,  // 50: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
-	61,  // 51: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	62,  // 52: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	86,  // 53: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	87,  // 54: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	64,  // 55: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	88,  // 56: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	89,  // 57: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	90,  // 58: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	91,  // 59: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	92,  // 60: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	19,  // 61: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	17,  // 62: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	16,  // 63: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	93,  // 64: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	94,  // 65: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	95,  // 66: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	96,  // 67: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	61,  // 68: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	22,  // 69: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	65,  // 70: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	61,  // 71: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	62,  // 72: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	24,  // 73: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	25,  // 74: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	61,  // 75: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	61,  // 76: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	62,  // 77: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	28,  // 78: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	87,  // 79: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	61,  // 80: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	61,  // 81: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	62,  // 82: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	20,  // 83: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	32,  // 84: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	97,  // 85: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	98,  // 86: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	97,  // 87: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	62,  // 88: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	61,  // 89: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	61,  // 90: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	62,  // 91: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	62,  // 92: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	62,  // 93: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	61,  // 94: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	49,  // 95: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	86,  // 96: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 97: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 98: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 99: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	13,  // 100: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	52,  // 101: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	55,  // 102: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	21,  // 103: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	26,  // 104: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	29,  // 105: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	57,  // 106: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	11,  // 107: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	61,  // 108: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	51,  // 109: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 110: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 111: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 112: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	18,  // 113: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	53,  // 114: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	56,  // 115: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	23,  // 116: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	27,  // 117: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	30,  // 118: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	58,  // 119: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	12,  // 120: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	61,  // 121: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	61,  // 122: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	62,  // 123: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	54,  // 124: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	66,  // 125: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	61,  // 126: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	99,  // 127: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	61,  // 128: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	62,  // 129: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	64,  // 130: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 131: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	61,  // 132: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	61,  // 133: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	62,  // 134: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	59,  // 135: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 136: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 137: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	138, // [138:138] is the sub-list for method output_type
-	138, // [138:138] is the sub-list for method input_type
-	138, // [138:138] is the sub-list for extension type_name
-	138, // [138:138] is the sub-list for extension extendee
-	0,   // [0:138] is the sub-list for field type_name
+	59,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	60,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	65,  // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	59,  // 18: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	66,  // 19: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	67,  // 20: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	59,  // 21: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	60,  // 22: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	68,  // 23: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	62,  // 24: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 25: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	59,  // 26: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	12,  // 27: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	69,  // 28: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	13,  // 29: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	13,  // 30: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	58,  // 31: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	70,  // 32: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	71,  // 33: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	59,  // 34: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	60,  // 35: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	72,  // 36: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	73,  // 37: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	62,  // 38: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	74,  // 39: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	75,  // 40: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	76,  // 41: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	77,  // 42: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	78,  // 43: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	17,  // 44: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	15,  // 45: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	14,  // 46: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	79,  // 47: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	80,  // 48: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	81,  // 49: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	82,  // 50: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	59,  // 51: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	20,  // 52: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	63,  // 53: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	59,  // 54: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	60,  // 55: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	22,  // 56: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	23,  // 57: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	59,  // 58: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	59,  // 59: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	60,  // 60: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	26,  // 61: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	73,  // 62: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	59,  // 63: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	59,  // 64: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	60,  // 65: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	18,  // 66: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	30,  // 67: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	83,  // 68: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	84,  // 69: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	83,  // 70: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	60,  // 71: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	59,  // 72: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	59,  // 73: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	60,  // 74: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	60,  // 75: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	60,  // 76: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	59,  // 77: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	47,  // 78: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	72,  // 79: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 80: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 81: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 82: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	11,  // 83: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	50,  // 84: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	53,  // 85: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	19,  // 86: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	24,  // 87: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	27,  // 88: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	55,  // 89: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	9,   // 90: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	85,  // 91: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
+	59,  // 92: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	49,  // 93: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 94: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 95: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 96: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	16,  // 97: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	51,  // 98: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	54,  // 99: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	21,  // 100: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	25,  // 101: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	28,  // 102: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	56,  // 103: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	10,  // 104: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	86,  // 105: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
+	59,  // 106: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	59,  // 107: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	60,  // 108: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	52,  // 109: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	64,  // 110: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	59,  // 111: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	87,  // 112: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	59,  // 113: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	60,  // 114: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	62,  // 115: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 116: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	59,  // 117: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	59,  // 118: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	60,  // 119: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	57,  // 120: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 121: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 122: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	123, // [123:123] is the sub-list for method output_type
+	123, // [123:123] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5899,7 +5509,6 @@ func file_messages_catalog_proto_init() {
 	if File_messages_catalog_proto != nil {
 		return
 	}
-	file_messages_access_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_coordinator_proto_init()
 	file_messages_encoding_proto_init()
@@ -5909,12 +5518,12 @@ func file_messages_catalog_proto_init() {
 	file_messages_links_proto_init()
 	file_messages_network_proto_init()
 	file_messages_options_proto_init()
-	file_messages_releases_proto_init()
+	file_messages_queries_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
 	file_messages_worker_proto_init()
-	file_messages_catalog_proto_msgTypes[47].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[45].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -5926,8 +5535,9 @@ func file_messages_catalog_proto_init() {
 		(*LookupItem_SurveyUsage)(nil),
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
+		(*LookupItem_Query)(nil),
 	}
-	file_messages_catalog_proto_msgTypes[49].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[47].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -5939,6 +5549,7 @@ func file_messages_catalog_proto_init() {
 		(*LookupAnswer_SurveyUsage)(nil),
 		(*LookupAnswer_FindAffected)(nil),
 		(*LookupAnswer_Link)(nil),
+		(*LookupAnswer_Query)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5946,7 +5557,7 @@ func file_messages_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_catalog_proto_rawDesc), len(file_messages_catalog_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   59,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

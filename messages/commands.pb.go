@@ -33,6 +33,7 @@ const (
 	ChangeMultipart_REMOVE_PARTS       ChangeMultipart_Action = 3
 	ChangeMultipart_ASSEMBLE           ChangeMultipart_Action = 4 // one step that prepares a ComposeFile; the result's id is 1 if more are needed
 	ChangeMultipart_SHARE_PART         ChangeMultipart_Action = 5 // stores a part that refers to records of a file
+	ChangeMultipart_LEASE              ChangeMultipart_Action = 6 // takes, renews or releases a lease
 )
 
 // Enum value maps for ChangeMultipart_Action.
@@ -44,6 +45,7 @@ var (
 		3: "REMOVE_PARTS",
 		4: "ASSEMBLE",
 		5: "SHARE_PART",
+		6: "LEASE",
 	}
 	ChangeMultipart_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -52,6 +54,7 @@ var (
 		"REMOVE_PARTS":       3,
 		"ASSEMBLE":           4,
 		"SHARE_PART":         5,
+		"LEASE":              6,
 	}
 )
 
@@ -140,7 +143,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type Command struct {
@@ -203,6 +206,7 @@ type Command struct {
 	//	*Command_ComposeFile
 	//	*Command_ChangeBucket
 	//	*Command_ChangeMultipart
+	//	*Command_SetXetEntry
 	//	*Command_SetVersioning
 	//	*Command_ChangeVersion
 	//	*Command_Expire
@@ -719,6 +723,15 @@ func (x *Command) GetChangeMultipart() *ChangeMultipart {
 	return nil
 }
 
+func (x *Command) GetSetXetEntry() *SetXetEntry {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetXetEntry); ok {
+			return x.SetXetEntry
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetVersioning() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetVersioning); ok {
@@ -1048,6 +1061,10 @@ type Command_ChangeMultipart struct {
 	ChangeMultipart *ChangeMultipart `protobuf:"bytes,171,opt,name=change_multipart,json=changeMultipart,proto3,oneof"`
 }
 
+type Command_SetXetEntry struct {
+	SetXetEntry *SetXetEntry `protobuf:"bytes,172,opt,name=set_xet_entry,json=setXetEntry,proto3,oneof"`
+}
+
 type Command_SetVersioning struct {
 	SetVersioning *SetVersioning `protobuf:"bytes,71,opt,name=set_versioning,json=setVersioning,proto3,oneof"`
 }
@@ -1201,6 +1218,8 @@ func (*Command_ComposeFile) isCommand_Kind() {}
 func (*Command_ChangeBucket) isCommand_Kind() {}
 
 func (*Command_ChangeMultipart) isCommand_Kind() {}
+
+func (*Command_SetXetEntry) isCommand_Kind() {}
 
 func (*Command_SetVersioning) isCommand_Kind() {}
 
@@ -2094,6 +2113,7 @@ type ChangeMultipart struct {
 	NeedsBucket   bool                   `protobuf:"varint,6,opt,name=needs_bucket,json=needsBucket,proto3" json:"needs_bucket,omitempty"` // of BEGIN: the bucket must have a row; false for a plain directory
 	Parts         []*ComposePart         `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
 	Shared        *SharedPart            `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"` // of SHARE_PART
+	Lease         *UploadLease           `protobuf:"bytes,9,opt,name=lease,proto3" json:"lease,omitempty"`   // of LEASE
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2184,6 +2204,135 @@ func (x *ChangeMultipart) GetShared() *SharedPart {
 	return nil
 }
 
+func (x *ChangeMultipart) GetLease() *UploadLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+// Rejected while another holder has the lease.
+type UploadLease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Holder        uint64                 `protobuf:"fixed64,2,opt,name=holder,proto3" json:"holder,omitempty"`              // random, and not 0
+	TermMs        uint64                 `protobuf:"varint,3,opt,name=term_ms,json=termMs,proto3" json:"term_ms,omitempty"` // from now; 0 releases the lease
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadLease) Reset() {
+	*x = UploadLease{}
+	mi := &file_messages_commands_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadLease) ProtoMessage() {}
+
+func (x *UploadLease) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
+func (*UploadLease) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *UploadLease) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UploadLease) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *UploadLease) GetTermMs() uint64 {
+	if x != nil {
+		return x.TermMs
+	}
+	return 0
+}
+
+// Stores an entry of the Xet index, or deletes it if the row is absent.
+type SetXetEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Row           *XetEntryRow           `protobuf:"bytes,3,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetXetEntry) Reset() {
+	*x = SetXetEntry{}
+	mi := &file_messages_commands_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetXetEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetXetEntry) ProtoMessage() {}
+
+func (x *SetXetEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetXetEntry.ProtoReflect.Descriptor instead.
+func (*SetXetEntry) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetXetEntry) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetXetEntry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetXetEntry) GetRow() *XetEntryRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
 // A part that consists of consecutive extents of a file in the upload's tenant and tier.
 type SharedPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2199,7 +2348,7 @@ type SharedPart struct {
 
 func (x *SharedPart) Reset() {
 	*x = SharedPart{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2360,7 @@ func (x *SharedPart) String() string {
 func (*SharedPart) ProtoMessage() {}
 
 func (x *SharedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2373,7 @@ func (x *SharedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedPart.ProtoReflect.Descriptor instead.
 func (*SharedPart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SharedPart) GetName() string {
@@ -2280,7 +2429,7 @@ type ComposePart struct {
 
 func (x *ComposePart) Reset() {
 	*x = ComposePart{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2441,7 @@ func (x *ComposePart) String() string {
 func (*ComposePart) ProtoMessage() {}
 
 func (x *ComposePart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2454,7 @@ func (x *ComposePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePart.ProtoReflect.Descriptor instead.
 func (*ComposePart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ComposePart) GetName() string {
@@ -2335,7 +2484,7 @@ type ChangeBucket struct {
 
 func (x *ChangeBucket) Reset() {
 	*x = ChangeBucket{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2496,7 @@ func (x *ChangeBucket) String() string {
 func (*ChangeBucket) ProtoMessage() {}
 
 func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2509,7 @@ func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBucket.ProtoReflect.Descriptor instead.
 func (*ChangeBucket) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeBucket) GetTenant() string {
@@ -2406,7 +2555,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2567,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2580,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -2497,7 +2646,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2658,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2671,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -2611,7 +2760,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2772,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2785,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -2652,7 +2801,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2813,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2826,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Evict) GetNeeds() []*Evict_Need {
@@ -2708,7 +2857,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2869,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +2882,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -2776,7 +2925,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +2937,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +2950,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -2831,7 +2980,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2992,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +3005,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -2911,7 +3060,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3072,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3085,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -2998,7 +3147,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3159,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3172,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -3053,7 +3202,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3065,7 +3214,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3078,7 +3227,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -3115,7 +3264,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3276,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3289,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -3171,7 +3320,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3332,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3196,7 +3345,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -3249,7 +3398,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3261,7 +3410,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3274,7 +3423,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -3325,7 +3474,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3486,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3499,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -3390,7 +3539,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3551,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3564,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -3471,7 +3620,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3632,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3645,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3517,7 +3666,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3678,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3691,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3561,7 +3710,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3722,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3735,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3610,7 +3759,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3771,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3784,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -3678,7 +3827,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3839,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3852,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -3731,7 +3880,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3892,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3905,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -3793,7 +3942,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3805,7 +3954,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3818,7 +3967,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -3892,7 +4041,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4053,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4066,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -3967,7 +4116,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4128,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4141,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -4028,7 +4177,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4040,7 +4189,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4053,7 +4202,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -4081,7 +4230,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4093,7 +4242,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4106,7 +4255,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -4134,7 +4283,7 @@ type ReplaceRecord struct {
 
 func (x *ReplaceRecord) Reset() {
 	*x = ReplaceRecord{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4146,7 +4295,7 @@ func (x *ReplaceRecord) String() string {
 func (*ReplaceRecord) ProtoMessage() {}
 
 func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4159,7 +4308,7 @@ func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRecord.ProtoReflect.Descriptor instead.
 func (*ReplaceRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReplaceRecord) GetFrom() *Extent {
@@ -4193,7 +4342,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4354,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4367,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -4289,7 +4438,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4301,7 +4450,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4314,7 +4463,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -4400,7 +4549,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4561,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4574,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4462,7 +4611,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4623,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4636,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4530,7 +4679,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4691,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4704,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4592,7 +4741,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4604,7 +4753,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4617,7 +4766,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4654,7 +4803,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4815,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4828,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4718,7 +4867,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4879,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4892,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4795,7 +4944,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4956,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +4969,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4854,7 +5003,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4866,7 +5015,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4879,7 +5028,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4901,7 +5050,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +5062,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +5075,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4953,7 +5102,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5114,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5127,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -5000,7 +5149,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5012,7 +5161,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5025,7 +5174,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -5066,7 +5215,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5078,7 +5227,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5091,7 +5240,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -5140,7 +5289,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5301,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5314,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5230,7 +5379,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5242,7 +5391,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5255,7 +5404,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{57}
+	return file_messages_commands_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5333,7 +5482,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5345,7 +5494,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5507,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{58}
+	return file_messages_commands_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5392,7 +5541,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5404,7 +5553,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5417,7 +5566,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -5444,7 +5593,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +5605,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5469,7 +5618,7 @@ func (x *Evict_Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
 func (*Evict_Need) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *Evict_Need) GetNode() string {
@@ -5491,7 +5640,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x8b \n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xcb \n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5554,7 +5703,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionH\x00R\fraiseVersion\x12<\n" +
 	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileH\x00R\vcomposeFile\x12@\n" +
 	"\rchange_bucket\x18\xaa\x01 \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\fchangeBucket\x12I\n" +
-	"\x10change_multipart\x18\xab\x01 \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\x0fchangeMultipart\x12B\n" +
+	"\x10change_multipart\x18\xab\x01 \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\x0fchangeMultipart\x12>\n" +
+	"\rset_xet_entry\x18\xac\x01 \x01(\v2\x17.tiercel.v1.SetXetEntryH\x00R\vsetXetEntry\x12B\n" +
 	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\rsetVersioning\x12B\n" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\rchangeVersion\x12,\n" +
 	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireH\x00R\x06expire\x129\n" +
@@ -5666,7 +5816,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12-\n" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12\x1f\n" +
 	"\vown_version\x18G \x01(\x04R\n" +
-	"ownVersion\"\xc3\x03\n" +
+	"ownVersion\"\xfd\x03\n" +
 	"\x0fChangeMultipart\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x06upload\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12:\n" +
@@ -5675,7 +5825,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x03key\x18\x05 \x01(\tR\x03key\x12!\n" +
 	"\fneeds_bucket\x18\x06 \x01(\bR\vneedsBucket\x12-\n" +
 	"\x05parts\x18\a \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12.\n" +
-	"\x06shared\x18\b \x01(\v2\x16.tiercel.v1.SharedPartR\x06shared\"f\n" +
+	"\x06shared\x18\b \x01(\v2\x16.tiercel.v1.SharedPartR\x06shared\x12-\n" +
+	"\x05lease\x18\t \x01(\v2\x17.tiercel.v1.UploadLeaseR\x05lease\"q\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05BEGIN\x10\x01\x12\t\n" +
@@ -5683,7 +5834,16 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fREMOVE_PARTS\x10\x03\x12\f\n" +
 	"\bASSEMBLE\x10\x04\x12\x0e\n" +
 	"\n" +
-	"SHARE_PART\x10\x05\"\xc7\x01\n" +
+	"SHARE_PART\x10\x05\x12\t\n" +
+	"\x05LEASE\x10\x06\"R\n" +
+	"\vUploadLease\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06holder\x18\x02 \x01(\x06R\x06holder\x12\x17\n" +
+	"\aterm_ms\x18\x03 \x01(\x04R\x06termMs\"d\n" +
+	"\vSetXetEntry\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12)\n" +
+	"\x03row\x18\x03 \x01(\v2\x17.tiercel.v1.XetEntryRowR\x03row\"\xc7\x01\n" +
 	"\n" +
 	"SharedPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -5999,7 +6159,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
@@ -6015,84 +6175,87 @@ var file_messages_commands_proto_goTypes = []any{
 	(*MoveFile)(nil),            // 11: tiercel.v1.MoveFile
 	(*ComposeFile)(nil),         // 12: tiercel.v1.ComposeFile
 	(*ChangeMultipart)(nil),     // 13: tiercel.v1.ChangeMultipart
-	(*SharedPart)(nil),          // 14: tiercel.v1.SharedPart
-	(*ComposePart)(nil),         // 15: tiercel.v1.ComposePart
-	(*ChangeBucket)(nil),        // 16: tiercel.v1.ChangeBucket
-	(*SetVersioning)(nil),       // 17: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),       // 18: tiercel.v1.ChangeVersion
-	(*Expire)(nil),              // 19: tiercel.v1.Expire
-	(*Evict)(nil),               // 20: tiercel.v1.Evict
-	(*StageExtents)(nil),        // 21: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),         // 22: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),        // 23: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),          // 24: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),          // 25: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),        // 26: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),      // 27: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),       // 28: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),   // 29: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),        // 30: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),        // 31: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),          // 32: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),        // 33: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),       // 34: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),     // 35: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),      // 36: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),           // 37: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),       // 38: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),         // 39: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),        // 40: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),          // 41: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),          // 42: tiercel.v1.DropVolume
-	(*ReplaceRecord)(nil),       // 43: tiercel.v1.ReplaceRecord
-	(*CreateJob)(nil),           // 44: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),           // 45: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),      // 46: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),      // 47: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),         // 48: tiercel.v1.SetDraining
-	(*SetSettings)(nil),         // 49: tiercel.v1.SetSettings
-	(*SetTier)(nil),             // 50: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),      // 51: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),          // 52: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 53: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 54: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 55: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 56: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 57: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 58: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 59: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 60: tiercel.v1.MarkScanned
-	nil,                         // 61: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 62: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 63: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),          // 64: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 65: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 66: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 67: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 68: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 69: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 70: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 71: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 72: tiercel.v1.ChangeAccess
-	(*TierRow)(nil),             // 73: tiercel.v1.TierRow
-	(*Settings)(nil),            // 74: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 75: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 76: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 77: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 78: tiercel.v1.Digests
-	(*Encryption)(nil),          // 79: tiercel.v1.Encryption
-	(*Extent)(nil),              // 80: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 81: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 82: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 83: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 84: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 85: tiercel.v1.Election
-	(WorkerState)(0),            // 86: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 87: tiercel.v1.StormBrake
-	(JobKind)(0),                // 88: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 89: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 90: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 91: tiercel.v1.LicenseRow
+	(*UploadLease)(nil),         // 14: tiercel.v1.UploadLease
+	(*SetXetEntry)(nil),         // 15: tiercel.v1.SetXetEntry
+	(*SharedPart)(nil),          // 16: tiercel.v1.SharedPart
+	(*ComposePart)(nil),         // 17: tiercel.v1.ComposePart
+	(*ChangeBucket)(nil),        // 18: tiercel.v1.ChangeBucket
+	(*SetVersioning)(nil),       // 19: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),       // 20: tiercel.v1.ChangeVersion
+	(*Expire)(nil),              // 21: tiercel.v1.Expire
+	(*Evict)(nil),               // 22: tiercel.v1.Evict
+	(*StageExtents)(nil),        // 23: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),         // 24: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),        // 25: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),          // 26: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),          // 27: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),        // 28: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),      // 29: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),       // 30: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),   // 31: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),        // 32: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),        // 33: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),          // 34: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),        // 35: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),       // 36: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),     // 37: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),      // 38: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),           // 39: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),       // 40: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),         // 41: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),        // 42: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),          // 43: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),          // 44: tiercel.v1.DropVolume
+	(*ReplaceRecord)(nil),       // 45: tiercel.v1.ReplaceRecord
+	(*CreateJob)(nil),           // 46: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 47: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 48: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 49: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 50: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 51: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 52: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 53: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),          // 54: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 55: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 56: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 57: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 58: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 59: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 60: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 61: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 62: tiercel.v1.MarkScanned
+	nil,                         // 63: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 64: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 65: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),          // 66: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 67: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 68: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 69: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 70: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 71: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 72: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 73: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 74: tiercel.v1.ChangeAccess
+	(*TierRow)(nil),             // 75: tiercel.v1.TierRow
+	(*Settings)(nil),            // 76: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 77: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 78: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 79: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 80: tiercel.v1.Digests
+	(*Encryption)(nil),          // 81: tiercel.v1.Encryption
+	(*Extent)(nil),              // 82: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 83: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 84: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 85: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 86: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 87: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 88: tiercel.v1.Election
+	(WorkerState)(0),            // 89: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 90: tiercel.v1.StormBrake
+	(JobKind)(0),                // 91: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 92: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 93: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 94: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -6101,117 +6264,120 @@ var file_messages_commands_proto_depIdxs = []int32{
 	9,   // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
 	10,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
 	11,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	21,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	22,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	23,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	24,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	26,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	27,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	28,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	36,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	29,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	30,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	31,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	34,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	35,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	38,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	39,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	40,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	42,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	44,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	45,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	46,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	48,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	49,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	50,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	51,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	52,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	53,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	54,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	55,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	56,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	57,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	58,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	59,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	32,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	33,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	23,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	24,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	25,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	26,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	28,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	29,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	30,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	38,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	31,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	32,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	33,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	36,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	37,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	40,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	41,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	42,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	44,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	46,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	47,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	48,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	50,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	51,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	52,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	53,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	54,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	55,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	56,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	57,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	58,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	59,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	60,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	61,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	34,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	35,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	16,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	18,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
 	13,  // 42: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
-	17,  // 43: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	18,  // 44: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	19,  // 45: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	64,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	60,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	41,  // 48: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	43,  // 49: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	65,  // 50: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	66,  // 51: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	67,  // 52: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	20,  // 53: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	68,  // 54: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	69,  // 55: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	70,  // 56: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	47,  // 57: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	71,  // 58: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	72,  // 59: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	73,  // 60: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	74,  // 61: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	52,  // 62: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	75,  // 63: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	61,  // 64: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 65: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	76,  // 66: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	77,  // 67: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	78,  // 68: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	79,  // 69: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 70: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	80,  // 71: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 72: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	80,  // 73: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 74: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 75: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 76: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	75,  // 77: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	15,  // 78: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	75,  // 79: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 80: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 81: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	15,  // 82: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	14,  // 83: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	8,   // 84: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	81,  // 85: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	82,  // 86: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	83,  // 87: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 88: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	62,  // 89: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	77,  // 90: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	63,  // 91: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	80,  // 92: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	25,  // 93: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	84,  // 94: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	85,  // 95: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	86,  // 96: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	86,  // 97: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	87,  // 98: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	37,  // 99: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	37,  // 100: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	80,  // 101: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	80,  // 102: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	80,  // 103: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	80,  // 104: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	88,  // 105: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	89,  // 106: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	90,  // 107: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	74,  // 108: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	73,  // 109: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	91,  // 110: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	37,  // 111: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	15,  // 43: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
+	19,  // 44: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	20,  // 45: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	21,  // 46: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	66,  // 47: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	62,  // 48: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	43,  // 49: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	45,  // 50: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	67,  // 51: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	68,  // 52: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	69,  // 53: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	22,  // 54: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	70,  // 55: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	71,  // 56: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	72,  // 57: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	49,  // 58: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	73,  // 59: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	74,  // 60: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	75,  // 61: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	76,  // 62: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	54,  // 63: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	77,  // 64: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	63,  // 65: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 66: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	78,  // 67: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	79,  // 68: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	80,  // 69: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	81,  // 70: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 71: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	82,  // 72: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 73: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	82,  // 74: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 75: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 76: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 77: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	77,  // 78: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 79: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	77,  // 80: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 81: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 82: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 83: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 84: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 85: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	83,  // 86: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 87: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	84,  // 88: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	85,  // 89: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	86,  // 90: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 91: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	64,  // 92: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	79,  // 93: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	65,  // 94: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	82,  // 95: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 96: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	87,  // 97: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	88,  // 98: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	89,  // 99: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	89,  // 100: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	90,  // 101: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	39,  // 102: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	39,  // 103: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	82,  // 104: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	82,  // 105: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	82,  // 106: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	82,  // 107: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	91,  // 108: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	92,  // 109: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	93,  // 110: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	76,  // 111: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	75,  // 112: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	94,  // 113: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	39,  // 114: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	115, // [115:115] is the sub-list for method output_type
+	115, // [115:115] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6273,6 +6439,7 @@ func file_messages_commands_proto_init() {
 		(*Command_ComposeFile)(nil),
 		(*Command_ChangeBucket)(nil),
 		(*Command_ChangeMultipart)(nil),
+		(*Command_SetXetEntry)(nil),
 		(*Command_SetVersioning)(nil),
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
@@ -6293,14 +6460,14 @@ func file_messages_commands_proto_init() {
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
-	file_messages_commands_proto_msgTypes[14].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   62,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -45,7 +45,7 @@ func (x *BucketRow) SettingsBytes() int {
 }
 
 // Bucket returns the first bucket of a page if it has this name, or nil.
-func (x *ListReply) Bucket(name string) *BucketRow {
+func (x *BucketsPage) Bucket(name string) *BucketRow {
 	if all := x.GetBuckets(); len(all) > 0 && all[0].Name == name {
 		return all[0].Row
 	}

@@ -993,6 +993,7 @@ type EditVersions struct {
 	//
 	//	*EditVersions_Bucket
 	//	*EditVersions_Multipart
+	//	*EditVersions_XetEntry
 	//	*EditVersions_Rule
 	//	*EditVersions_Version
 	//	*EditVersions_Lifecycle
@@ -1066,6 +1067,15 @@ func (x *EditVersions) GetMultipart() *ChangeMultipart {
 	return nil
 }
 
+func (x *EditVersions) GetXetEntry() *SetXetEntry {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_XetEntry); ok {
+			return x.XetEntry
+		}
+	}
+	return nil
+}
+
 func (x *EditVersions) GetRule() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*EditVersions_Rule); ok {
@@ -1132,6 +1142,10 @@ type EditVersions_Multipart struct {
 	Multipart *ChangeMultipart `protobuf:"bytes,71,opt,name=multipart,proto3,oneof"`
 }
 
+type EditVersions_XetEntry struct {
+	XetEntry *SetXetEntry `protobuf:"bytes,72,opt,name=xet_entry,json=xetEntry,proto3,oneof"`
+}
+
 type EditVersions_Rule struct {
 	Rule *SetVersioning `protobuf:"bytes,2,opt,name=rule,proto3,oneof"`
 }
@@ -1159,6 +1173,8 @@ type EditVersions_Encoding struct {
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
+
+func (*EditVersions_XetEntry) isEditVersions_Kind() {}
 
 func (*EditVersions_Rule) isEditVersions_Kind() {}
 
@@ -1874,11 +1890,12 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x88\x04\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xc0\x04\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
-	"\tmultipart\x18G \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\tmultipart\x12/\n" +
+	"\tmultipart\x18G \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\tmultipart\x126\n" +
+	"\txet_entry\x18H \x01(\v2\x17.tiercel.v1.SetXetEntryH\x00R\bxetEntry\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
 	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
@@ -1981,19 +1998,20 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*ComposeFile)(nil),     // 33: tiercel.v1.ComposeFile
 	(*ChangeBucket)(nil),    // 34: tiercel.v1.ChangeBucket
 	(*ChangeMultipart)(nil), // 35: tiercel.v1.ChangeMultipart
-	(*SetVersioning)(nil),   // 36: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 37: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 38: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 39: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 40: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),     // 41: tiercel.v1.SetEncoding
-	(*ChangeLink)(nil),      // 42: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 43: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 44: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 45: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 46: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 47: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 48: tiercel.v1.Extent
+	(*SetXetEntry)(nil),     // 36: tiercel.v1.SetXetEntry
+	(*SetVersioning)(nil),   // 37: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 38: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 39: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 40: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 41: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),     // 42: tiercel.v1.SetEncoding
+	(*ChangeLink)(nil),      // 43: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 44: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 45: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 46: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 47: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 48: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 49: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2029,39 +2047,40 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 30: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
 	34, // 31: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
 	35, // 32: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
-	36, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	37, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	38, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	39, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	40, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	41, // 38: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	24, // 39: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	42, // 40: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 41: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 42: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 43: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 44: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	43, // 45: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 46: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 47: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 48: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	43, // 49: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 50: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 51: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	44, // 52: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 53: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	45, // 54: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	46, // 55: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	47, // 56: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 57: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	48, // 58: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 59: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 60: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	36, // 33: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
+	37, // 34: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	38, // 35: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	39, // 36: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	40, // 37: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	41, // 38: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	42, // 39: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	24, // 40: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	43, // 41: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 42: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 43: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 44: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 45: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	44, // 46: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 47: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 48: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 49: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	44, // 50: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 51: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 52: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	45, // 53: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 54: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	46, // 55: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	47, // 56: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	48, // 57: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 58: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	49, // 59: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 60: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 61: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2082,6 +2101,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_gateway_proto_msgTypes[13].OneofWrappers = []any{
 		(*EditVersions_Bucket)(nil),
 		(*EditVersions_Multipart)(nil),
+		(*EditVersions_XetEntry)(nil),
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),

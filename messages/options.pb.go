@@ -183,6 +183,83 @@ func (RequestPatience) EnumDescriptor() ([]byte, []int) {
 	return file_messages_options_proto_rawDescGZIP(), []int{2}
 }
 
+// How the gateway and the catalog treat a kind of Query.
+type QueryTraits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Small         bool                   `protobuf:"varint,1,opt,name=small,proto3" json:"small,omitempty"`                                   // its result shares a message with those of other reads
+	AllTenants    bool                   `protobuf:"varint,2,opt,name=all_tenants,json=allTenants,proto3" json:"all_tenants,omitempty"`       // it has no tenant, and a view cannot answer it
+	NeedsWorkers  bool                   `protobuf:"varint,3,opt,name=needs_workers,json=needsWorkers,proto3" json:"needs_workers,omitempty"` // it depends on the state of workers, so a view cannot answer it
+	MasterOnly    bool                   `protobuf:"varint,4,opt,name=master_only,json=masterOnly,proto3" json:"master_only,omitempty"`       // rejected immediately (no_master) unless this node is the master
+	Urgent        bool                   `protobuf:"varint,5,opt,name=urgent,proto3" json:"urgent,omitempty"`                                 // it is never shed, and overtakes other reads; a node may send only one at a time
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueryTraits) Reset() {
+	*x = QueryTraits{}
+	mi := &file_messages_options_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueryTraits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueryTraits) ProtoMessage() {}
+
+func (x *QueryTraits) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_options_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueryTraits.ProtoReflect.Descriptor instead.
+func (*QueryTraits) Descriptor() ([]byte, []int) {
+	return file_messages_options_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *QueryTraits) GetSmall() bool {
+	if x != nil {
+		return x.Small
+	}
+	return false
+}
+
+func (x *QueryTraits) GetAllTenants() bool {
+	if x != nil {
+		return x.AllTenants
+	}
+	return false
+}
+
+func (x *QueryTraits) GetNeedsWorkers() bool {
+	if x != nil {
+		return x.NeedsWorkers
+	}
+	return false
+}
+
+func (x *QueryTraits) GetMasterOnly() bool {
+	if x != nil {
+		return x.MasterOnly
+	}
+	return false
+}
+
+func (x *QueryTraits) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
+	}
+	return false
+}
+
 // A setting of the cluster that operators can change. Declaring it here is all that the API, the command line,
 // the OpenAPI document (make proto) and a new cluster need (cluster/settings).
 type ClusterSetting struct {
@@ -198,7 +275,7 @@ type ClusterSetting struct {
 
 func (x *ClusterSetting) Reset() {
 	*x = ClusterSetting{}
-	mi := &file_messages_options_proto_msgTypes[0]
+	mi := &file_messages_options_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -210,7 +287,7 @@ func (x *ClusterSetting) String() string {
 func (*ClusterSetting) ProtoMessage() {}
 
 func (x *ClusterSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_options_proto_msgTypes[0]
+	mi := &file_messages_options_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -223,7 +300,7 @@ func (x *ClusterSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetting.ProtoReflect.Descriptor instead.
 func (*ClusterSetting) Descriptor() ([]byte, []int) {
-	return file_messages_options_proto_rawDescGZIP(), []int{0}
+	return file_messages_options_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ClusterSetting) GetKey() string {
@@ -273,7 +350,7 @@ type WorkerField struct {
 
 func (x *WorkerField) Reset() {
 	*x = WorkerField{}
-	mi := &file_messages_options_proto_msgTypes[1]
+	mi := &file_messages_options_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -285,7 +362,7 @@ func (x *WorkerField) String() string {
 func (*WorkerField) ProtoMessage() {}
 
 func (x *WorkerField) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_options_proto_msgTypes[1]
+	mi := &file_messages_options_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -298,7 +375,7 @@ func (x *WorkerField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerField.ProtoReflect.Descriptor instead.
 func (*WorkerField) Descriptor() ([]byte, []int) {
-	return file_messages_options_proto_rawDescGZIP(), []int{1}
+	return file_messages_options_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WorkerField) GetAbout() string {
@@ -330,7 +407,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_messages_options_proto_msgTypes[2]
+	mi := &file_messages_options_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +419,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_options_proto_msgTypes[2]
+	mi := &file_messages_options_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +432,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_messages_options_proto_rawDescGZIP(), []int{2}
+	return file_messages_options_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *OperatorRequest) GetTo() MasterActor {
@@ -411,6 +488,14 @@ var file_messages_options_proto_extTypes = []protoimpl.ExtensionInfo{
 		Filename:      "messages/options.proto",
 	},
 	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*QueryTraits)(nil),
+		Field:         51022,
+		Name:          "tiercel.v1.query",
+		Tag:           "bytes,51022,opt,name=query",
+		Filename:      "messages/options.proto",
+	},
+	{
 		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
 		ExtensionType: (*OperatorRequest)(nil),
 		Field:         51010,
@@ -426,12 +511,14 @@ var (
 	E_Setting = &file_messages_options_proto_extTypes[0]
 	// optional tiercel.v1.WorkerField worker_field = 51021;
 	E_WorkerField = &file_messages_options_proto_extTypes[1]
+	// optional tiercel.v1.QueryTraits query = 51022;
+	E_Query = &file_messages_options_proto_extTypes[2]
 )
 
 // Extension fields to descriptorpb.MessageOptions.
 var (
 	// optional tiercel.v1.OperatorRequest operator_request = 51010;
-	E_OperatorRequest = &file_messages_options_proto_extTypes[2]
+	E_OperatorRequest = &file_messages_options_proto_extTypes[3]
 )
 
 var File_messages_options_proto protoreflect.FileDescriptor
@@ -439,7 +526,15 @@ var File_messages_options_proto protoreflect.FileDescriptor
 const file_messages_options_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/options.proto\x12\n" +
-	"tiercel.v1\x1a google/protobuf/descriptor.proto\"\x8f\x01\n" +
+	"tiercel.v1\x1a google/protobuf/descriptor.proto\"\xa2\x01\n" +
+	"\vQueryTraits\x12\x14\n" +
+	"\x05small\x18\x01 \x01(\bR\x05small\x12\x1f\n" +
+	"\vall_tenants\x18\x02 \x01(\bR\n" +
+	"allTenants\x12#\n" +
+	"\rneeds_workers\x18\x03 \x01(\bR\fneedsWorkers\x12\x1f\n" +
+	"\vmaster_only\x18\x04 \x01(\bR\n" +
+	"masterOnly\x12\x16\n" +
+	"\x06urgent\x18\x05 \x01(\bR\x06urgent\"\x8f\x01\n" +
 	"\x0eClusterSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05about\x18\x02 \x01(\tR\x05about\x12\x1c\n" +
@@ -475,7 +570,8 @@ const file_messages_options_proto_rawDesc = "" +
 	"\x05BRIEF\x10\x01\x12\x10\n" +
 	"\fBRIEF_IN_ALL\x10\x02:U\n" +
 	"\asetting\x12\x1d.google.protobuf.FieldOptions\x18̎\x03 \x01(\v2\x1a.tiercel.v1.ClusterSettingR\asetting:[\n" +
-	"\fworker_field\x12\x1d.google.protobuf.FieldOptions\x18͎\x03 \x01(\v2\x17.tiercel.v1.WorkerFieldR\vworkerField:i\n" +
+	"\fworker_field\x12\x1d.google.protobuf.FieldOptions\x18͎\x03 \x01(\v2\x17.tiercel.v1.WorkerFieldR\vworkerField:N\n" +
+	"\x05query\x12\x1d.google.protobuf.FieldOptions\x18Ύ\x03 \x01(\v2\x17.tiercel.v1.QueryTraitsR\x05query:i\n" +
 	"\x10operator_request\x12\x1f.google.protobuf.MessageOptions\x18\u008e\x03 \x01(\v2\x1b.tiercel.v1.OperatorRequestR\x0foperatorRequestB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
@@ -491,32 +587,35 @@ func file_messages_options_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_options_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_messages_options_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_messages_options_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_messages_options_proto_goTypes = []any{
 	(MasterActor)(0),                    // 0: tiercel.v1.MasterActor
 	(RequestEffect)(0),                  // 1: tiercel.v1.RequestEffect
 	(RequestPatience)(0),                // 2: tiercel.v1.RequestPatience
-	(*ClusterSetting)(nil),              // 3: tiercel.v1.ClusterSetting
-	(*WorkerField)(nil),                 // 4: tiercel.v1.WorkerField
-	(*OperatorRequest)(nil),             // 5: tiercel.v1.OperatorRequest
-	(*descriptorpb.FieldOptions)(nil),   // 6: google.protobuf.FieldOptions
-	(*descriptorpb.MessageOptions)(nil), // 7: google.protobuf.MessageOptions
+	(*QueryTraits)(nil),                 // 3: tiercel.v1.QueryTraits
+	(*ClusterSetting)(nil),              // 4: tiercel.v1.ClusterSetting
+	(*WorkerField)(nil),                 // 5: tiercel.v1.WorkerField
+	(*OperatorRequest)(nil),             // 6: tiercel.v1.OperatorRequest
+	(*descriptorpb.FieldOptions)(nil),   // 7: google.protobuf.FieldOptions
+	(*descriptorpb.MessageOptions)(nil), // 8: google.protobuf.MessageOptions
 }
 var file_messages_options_proto_depIdxs = []int32{
-	0, // 0: tiercel.v1.OperatorRequest.to:type_name -> tiercel.v1.MasterActor
-	1, // 1: tiercel.v1.OperatorRequest.effect:type_name -> tiercel.v1.RequestEffect
-	2, // 2: tiercel.v1.OperatorRequest.patience:type_name -> tiercel.v1.RequestPatience
-	6, // 3: tiercel.v1.setting:extendee -> google.protobuf.FieldOptions
-	6, // 4: tiercel.v1.worker_field:extendee -> google.protobuf.FieldOptions
-	7, // 5: tiercel.v1.operator_request:extendee -> google.protobuf.MessageOptions
-	3, // 6: tiercel.v1.setting:type_name -> tiercel.v1.ClusterSetting
-	4, // 7: tiercel.v1.worker_field:type_name -> tiercel.v1.WorkerField
-	5, // 8: tiercel.v1.operator_request:type_name -> tiercel.v1.OperatorRequest
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	6, // [6:9] is the sub-list for extension type_name
-	3, // [3:6] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0,  // 0: tiercel.v1.OperatorRequest.to:type_name -> tiercel.v1.MasterActor
+	1,  // 1: tiercel.v1.OperatorRequest.effect:type_name -> tiercel.v1.RequestEffect
+	2,  // 2: tiercel.v1.OperatorRequest.patience:type_name -> tiercel.v1.RequestPatience
+	7,  // 3: tiercel.v1.setting:extendee -> google.protobuf.FieldOptions
+	7,  // 4: tiercel.v1.worker_field:extendee -> google.protobuf.FieldOptions
+	7,  // 5: tiercel.v1.query:extendee -> google.protobuf.FieldOptions
+	8,  // 6: tiercel.v1.operator_request:extendee -> google.protobuf.MessageOptions
+	4,  // 7: tiercel.v1.setting:type_name -> tiercel.v1.ClusterSetting
+	5,  // 8: tiercel.v1.worker_field:type_name -> tiercel.v1.WorkerField
+	3,  // 9: tiercel.v1.query:type_name -> tiercel.v1.QueryTraits
+	6,  // 10: tiercel.v1.operator_request:type_name -> tiercel.v1.OperatorRequest
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	7,  // [7:11] is the sub-list for extension type_name
+	3,  // [3:7] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_messages_options_proto_init() }
@@ -530,8 +629,8 @@ func file_messages_options_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_options_proto_rawDesc), len(file_messages_options_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   3,
-			NumExtensions: 3,
+			NumMessages:   4,
+			NumExtensions: 4,
 			NumServices:   0,
 		},
 		GoTypes:           file_messages_options_proto_goTypes,

@@ -355,7 +355,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{42, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{46, 0}
 }
 
 type ActivationRow_Pass int32
@@ -425,7 +425,7 @@ func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Pass.Descriptor instead.
 func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47, 0}
 }
 
 type ActivationRow_Kind int32
@@ -477,7 +477,7 @@ func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Kind.Descriptor instead.
 func (ActivationRow_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43, 1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47, 1}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -960,6 +960,191 @@ func (x *ListedUpload) GetRow() *MultipartRow {
 	return nil
 }
 
+// upload lease row: Y/<tenant>\0<upload id 16 hex>\0<name>. Nodes that share the work on an upload use it as a lock.
+type UploadLeaseRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holder        uint64                 `protobuf:"fixed64,1,opt,name=holder,proto3" json:"holder,omitempty"`
+	ExpiresMs     uint64                 `protobuf:"varint,2,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // on the clock of ExpiryRow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadLeaseRow) Reset() {
+	*x = UploadLeaseRow{}
+	mi := &file_messages_rows_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadLeaseRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadLeaseRow) ProtoMessage() {}
+
+func (x *UploadLeaseRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadLeaseRow.ProtoReflect.Descriptor instead.
+func (*UploadLeaseRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UploadLeaseRow) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *UploadLeaseRow) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+// Xet entry row: Z/<tenant>\0<name>. Describes a stored file that a push need not send again.
+type XetEntryRow struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // of the file; empty: unknown
+	// Where the server has found the file: its path in the repository, and its content id. Both may be empty.
+	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Content       string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
+	UnhashedBytes uint64 `protobuf:"varint,4,opt,name=unhashed_bytes,json=unhashedBytes,proto3" json:"unhashed_bytes,omitempty"` // the size of a file whose row has no SHA-256; otherwise 0
+	// A private staging area. Its file with the entry's name, if any, is the chunk list, and is removed with the entry.
+	ListArea      string `protobuf:"bytes,5,opt,name=list_area,json=listArea,proto3" json:"list_area,omitempty"`
+	ExpiresMs     uint64 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // on the clock of ExpiryRow; set by the catalog
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *XetEntryRow) Reset() {
+	*x = XetEntryRow{}
+	mi := &file_messages_rows_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *XetEntryRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*XetEntryRow) ProtoMessage() {}
+
+func (x *XetEntryRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use XetEntryRow.ProtoReflect.Descriptor instead.
+func (*XetEntryRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *XetEntryRow) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+func (x *XetEntryRow) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *XetEntryRow) GetContent() string {
+	if x != nil {
+		return x.Content
+	}
+	return ""
+}
+
+func (x *XetEntryRow) GetUnhashedBytes() uint64 {
+	if x != nil {
+		return x.UnhashedBytes
+	}
+	return 0
+}
+
+func (x *XetEntryRow) GetListArea() string {
+	if x != nil {
+		return x.ListArea
+	}
+	return ""
+}
+
+func (x *XetEntryRow) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+// Xet totals row: D/<tenant>, while the tenant has entries.
+type XetTotalsRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       uint64                 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *XetTotalsRow) Reset() {
+	*x = XetTotalsRow{}
+	mi := &file_messages_rows_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *XetTotalsRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*XetTotalsRow) ProtoMessage() {}
+
+func (x *XetTotalsRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use XetTotalsRow.ProtoReflect.Descriptor instead.
+func (*XetTotalsRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *XetTotalsRow) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
 // Where a piece of a file is: one record in one volume.
 type Extent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -976,7 +1161,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1173,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1186,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Extent) GetVolume() uint64 {
@@ -1093,7 +1278,7 @@ type FileRow struct {
 
 func (x *FileRow) Reset() {
 	*x = FileRow{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1290,7 @@ func (x *FileRow) String() string {
 func (*FileRow) ProtoMessage() {}
 
 func (x *FileRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1303,7 @@ func (x *FileRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRow.ProtoReflect.Descriptor instead.
 func (*FileRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FileRow) GetVersion() uint64 {
@@ -1310,6 +1495,74 @@ func (x *FileRow) GetEncryption() *Encryption {
 	return nil
 }
 
+type ListedFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"`         // among VERSIONS: the path has no newer version or delete marker
+	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // only for the system's tenant: content is lost, or all its copies are damaged
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedFile) Reset() {
+	*x = ListedFile{}
+	mi := &file_messages_rows_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedFile) ProtoMessage() {}
+
+func (x *ListedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
+func (*ListedFile) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListedFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ListedFile) GetRow() *FileRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *ListedFile) GetNewest() bool {
+	if x != nil {
+		return x.Newest
+	}
+	return false
+}
+
+func (x *ListedFile) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
 // Hashes of a file's content that a server has computed or verified. Each may be empty.
 type Digests struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -1328,7 +1581,7 @@ type Digests struct {
 
 func (x *Digests) Reset() {
 	*x = Digests{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1593,7 @@ func (x *Digests) String() string {
 func (*Digests) ProtoMessage() {}
 
 func (x *Digests) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1606,7 @@ func (x *Digests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digests.ProtoReflect.Descriptor instead.
 func (*Digests) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Digests) GetMd5() []byte {
@@ -1433,7 +1686,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1698,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1711,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ObjectLock) GetMode() uint32 {
@@ -1508,7 +1761,7 @@ type LockRule struct {
 
 func (x *LockRule) Reset() {
 	*x = LockRule{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1773,7 @@ func (x *LockRule) String() string {
 func (*LockRule) ProtoMessage() {}
 
 func (x *LockRule) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1786,7 @@ func (x *LockRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRule.ProtoReflect.Descriptor instead.
 func (*LockRule) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LockRule) GetMode() uint32 {
@@ -1576,7 +1829,7 @@ type LinkStamp struct {
 
 func (x *LinkStamp) Reset() {
 	*x = LinkStamp{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1841,7 @@ func (x *LinkStamp) String() string {
 func (*LinkStamp) ProtoMessage() {}
 
 func (x *LinkStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1854,7 @@ func (x *LinkStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
 func (*LinkStamp) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LinkStamp) GetLink() uint64 {
@@ -1679,7 +1932,7 @@ type ReleaseRow struct {
 
 func (x *ReleaseRow) Reset() {
 	*x = ReleaseRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1944,7 @@ func (x *ReleaseRow) String() string {
 func (*ReleaseRow) ProtoMessage() {}
 
 func (x *ReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1957,7 @@ func (x *ReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRow.ProtoReflect.Descriptor instead.
 func (*ReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReleaseRow) GetRelease() *Release {
@@ -1741,7 +1994,7 @@ type ListedRelease struct {
 
 func (x *ListedRelease) Reset() {
 	*x = ListedRelease{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +2006,7 @@ func (x *ListedRelease) String() string {
 func (*ListedRelease) ProtoMessage() {}
 
 func (x *ListedRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +2019,7 @@ func (x *ListedRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedRelease.ProtoReflect.Descriptor instead.
 func (*ListedRelease) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListedRelease) GetTenant() string {
@@ -1808,7 +2061,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +2073,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +2086,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -1863,7 +2116,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +2128,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +2141,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -1986,7 +2239,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2251,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2264,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -2075,7 +2328,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2340,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2353,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -2310,7 +2563,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2575,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2588,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -2412,7 +2665,7 @@ type FileLimit struct {
 
 func (x *FileLimit) Reset() {
 	*x = FileLimit{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2677,7 @@ func (x *FileLimit) String() string {
 func (*FileLimit) ProtoMessage() {}
 
 func (x *FileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2690,7 @@ func (x *FileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
 func (*FileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FileLimit) GetFiles() int64 {
@@ -2468,7 +2721,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2733,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2746,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -2535,7 +2788,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2800,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2813,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -2594,7 +2847,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2859,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2872,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -2668,7 +2921,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2933,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2946,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -2726,7 +2979,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2991,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +3004,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -2816,7 +3069,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +3081,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +3094,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -2882,7 +3135,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3147,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3160,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -2938,7 +3191,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3203,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3216,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -3014,7 +3267,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3279,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3292,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *IdempotencyRow) GetKey() string {
@@ -3091,7 +3344,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3356,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3369,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -3260,7 +3513,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3525,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3538,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -3373,7 +3626,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3638,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3651,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -3604,7 +3857,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3616,7 +3869,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3629,7 +3882,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{32}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -3677,7 +3930,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3689,7 +3942,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3702,7 +3955,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+	return file_messages_rows_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -3747,7 +4000,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +4012,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +4025,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+	return file_messages_rows_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -3897,7 +4150,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3909,7 +4162,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3922,7 +4175,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{35}
+	return file_messages_rows_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -3970,7 +4223,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3982,7 +4235,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3995,7 +4248,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{36}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -4181,7 +4434,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4193,7 +4446,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4206,7 +4459,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{37}
+	return file_messages_rows_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -4354,7 +4607,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4619,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4632,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{38}
+	return file_messages_rows_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -4416,7 +4669,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4681,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4694,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{39}
+	return file_messages_rows_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -4487,7 +4740,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4752,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4765,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{40}
+	return file_messages_rows_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -4588,7 +4841,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4853,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4866,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{41}
+	return file_messages_rows_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -4733,7 +4986,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +4998,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +5011,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{42}
+	return file_messages_rows_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -4802,7 +5055,7 @@ type ActivationRow struct {
 
 func (x *ActivationRow) Reset() {
 	*x = ActivationRow{}
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4814,7 +5067,7 @@ func (x *ActivationRow) String() string {
 func (*ActivationRow) ProtoMessage() {}
 
 func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4827,7 +5080,7 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ActivationRow) GetRequest() *ChangeRelease {
@@ -4966,7 +5219,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5231,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4991,7 +5244,7 @@ func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
 func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *LinkStamp_Seen) GetOrigin() uint64 {
@@ -5019,7 +5272,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5284,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5297,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -5082,7 +5335,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5347,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5360,7 @@ func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32, 0}
 }
 
 func (x *IdempotencyRow_Write) GetItem() uint32 {
@@ -5200,7 +5453,21 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04part\x18\x04 \x01(\tR\x04part\"f\n" +
 	"\fListedUpload\x12*\n" +
 	"\x03ref\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x03ref\x12*\n" +
-	"\x03row\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRowR\x03row\"\xf1\x01\n" +
+	"\x03row\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRowR\x03row\"G\n" +
+	"\x0eUploadLeaseRow\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x02 \x01(\x04R\texpiresMs\"\xb6\x01\n" +
+	"\vXetEntryRow\x12\x16\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
+	"\acontent\x18\x03 \x01(\tR\acontent\x12%\n" +
+	"\x0eunhashed_bytes\x18\x04 \x01(\x04R\runhashedBytes\x12\x1b\n" +
+	"\tlist_area\x18\x05 \x01(\tR\blistArea\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\"(\n" +
+	"\fXetTotalsRow\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\"\xf1\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5249,7 +5516,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"encryption\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x7f\n" +
+	"\n" +
+	"ListedFile\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12\x16\n" +
+	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x04 \x01(\bR\n" +
+	"unreadable\"\x9b\x02\n" +
 	"\aDigests\x12\x10\n" +
 	"\x03md5\x18\x01 \x01(\fR\x03md5\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\x12-\n" +
@@ -5767,7 +6042,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -5783,132 +6058,137 @@ var file_messages_rows_proto_goTypes = []any{
 	(*Assembly)(nil),             // 11: tiercel.v1.Assembly
 	(*MultipartRef)(nil),         // 12: tiercel.v1.MultipartRef
 	(*ListedUpload)(nil),         // 13: tiercel.v1.ListedUpload
-	(*Extent)(nil),               // 14: tiercel.v1.Extent
-	(*FileRow)(nil),              // 15: tiercel.v1.FileRow
-	(*Digests)(nil),              // 16: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 17: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 18: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 19: tiercel.v1.LinkStamp
-	(*ReleaseRow)(nil),           // 20: tiercel.v1.ReleaseRow
-	(*ListedRelease)(nil),        // 21: tiercel.v1.ListedRelease
-	(*ManifestRow)(nil),          // 22: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 23: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 24: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 25: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 26: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 27: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 28: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 29: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 30: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 31: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 32: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 33: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 34: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 35: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 36: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 37: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 38: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 39: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 40: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 41: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 42: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 43: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 44: tiercel.v1.Settings
-	(*JobRow)(nil),               // 45: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 46: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 47: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 48: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 49: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 50: tiercel.v1.StagingRow
-	(*ActivationRow)(nil),        // 51: tiercel.v1.ActivationRow
-	nil,                          // 52: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 53: tiercel.v1.LinkStamp.Seen
-	nil,                          // 54: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 55: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 56: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 57: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 58: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 59: tiercel.v1.Encryption
-	(*Release)(nil),              // 60: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 61: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 62: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 63: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 64: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 65: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 66: tiercel.v1.ChangeRelease
+	(*UploadLeaseRow)(nil),       // 14: tiercel.v1.UploadLeaseRow
+	(*XetEntryRow)(nil),          // 15: tiercel.v1.XetEntryRow
+	(*XetTotalsRow)(nil),         // 16: tiercel.v1.XetTotalsRow
+	(*Extent)(nil),               // 17: tiercel.v1.Extent
+	(*FileRow)(nil),              // 18: tiercel.v1.FileRow
+	(*ListedFile)(nil),           // 19: tiercel.v1.ListedFile
+	(*Digests)(nil),              // 20: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 21: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 22: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 23: tiercel.v1.LinkStamp
+	(*ReleaseRow)(nil),           // 24: tiercel.v1.ReleaseRow
+	(*ListedRelease)(nil),        // 25: tiercel.v1.ListedRelease
+	(*ManifestRow)(nil),          // 26: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 27: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 28: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 29: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 30: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 31: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 32: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 33: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 34: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 35: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 36: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 37: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 38: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 39: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 40: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 41: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 42: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 43: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 44: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 45: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 46: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 47: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 48: tiercel.v1.Settings
+	(*JobRow)(nil),               // 49: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 50: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 51: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 52: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 53: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 54: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),        // 55: tiercel.v1.ActivationRow
+	nil,                          // 56: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 57: tiercel.v1.LinkStamp.Seen
+	nil,                          // 58: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 59: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 60: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 61: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 62: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 63: tiercel.v1.Encryption
+	(*Release)(nil),              // 64: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 65: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 66: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 67: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),           // 68: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 69: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 70: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
-	15, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
+	18, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
 	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	58, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
-	14, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	52, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	16, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	19, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	17, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	59, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
-	53, // 12: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	19, // 13: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	60, // 14: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
-	19, // 15: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	20, // 16: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	61, // 17: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
-	14, // 18: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 19: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	23, // 20: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	24, // 21: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	62, // 22: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
-	43, // 23: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	43, // 24: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	54, // 25: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
-	28, // 26: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	27, // 27: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	29, // 28: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 29: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	18, // 30: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	55, // 31: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	29, // 32: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	63, // 33: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	63, // 34: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	34, // 35: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	49, // 36: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	56, // 37: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 38: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	38, // 39: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 40: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 41: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	48, // 42: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	47, // 43: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	44, // 44: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	42, // 45: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	43, // 46: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	41, // 47: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	43, // 48: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	64, // 49: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	65, // 50: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	40, // 51: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 52: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 53: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	46, // 54: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	57, // 55: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	60, // 56: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 57: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	66, // 58: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	60, // 59: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 60: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 61: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	19, // 62: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	19, // 63: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	19, // 64: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	60, // 65: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	62, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	17, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	56, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	20, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	23, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	21, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	63, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	18, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	57, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	23, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	64, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	23, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	65, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	17, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	27, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	28, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	66, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	47, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	47, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	58, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	32, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	31, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	33, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	22, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	59, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	33, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	67, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	67, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	38, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	53, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	60, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	42, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 41: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 42: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	52, // 43: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	51, // 44: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	48, // 45: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	46, // 46: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	47, // 47: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	45, // 48: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	47, // 49: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	68, // 50: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	69, // 51: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	44, // 52: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 53: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 54: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	50, // 55: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	61, // 56: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	64, // 57: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 58: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	70, // 59: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	64, // 60: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 61: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 62: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	23, // 63: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	23, // 64: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	23, // 65: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	64, // 66: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5922,14 +6202,14 @@ func file_messages_rows_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
-	file_messages_rows_proto_msgTypes[9].OneofWrappers = []any{}
+	file_messages_rows_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   50,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -93,7 +93,8 @@ func (c *Catalog) answerHere(ctx *runtime.Context, to *actor.PID, m *messages.Lo
 
 func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *messages.LookupAnswer {
 	switch k := item.Kind.(type) {
-	case *messages.LookupItem_Stat, *messages.LookupItem_Manifest, *messages.LookupItem_List:
+	case *messages.LookupItem_Stat, *messages.LookupItem_Manifest, *messages.LookupItem_List,
+		*messages.LookupItem_Query:
 		return files{c.cat}.answer(item)
 	case *messages.LookupItem_Status:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Status{Status: c.status(k.Status)}}

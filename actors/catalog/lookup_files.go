@@ -15,6 +15,7 @@ type files struct {
 	cat interface {
 		Applied() uint64
 		Page(*messages.List) *messages.ListReply
+		Query(*messages.Query) *messages.QueryReply
 		Cluster() *messages.ClusterRow
 		Version(tenant, path string, id uint64) *messages.FileRow
 		Part(tenant string, ref *messages.MultipartRef) *messages.FileRow
@@ -25,12 +26,17 @@ type files struct {
 	}
 }
 
-// answer answers a Stat, a List or a ReadManifest.
+// answer answers a Stat, a List, a Query or a ReadManifest.
 func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 	if m := item.GetList(); m != nil {
 		reply := c.cat.Page(m)
 		reply.Header = messages.ReplyHeader(m.Header)
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_List{List: reply}}
+	}
+	if m := item.GetQuery(); m != nil {
+		reply := c.cat.Query(m)
+		reply.Header = messages.ReplyHeader(m.Header)
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Query{Query: reply}}
 	}
 	if m := item.GetStat(); m != nil {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m)}}

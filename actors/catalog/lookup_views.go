@@ -17,7 +17,8 @@ type lookedUp struct {
 }
 
 func isListing(item *messages.LookupItem) bool {
-	return item.GetList() != nil && rules.ViewCanList(item.GetList())
+	return item.GetList() != nil && rules.ViewCanList(item.GetList()) ||
+		item.GetQuery() != nil && rules.ViewCanAnswer(item.GetQuery())
 }
 
 func readsView(item *messages.LookupItem) bool {

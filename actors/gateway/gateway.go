@@ -128,7 +128,7 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 	case *messages.DropUpload:
 		g.onDropUpload(ctx, m)
 	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes,
-		*messages.FindAffected, *messages.ReadLink:
+		*messages.FindAffected, *messages.ReadLink, *messages.Query:
 		g.onRead(ctx, m)
 	case *messages.UpdatePin:
 		g.onUpdatePin(ctx, m)

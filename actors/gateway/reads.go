@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -58,7 +59,11 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	case *messages.ReadManifest:
 		h, r.item.Kind, err = m.Header, &messages.LookupItem_Manifest{Manifest: m}, checkName(m.Tenant, m.Path)
 	case *messages.List:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_List{List: m}, g.checkList(ctx, m)
+		h, r.item.Kind = m.Header, &messages.LookupItem_List{List: m}
+		err = cmp.Or(model.CheckTenant(m.Tenant), model.CheckStoredPrefix(m.Prefix))
+	case *messages.Query:
+		h, r.item.Kind = m.Header, &messages.LookupItem_Query{Query: m}
+		err = cmp.Or(m.Check(), g.checkMaster(ctx, m.Traits().GetMasterOnly()))
 	case *messages.ClusterStatus:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:
@@ -70,7 +75,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 			}
 		}
 	case *messages.ReadLink:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_Link{Link: m}, g.checkLinkRead(ctx, m)
+		h, r.item.Kind, err = m.Header, &messages.LookupItem_Link{Link: m}, g.checkMaster(ctx, m.AsMaster)
 	case *messages.FindAffected:
 		h, r.item.Kind = m.Header, &messages.LookupItem_FindAffected{FindAffected: m}
 	}
@@ -79,7 +84,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	if r.item.GetStatus() != nil {
 		timeout = min(timeout, queryTimeout)
 	}
-	if err == nil && g.reads.count >= maxReads && !r.renewsLease() {
+	if err == nil && g.reads.count >= maxReads && !r.urgent() {
 		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are in flight; try again", g.reads.count)
 	}
 	g.reads.count++
@@ -88,7 +93,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		return
 	}
 	r.checked, r.arrived, r.budget, r.deadline = h.GetCheckedOnly(), g.now, timeout, g.now.Add(timeout)
-	if r.renewsLease() {
+	if r.urgent() {
 		g.reads.waiting = append([]*read{r}, g.reads.waiting...)
 	} else {
 		g.reads.waiting = append(g.reads.waiting, r)
@@ -96,9 +101,8 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	g.flushReads(ctx)
 }
 
-// renewsLease reports whether r reads the access table. A node has one such read at a time, and all its clients depend
-// on it, so it is never shed and overtakes the other reads.
-func (r *read) renewsLease() bool { return r.item.GetList().GetOf() == messages.List_ACCESS }
+// urgent reports whether r is never shed, and overtakes the other reads. All clients of a node depend on such a read.
+func (r *read) urgent() bool { return r.item.GetQuery().Traits().GetUrgent() }
 
 func checkName(tenant, path string) error {
 	if err := model.CheckTenant(tenant); err != nil {
@@ -107,9 +111,10 @@ func checkName(tenant, path string) error {
 	return model.CheckStoredPath(path)
 }
 
-func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) error {
-	if m.AsMaster && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())) {
-		return model.Errorf(model.CodeNoMaster, "link", "this node is not the master")
+// checkMaster rejects a read that only the master's node may make, if this is another node.
+func (g *Gateway) checkMaster(ctx *runtime.Context, masterOnly bool) error {
+	if masterOnly && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())) {
+		return model.Errorf(model.CodeNoMaster, "read", "this node is not the master")
 	}
 	return nil
 }
@@ -119,29 +124,13 @@ func batchSize(ctx *runtime.Context, waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch.Get(ctx))]
 	// it may be large, and goes alone
 	at := slices.IndexFunc(waiting, func(r *read) bool {
-		of := r.item.GetList().GetOf()
-		return r.item.GetLink() != nil || of >= messages.List_LIFECYCLE && of != messages.List_RELEASE
+		return r.item.GetLink() != nil || r.item.GetList().GetOf() == messages.List_RELEASE_FILES ||
+			r.item.GetQuery() != nil && !r.item.GetQuery().Traits().GetSmall()
 	})
 	if at < 0 {
 		return len(waiting)
 	}
 	return max(at, 1)
-}
-
-func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
-	switch {
-	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
-		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
-	case m.Of == messages.List_DUE_MOVES, m.Of == messages.List_RECORDS, m.Of == messages.List_ACCESS:
-		return nil
-	}
-	if err := model.CheckTenant(m.Tenant); err != nil {
-		return err
-	}
-	if m.Of == messages.List_BUCKETS || m.Of == messages.List_UPLOADS { // names are not paths
-		return model.CheckStoredPrefix("/" + m.Prefix)
-	}
-	return model.CheckStoredPrefix(m.Prefix)
 }
 
 // flushReads requests a read index for the waiting reads, one batch at a time.
@@ -294,6 +283,8 @@ func mark(a *messages.LookupAnswer) {
 		k.Manifest.Unchecked = true
 	case *messages.LookupAnswer_List:
 		k.List.Unchecked = true
+	case *messages.LookupAnswer_Query:
+		k.Query.Unchecked = true
 	case *messages.LookupAnswer_Status:
 		k.Status.Unchecked = true
 	case *messages.LookupAnswer_DescribeVolumes:
@@ -314,6 +305,8 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 		reply = k.Manifest
 	case *messages.LookupAnswer_List:
 		reply = k.List
+	case *messages.LookupAnswer_Query:
+		reply = k.Query
 	case *messages.LookupAnswer_Status:
 		if k.Status.Events == nil {
 			g.completeStatus(k.Status)

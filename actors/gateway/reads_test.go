@@ -49,8 +49,10 @@ func TestReads_OfTheAccessTableOvertakeOthersAndAreNeverShed(t *testing.T) {
 	send(&messages.Stat{Header: &messages.Header{}, Tenant: "t", Path: "/a"})
 	r.world.Run(time.Second)
 	g.reads.count = maxReads
-	send(&messages.List{Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ACCESS})
+	access := messages.NewQuery("", &messages.AccessQuery{})
+	access.Header.CheckedOnly = true
+	send(access)
 	r.world.Run(time.Second)
 	require.Len(t, g.reads.waiting, 2)
-	require.True(t, g.reads.waiting[0].renewsLease())
+	require.True(t, g.reads.waiting[0].urgent())
 }

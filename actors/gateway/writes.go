@@ -189,6 +189,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("upload", change))
 		return
 	}
+	if set := m.GetXetEntry(); set != nil {
+		cmd := &messages.Command{Kind: &messages.Command_SetXetEntry{SetXetEntry: set}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant), checkFits("index", set))
+		return
+	}
 	if change := m.GetBucket(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeBucket{ChangeBucket: change}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("bucket", change))

@@ -152,7 +152,7 @@ func (s *story) unconverted(c *rules.Catalog) string {
 	extents, wanted, unfinished := allExtents(c), map[recordAddress]model.Scheme{}, map[recordAddress]bool{}
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
-		page := c.Page(&messages.List{Of: messages.List_ENCODING, Tenant: named.Tenant, Prefix: "/"})
+		page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
 		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
 		row, _ := c.Volume(at.volume)
 		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]

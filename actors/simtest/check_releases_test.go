@@ -151,7 +151,7 @@ func (w *releaseSeed) usageProblem(c *rules.Catalog) string {
 
 // storedRows returns the tenant's current file rows, including the hidden ones.
 func storedRows(c *rules.Catalog) (all []*messages.ListedFile) {
-	areas := c.Page(&messages.List{Tenant: clientTenant, Of: messages.List_STAGINGS}).Prefixes
+	areas := c.Query(messages.NewQuery(clientTenant, &messages.StagingsQuery{})).Stagings.Areas
 	for _, prefix := range append(areas, "/", model.ReleasesDir) {
 		for after, more := "", true; more; more = after != "" {
 			page := c.Page(&messages.List{Tenant: clientTenant, Prefix: prefix, After: after})

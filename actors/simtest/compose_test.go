@@ -18,7 +18,7 @@ import (
 )
 
 func uploadsIn(c *rules.Catalog) []*messages.ListedUpload {
-	return c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: clientTenant}).Uploads
+	return c.Query(messages.NewQuery(clientTenant, &messages.UploadsQuery{AllBuckets: true})).Uploads.Uploads
 }
 
 func (p *probe) beginUpload(name, path string, tier model.Tier) *multipart.Upload {

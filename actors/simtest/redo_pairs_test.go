@@ -70,7 +70,7 @@ func TestStory_ChangesOfBucketsAreReplayed(t *testing.T) {
 	set("deleted", nil)
 	c.replayLostPeriod()
 	policies := map[string]string{}
-	page := c.story.master().catalog.Page(&messages.List{Of: messages.List_BUCKETS, Tenant: clientTenant})
+	page := c.story.master().catalog.Query(messages.NewQuery(clientTenant, &messages.BucketsQuery{})).Buckets
 	for _, b := range page.Buckets {
 		policies[b.Name] = b.Row.Policy
 	}

@@ -64,7 +64,7 @@ func (r *rig) applyAccess(cmd *messages.Command) model.Code {
 }
 
 func (r *rig) accessPage(f *access.Follower) *messages.AccessPage {
-	return r.c.Page(&messages.List{Of: messages.List_ACCESS, AfterVersion: f.After()}).Access
+	return ask(r, &messages.AccessQuery{AfterVersion: f.After()})
 }
 
 // followAccess catches up, compares the table with the catalog, and returns it with the number of changes read.

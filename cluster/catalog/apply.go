@@ -159,7 +159,7 @@ func (c *Catalog) derive(key, before, after string) {
 		}
 	}
 	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) ||
-		expiry.OfReleases(key) {
+		expiry.OfReleases(key) || expiry.HasTerm(key) {
 		c.state.Schedule(key)
 	}
 }

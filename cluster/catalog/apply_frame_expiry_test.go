@@ -69,6 +69,7 @@ func (f *frame) expire() {
 	f.expireLinkRows()
 	f.expireStagings()
 	f.expireUploads()
+	f.expireTerms()
 	f.expireAccess()
 	f.expireReleases()
 	f.eachChangedFile(tree.expireFile)

@@ -24,6 +24,7 @@ var rowTypes = map[byte]proto.Message{
 	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{}, 'C': &messages.EncodingRules{},
 	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseIDRow{}, 'N': &messages.ReleaseDirectoryRow{},
 	'A': &messages.AccessRow{}, 'H': &messages.AccessTotals{},
+	'Y': &messages.UploadLeaseRow{}, 'Z': &messages.XetEntryRow{}, 'D': &messages.XetTotalsRow{},
 }
 
 func decodeRow(key, value string) proto.Message {

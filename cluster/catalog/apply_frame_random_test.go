@@ -80,6 +80,7 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 		oneOf(s, subjects...)(s)
 		if step%50 == 0 {
 			s.changeAccess(rand.New(rand.NewPCG(seed, uint64(step))))
+			s.changeTerms(rand.New(rand.NewPCG(seed, uint64(step))))
 			require.Empty(t, append(a.c.Verify(), b.c.Verify()...))
 			s.compareListings()
 			s.c = catalog.NewAs(s.ix, nextVersion)
@@ -89,11 +90,16 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 
 // compareListings checks that a view, which lacks most caches, lists the same as the catalog.
 func (s *randomSite) compareListings() {
-	for of := range messages.List_Of_name {
-		for _, dir := range append([]string{"/"}, siteDirs...) {
+	for _, dir := range append([]string{"/"}, siteDirs...) {
+		for _, q := range allQueries(s.tenant, dir, &messages.SetLifecycle{Prefix: "/other/"}) {
+			require.NoError(s.t, s.c.View().Read(func(r *catalog.ViewReader) {
+				require.True(s.t, !catalog.ViewCanAnswer(q) || proto.Equal(s.c.Query(q), r.Query(q)), "%v", q)
+			}))
+		}
+		for of := range messages.List_Of_name {
 			m := &messages.List{
 				Tenant: s.tenant, Of: messages.List_Of(of), Prefix: dir, AtUnixUs: math.MaxInt64,
-				Release: model.LatestRelease, Lifecycle: &messages.SetLifecycle{Prefix: "/other/"},
+				Release: model.LatestRelease,
 			}
 			require.NoError(s.t, s.c.View().Read(func(r *catalog.ViewReader) {
 				require.True(s.t, !catalog.ViewCanList(m) || proto.Equal(s.c.Page(m), r.Page(m)), "%v", m)
@@ -170,7 +176,7 @@ func (s *randomSite) send(kind proto.Message) *messages.CommandResult {
 	write, ok := kind.(interface {
 		GetFile() *messages.FileAttributes
 	})
-	if ok && write.GetFile().LinkStamp == nil && s.oneIn(5) {
+	if ok && write.GetFile() != nil && write.GetFile().LinkStamp == nil && s.oneIn(5) {
 		cmd.IdempotencyKey = fmt.Sprint(oneOf(s, "k", model.BatchKeyMark), s.some(30))
 	}
 	f := s.applyInFrame(cmd)

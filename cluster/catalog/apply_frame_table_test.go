@@ -51,9 +51,11 @@ var frames = map[string]func(*frame){
 		}
 	}),
 	"change_bucket": treeFrame(tree.changeBucket),
+	"set_xet_entry": treeFrame(tree.setXetEntry),
 	"open_session":  frameFor((*frame).openSession),
 
 	"change_multipart/BEGIN":        treeFrame(tree.changeMultipart),
+	"change_multipart/LEASE":        treeFrame(tree.changeMultipart),
 	"change_multipart/ABORT":        treeFrame(tree.changeMultipart),
 	"change_multipart/REMOVE_PARTS": treeFrame(tree.changeMultipart),
 	"change_multipart/SHARE_PART":   treeFrame(tree.changeMultipart),

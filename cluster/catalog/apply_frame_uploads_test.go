@@ -1,8 +1,10 @@
 package catalog_test
 
 import (
+	"math/rand/v2"
 	"strings"
 
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
@@ -65,6 +67,10 @@ func (t tree) changeMultipart(m *messages.ChangeMultipart) {
 		t.removeParts(m.Upload, m.Parts)
 	case messages.ChangeMultipart_SHARE_PART:
 		t.writePart(&messages.MultipartRef{Bucket: m.Upload.Bucket, Name: m.Upload.Name, Part: m.Shared.GetName()})
+	case messages.ChangeMultipart_LEASE:
+		t.may(t.key("Y/", hex16(t.multipart(m.Upload).File.Version)+"\x00"+m.Lease.Name), "*")
+		t.may(t.key("U/", uploadName(m.Upload)), "file.ages_from_ms")
+		t.renewStaging(t.multipart(m.Upload).Path)
 	case messages.ChangeMultipart_ASSEMBLE:
 		t.assemble(m.Upload)
 	}
@@ -104,6 +110,43 @@ func (f *frame) expireUploads() {
 		if at := rules.AbortAt(row, f.cluster().Settings.GetUploadExpirySeconds()); at != 0 && at <= f.runningMs() {
 			f.tree(tenant).endUploads(name)
 		}
+	}
+}
+
+func (t tree) setXetEntry(m *messages.SetXetEntry) {
+	t.may(t.key("Z/", m.Name), "*")
+	t.may("D/"+t.tenant, "*")
+	if old := rowBefore[*messages.XetEntryRow](t.frame, t.key("Z/", m.Name)); old != nil && m.Row == nil {
+		t.edit(old.ListArea+m.Name, "-")
+	}
+}
+
+// expireTerms may remove the leases of uploads and the Xet entries that are due.
+func (f *frame) expireTerms() {
+	for name, row := range rowsBefore[*messages.UploadLeaseRow](f, "Y/") {
+		f.mayIf(row.ExpiresMs <= f.runningMs(), "Y/"+name, "-")
+	}
+	for key, row := range rowsBefore[*messages.XetEntryRow](f, "Z/") {
+		if tenant, name, _ := strings.Cut(key, "\x00"); row.ExpiresMs <= f.runningMs() {
+			f.tree(tenant).setXetEntry(&messages.SetXetEntry{Name: name})
+		}
+	}
+}
+
+// changeTerms sends commands for the rows that have a term. It draws from rng, not from the site's sequence.
+func (s *randomSite) changeTerms(rng *rand.Rand) {
+	defer func(own *rand.Rand) { s.rng = own }(s.rng)
+	s.rng = rng
+	_, ref := namespace.ParseMultipart("\x00" + s.anyKey("U/"+s.tenant+"\x00"))
+	for range 3 {
+		s.send(&messages.ChangeMultipart{
+			Tenant: s.tenant, Upload: ref, Action: messages.ChangeMultipart_LEASE,
+			Lease: &messages.UploadLease{Name: oneOf(s, "l", "l2"), Holder: 1 + s.some(2), TermMs: 2000 * s.some(3)},
+		})
+		row := &messages.XetEntryRow{
+			Sha256: make([]byte, 32), Path: "f", Content: "c", UnhashedBytes: s.index, ListArea: listArea,
+		}
+		s.send(&messages.SetXetEntry{Tenant: s.tenant, Name: oneOf(s, "x", "x2"), Row: oneOf(s, row, row, nil)})
 	}
 }
 

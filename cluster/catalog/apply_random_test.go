@@ -207,19 +207,19 @@ func (s *story) plainKind() *messages.Command {
 
 // compose returns the next command of a multipart upload. Some name a part at another version.
 func (s *story) compose() *messages.Command {
-	page := s.r.c.Page(&messages.List{Of: messages.List_PARTS, Tenant: "default", Upload: partOf("u", "")})
-	if page.Error != nil {
+	page := s.r.c.Query(messages.NewQuery("default", &messages.PartsQuery{Upload: partOf("u", "")})).Parts
+	if page == nil {
 		return beginUpload(partOf("u", ""), s.path())
 	}
-	if len(page.Files) == 0 || s.some(2) == 0 {
+	if len(page.Parts) == 0 || s.some(2) == 0 {
 		extents, tier, size := s.extents(s.rng.IntN(8))
 		f := file("/label", size)
 		f.Tier, f.Part = max(tier, 1), partOf("u", fmt.Sprint(s.some(3)))
 		return putFile(&messages.PutFile{File: f, Extents: extents})
 	}
-	f := s.attributes(page.Files[0].Row.Tier, 0)
+	f := s.attributes(page.Parts[0].Row.Tier, 0)
 	var parts []*messages.ComposePart
-	for _, p := range page.Files {
+	for _, p := range page.Parts {
 		if p.Row.Tier == f.Tier {
 			parts = append(parts, &messages.ComposePart{Name: p.Path, Version: p.Row.Version - s.some(6)/5})
 			f.SizeBytes += p.Row.SizeBytes

@@ -38,9 +38,9 @@ func TestBucket_IsListedInPages(t *testing.T) {
 	for _, name := range []string{"a", "b", "b2", "c"} {
 		r.mustDo(changeBucket(name, &messages.BucketRow{}, nil))
 	}
-	m := &messages.List{Of: messages.List_BUCKETS, Tenant: "default", Prefix: "b", Limit: 1}
+	m := &messages.BucketsQuery{NamePrefix: "b", Limit: 1}
 	for _, name := range []string{"b", "b2"} {
-		page := r.c.Page(m)
+		page := ask(r, m)
 		assert.NotNil(t, page.Bucket(name))
 		m.After = page.Next
 	}

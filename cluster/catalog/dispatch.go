@@ -29,6 +29,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetComposeFile, s.ComposeFile),
 		on((*command).GetChangeBucket, s.ChangeBucket),
 		on((*command).GetChangeMultipart, s.ChangeMultipart),
+		on((*command).GetSetXetEntry, s.SetXetEntry),
 		on((*command).GetChangeVersion, s.ChangeVersion),
 		on((*command).GetChangeRelease, s.ChangeRelease),
 		on((*command).GetMoveDirectory, s.MoveDirectory),

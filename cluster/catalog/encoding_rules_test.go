@@ -33,11 +33,11 @@ func TestSetEncoding_RejectsASchemeThatTheHostsOrTheTierDoNotAllow(t *testing.T)
 		"not valid":           setScheme("/", 1, 2),
 	} {
 		assert.Contains(t, r.refuses(model.CodeInvalidArgument, cmd).Message, want)
-		dryRun := r.c.Page(&messages.List{Of: messages.List_ENCODING, Encoding: cmd.GetSetEncoding()})
+		dryRun := r.c.Query(messages.NewQuery("default", &messages.EncodingPreviewQuery{Change: cmd.GetSetEncoding()}))
 		assert.Contains(t, dryRun.Error.GetMessage(), want)
 	}
 	assert.Zero(t, r.mustDo(setScheme("/audit/", 4, 1)).Id)
-	listed := r.c.Page(&messages.List{Of: messages.List_ENCODING, Tenant: "default"}).Encoding
+	listed := ask(r, &messages.EncodingQuery{})
 	require.Len(t, listed.GetRules(), 1)
 	assert.Equal(t, listed.Version, r.c.RulesVersion("default"))
 

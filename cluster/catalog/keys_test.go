@@ -114,7 +114,7 @@ func TestRecordsPage_ReachesEveryDueRecord(t *testing.T) {
 	r.part("1", 1)
 	walk := func(id uint64) {
 		for after, more := "", true; more; more = after != "" {
-			page := r.c.Page(&messages.List{Of: messages.List_RECORDS, After: after})
+			page := ask(r, &messages.RecordsQuery{After: after})
 			var due []*messages.Extent
 			for _, f := range page.Records {
 				for _, e := range f.Extents {
@@ -140,7 +140,7 @@ func TestRecordsPage_ReachesEveryDueRecord(t *testing.T) {
 	r.mustDo(setScheme("/", 0, 0))
 	r.mustDo(activateKey(2, 12))
 	walk(12)
-	done := r.c.Page(&messages.List{Of: messages.List_RECORDS})
+	done := ask(r, &messages.RecordsQuery{})
 	assert.True(t, len(done.Records) == 0 && done.Next == "", done)
 }
 
@@ -150,7 +150,7 @@ func TestMarkEncrypted_AlsoMarksParts(t *testing.T) {
 	part := r.part("1", 1)
 	r.mustDo(activateKey(1, 11))
 	r.mustDo(requireEncryption("/"))
-	due := r.c.Page(&messages.List{Of: messages.List_RECORDS}).Records[0]
+	due := ask(r, &messages.RecordsQuery{}).Records[0]
 	require.True(t, due.Unmarked)
 	r.mustDo(replaceRecord(due.Extents[0], withKey(11, r.extent(1, 10))))
 	r.mustDo(&messages.Command{Kind: &messages.Command_MarkEncrypted{

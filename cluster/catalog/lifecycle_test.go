@@ -41,7 +41,7 @@ func (r *rig) putInto(volume uint64, path string, size uint64) *messages.Command
 }
 
 func (r *rig) keepOf(prefix string) uint64 {
-	return r.c.Page(&messages.List{Tenant: "default", Prefix: prefix, Of: messages.List_RULES}).Rules[0].KeepSeconds
+	return ask(r, &messages.VersioningQuery{Prefix: prefix}).Rules[0].KeepSeconds
 }
 
 func TestLifecycle_ExpiresFilesByTheirAgeAndTheLongestPrefix(t *testing.T) {
@@ -260,7 +260,7 @@ func TestLifecycle_MovesFilesOfATwoWayLinkOnlyToALessValuableTier(t *testing.T) 
 	a.mustDo(a.put("/m/critical", 10))
 	a.mustDo(setRule(&messages.LifecycleRule{Prefix: "/m/", MoveToTier: 2}))
 	a.pass(time.Second)
-	moves := a.c.Page(&messages.List{Of: messages.List_DUE_MOVES}).Moves
+	moves := ask(a, &messages.DueMovesQuery{}).Moves
 	require.Len(t, moves, 1)
 	assert.Equal(t, "/m/critical", moves[0].Path)
 }
@@ -275,7 +275,7 @@ func TestLifecycle_MovesAFileOnlyWhileARuleAsksForItAndKeepsItsAge(t *testing.T)
 		cmd.GetPutFile().File.Conditions = &messages.Conditions{SameContent: true, ByRule: true}
 		return cmd
 	}
-	due := func() []*messages.DueMove { return r.c.Page(&messages.List{Of: messages.List_DUE_MOVES}).Moves }
+	due := func() []*messages.DueMove { return ask(r, &messages.DueMovesQuery{}).Moves }
 	r.pass(9 * time.Second)
 	assert.Empty(t, due())
 	r.refuses(model.CodeConflict, move())
@@ -297,9 +297,7 @@ func TestLifecycle_ADryRunCountsAndChangesNothing(t *testing.T) {
 	r.pass(time.Minute)
 	r.mustDo(r.put("/c/new", 5))
 	before := r.rows()
-	effect := r.c.Page(&messages.List{
-		Tenant: "default", Prefix: "/c/", Of: messages.List_EFFECT, Lifecycle: expireAfter("/c/", 30).GetSetLifecycle(),
-	}).Effect
+	effect := ask(r, &messages.EffectQuery{Prefix: "/c/", Change: expireAfter("/c/", 30).GetSetLifecycle()}).Effect
 	assert.Equal(t, []uint64{2, 15, 1, 10},
 		[]uint64{effect.Covered.Files, effect.Covered.Bytes, effect.Expired.Files, effect.Expired.Bytes})
 	assert.Equal(t, before, r.rows())

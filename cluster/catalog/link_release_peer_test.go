@@ -76,8 +76,8 @@ func TestLinkRelease_ItsDirectoryIsListedWhileItArrives(t *testing.T) {
 	r := receivingRig(t)
 	r.announce(&messages.Release{Name: "one", Id: release.Hash("one")})
 	require.NoError(t, r.c.View().Read(func(v *catalog.ViewReader) {
-		list := &messages.List{Tenant: "default", Of: messages.List_RELEASE_DIRECTORIES, Prefix: "/m/"}
-		assert.Equal(t, []string{llm}, v.Page(list).Prefixes, "its bucket could be deleted")
+		list := messages.NewQuery("default", &messages.ReleaseDirectoriesQuery{Prefix: "/m/"})
+		assert.Equal(t, []string{llm}, v.Query(list).ReleaseDirectories.Directories, "its bucket could be deleted")
 	}))
 }
 

@@ -4,36 +4,69 @@ import (
 	"time"
 
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// Page answers every kind of List.
+// Page answers a List.
 func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	c.state.BeginWork()
-	switch {
-	case m.Of == messages.List_ACCESS:
-		page := c.state.Access().Page(m.AfterVersion)
-		page.Nodes = uint32(len(c.state.WorkerByNode))
-		return &messages.ListReply{Access: page}
-	case m.Of == messages.List_STAGINGS:
-		areas, next := c.state.Stagings(m.Tenant, m.Prefix, m.After)
-		return &messages.ListReply{Prefixes: areas, Next: next}
-	case m.Of == messages.List_ENCODING:
-		return c.state.EncodingPage(m)
-	case m.Of == messages.List_BUCKETS:
-		return c.state.BucketPage(m)
-	case m.Of == messages.List_UPLOADS:
-		return c.state.UploadPage(m)
-	case m.Of == messages.List_RECORDS:
-		return c.state.RecordsPage(m)
-	case m.Of == messages.List_PARTS:
-		return c.state.PartPage(m)
-	case m.Of >= messages.List_RELEASES:
-		return c.state.ReleasePage(m)
-	case m.Of >= messages.List_LIFECYCLE:
-		return c.state.LifecyclePage(m)
+	if m.Of == messages.List_RELEASE_FILES {
+		return c.state.ReleaseFilePage(m)
 	}
 	return c.state.FilePage(m)
+}
+
+// Query answers every kind of Query. messages/queries.proto describes them.
+func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
+	s, r := &c.state, &messages.QueryReply{}
+	s.BeginWork()
+	var err error
+	switch k := q.Kind.(type) {
+	case *messages.Query_Versioning:
+		r.Versioning = s.VersioningRules(q.Tenant, k.Versioning)
+	case *messages.Query_Lifecycle:
+		r.Lifecycle = s.LifecyclePage(q.Tenant, k.Lifecycle)
+	case *messages.Query_Effect:
+		r.Effect, err = s.EffectPage(q.Tenant, k.Effect)
+	case *messages.Query_DueMoves:
+		r.DueMoves = s.DueMovesPage(k.DueMoves)
+	case *messages.Query_Encoding:
+		r.Encoding = table.Encodings.Get(s, q.Tenant)
+	case *messages.Query_EncodingPreview:
+		r.Encoding, err = s.PreviewEncoding(k.EncodingPreview)
+	case *messages.Query_Records:
+		r.Records = s.RecordsPage(k.Records)
+	case *messages.Query_Access:
+		r.Access = s.Access().Page(k.Access.AfterVersion)
+		r.Access.Nodes = uint32(len(s.WorkerByNode))
+	case *messages.Query_Buckets:
+		r.Buckets = s.BucketsPage(q.Tenant, k.Buckets)
+	case *messages.Query_Uploads:
+		r.Uploads = s.UploadsPage(q.Tenant, k.Uploads)
+	case *messages.Query_Parts:
+		r.Parts, err = s.PartsPage(q.Tenant, k.Parts)
+	case *messages.Query_UploadLease:
+		r.UploadLease, err = s.UploadLease(q.Tenant, k.UploadLease)
+	case *messages.Query_XetEntries:
+		r.XetEntries = s.XetEntriesPage(q.Tenant, k.XetEntries)
+	case *messages.Query_Stagings:
+		r.Stagings = s.StagingsPage(q.Tenant, k.Stagings)
+	case *messages.Query_Release:
+		r.Release, err = s.QueryRelease(q.Tenant, k.Release)
+	case *messages.Query_Releases:
+		r.Releases = s.ReleasesPage(q.Tenant, k.Releases)
+	case *messages.Query_CurrentReleases:
+		r.Releases = s.CurrentReleasesPage(q.Tenant, k.CurrentReleases)
+	case *messages.Query_ReleaseDirectories:
+		r.ReleaseDirectories = s.ReleaseDirectories(q.Tenant, k.ReleaseDirectories)
+	case *messages.Query_ReleaseRows:
+		r.ReleaseRows = s.ReleaseRowsPage(q.Tenant, k.ReleaseRows)
+	default:
+		err = model.Errorf(model.CodeInternal, "query", "the catalog cannot answer %T", k)
+	}
+	r.Error = messages.FromError(err)
+	return r
 }
 
 // AccessTotals returns the sums over the access table.

@@ -12,8 +12,8 @@ import (
 func TestRelease_TheCurrentOnesAreListedByDirectory(t *testing.T) {
 	r := newRig(t)
 	list := func(tenant, prefix, after string) []*messages.Release {
-		m := &messages.List{Tenant: tenant, Of: messages.List_CURRENT_RELEASES, Prefix: prefix, After: after}
-		return r.c.Page(m).Releases
+		m := &messages.CurrentReleasesQuery{Prefix: prefix, After: after}
+		return r.c.Query(messages.NewQuery(tenant, m)).Releases.Releases
 	}
 	first := r.published("a", 5)
 	r.published("b", 6)

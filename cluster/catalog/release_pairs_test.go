@@ -55,8 +55,8 @@ func TestKeepReleases_ADryRunCountsTheFilesOfTheReleasesThatItDeletes(t *testing
 	r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "b"))
 	for _, prefix := range []string{"/", "/m/l", llm} {
 		set := setRule(&messages.LifecycleRule{Prefix: prefix, KeepReleases: 1}).GetSetLifecycle()
-		list := &messages.List{Tenant: "default", Prefix: prefix, Of: messages.List_EFFECT, Lifecycle: set}
-		n := r.c.Page(list).Effect
+		list := &messages.EffectQuery{Prefix: prefix, Change: set}
+		n := ask(r, list).Effect
 		assert.Equal(t, []uint64{2, 1 + 4}, []uint64{n.Versions.GetFiles(), n.Versions.GetBytes()}, prefix)
 	}
 }

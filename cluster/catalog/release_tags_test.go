@@ -25,7 +25,7 @@ func untag(dir, tag string) *messages.Command {
 
 // find returns the release that a client gets for a ref, or nil.
 func (r *rig) find(dir, ref string) *messages.Release {
-	return append(r.releaseFiles(dir, ref).Releases, nil)[0]
+	return r.c.Query(messages.NewQuery("default", &messages.ReleaseQuery{Directory: dir, Ref: ref})).Release
 }
 
 func TestTag_IsAFurtherNameThatKeepsItsRelease(t *testing.T) {

@@ -193,16 +193,16 @@ func TestResolve_NoReleaseShadowsAnotherOfItsName(t *testing.T) {
 	r.mustDo(publishFrom("", "/m/", "c"))
 	path := llm + "w"
 	resolve := func(ref string) string {
-		page := r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE, Prefix: path, Release: ref})
+		page := r.c.Query(messages.NewQuery("default", &messages.ReleaseQuery{Prefix: path, Ref: ref}))
 		if page.Error != nil {
 			return page.Error.Details["reason"]
 		}
-		return page.Releases[0].Directory + page.Releases[0].Name
+		return page.Release.Directory + page.Release.Name
 	}
 	r.refusesFor("name_taken_above", publishFrom("", llm, "c"))
 	assert.Equal(t, "/m/c", resolve("c"))
 	assert.Equal(t, "ambiguous_release", resolve("a"), "the inner directory had the name first")
-	assert.Equal(t, "/m/a", resolve(r.releaseFiles("/m/", "a").Releases[0].Id))
+	assert.Equal(t, "/m/a", resolve(ask(r, &messages.ReleaseQuery{Directory: "/m/", Ref: "a"}).Id))
 	assert.Equal(t, llm+"b", resolve("latest"))
 	path = llm
 	assert.Equal(t, llm+"a", resolve("a"), "the exact directory")
@@ -252,10 +252,10 @@ func TestRelease_IsInNoListingOfFiles(t *testing.T) {
 		assert.Empty(t, r.c.Page(&messages.List{Tenant: "default", Of: of, Prefix: model.RecordsDir}).Files)
 	}
 	for prefix, want := range map[string][]string{"/": {llm}, llm: {llm}, llm + "a/": nil, "/a/": nil} {
-		list := &messages.List{Tenant: "default", Of: messages.List_RELEASE_DIRECTORIES, Prefix: prefix}
-		assert.Equal(t, want, r.c.Page(list).Prefixes)
+		list := &messages.ReleaseDirectoriesQuery{Prefix: prefix}
+		assert.Equal(t, want, ask(r, list).Directories)
 	}
-	rows := r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE_ROWS}).ReleaseRows
+	rows := ask(r, &messages.ReleaseRowsQuery{}).Rows
 	require.Len(t, rows, 2)
 	assert.Equal(t, llm+"ab", rows[0].Directory+rows[0].Row.Release.Name+rows[0].Owner.Current)
 }

@@ -67,7 +67,7 @@ func (r convertRig) convert(n *messages.NamedExtent) *messages.Command {
 
 // misplaced computes from all rows which records should be marked, and for which scheme. Parts belong to /f.
 func (r convertRig) misplaced() map[storage.Record]uint32 {
-	rules := r.c.Page(&messages.List{Of: messages.List_ENCODING, Tenant: "default"}).Encoding.GetRules()
+	rules := ask(r.rig, &messages.EncodingQuery{}).GetRules()
 	want := map[storage.Record]uint32{}
 	for key, value := range r.ix.rows {
 		path := "/f"

@@ -19,7 +19,7 @@ func discard(area string) *messages.Command {
 }
 
 func (r *rig) stagings() []string {
-	return r.c.Page(&messages.List{Tenant: "default", Of: messages.List_STAGINGS}).Prefixes
+	return ask(r, &messages.StagingsQuery{}).Areas
 }
 
 func TestStaging_ExpiresAsAWhole(t *testing.T) {

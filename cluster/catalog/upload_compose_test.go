@@ -35,7 +35,7 @@ func (r *rig) putPart(ref *messages.MultipartRef, sizes ...uint64) *messages.Com
 
 // multiparts returns the name of each upload, with the number of its parts.
 func (r *rig) multiparts() (all []string) {
-	for _, u := range r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default"}).Uploads {
+	for _, u := range ask(r, &messages.UploadsQuery{AllBuckets: true}).Uploads {
 		all = append(all, fmt.Sprint(u.Ref.Name, "=", u.Row.Parts))
 	}
 	return all

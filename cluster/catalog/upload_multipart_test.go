@@ -134,9 +134,9 @@ func TestMultipart_AListingStopsAtTheBudgetAndContinues(t *testing.T) {
 		cmd.GetChangeMultipart().File.Meta = map[string]string{"k": strings.Repeat("v", 8000)}
 		return cmd
 	})
-	first := r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default"})
+	first := ask(r, &messages.UploadsQuery{AllBuckets: true})
 	require.NotEmpty(t, first.Next)
-	rest := r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default", After: first.Next})
+	rest := ask(r, &messages.UploadsQuery{AllBuckets: true, After: first.Next})
 	assert.Equal(t, uploads, len(first.Uploads)+len(rest.Uploads))
 }
 

@@ -41,6 +41,12 @@ func (a *audit) row(key, value string) {
 		a.stagedUpload(key, rest)
 	case table.PrefixPart:
 		a.partRow(key, rest, value)
+	case table.UploadLeases.Prefix:
+		a.leaseRow(key, value)
+	case table.XetEntries.Prefix:
+		a.xetEntryRow(key, rest, value)
+	case table.XetTotals.Prefix:
+		a.xetTotalsRow(key, rest, value)
 	case table.PrefixBucket:
 		a.chargedRow(key, value, &messages.BucketRow{})
 	case table.Releases.Prefix:

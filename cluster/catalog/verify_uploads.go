@@ -2,11 +2,13 @@ package catalog
 
 import (
 	"strings"
+	"time"
 
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/catalog/uploads"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -50,5 +52,38 @@ func (a *audit) partRow(key, name, value string) {
 	}
 	if row := new(messages.FileRow); a.decode(key, value, row) {
 		a.content(key, row)
+	}
+}
+
+func (a *audit) leaseRow(key, value string) {
+	if row := new(messages.UploadLeaseRow); a.decode(key, value, row) {
+		a.term(key, row.ExpiresMs, model.MaxUploadLeaseTerm)
+	}
+}
+
+// term checks that a row expires in time, and has its deadline.
+func (a *audit) term(key string, expiresMs uint64, longest time.Duration) {
+	if expiresMs == 0 || expiresMs > a.c.state.Clock.RunningMs+uint64(longest.Milliseconds()) {
+		a.problem("row %q does not expire within %s", key, longest)
+	}
+	a.planned(key, expiry.Deadlines(a.c.state.TermPlan(key)))
+}
+
+func (a *audit) xetEntryRow(key, name, value string) {
+	row := &messages.XetEntryRow{}
+	if !a.decode(key, value, row) {
+		return
+	}
+	tenant, _, _ := strings.Cut(name, "\x00")
+	if !uploads.ValidXetEntry(row) || !a.c.state.Exists(table.XetTotals.Prefix+tenant) {
+		a.problem("Xet entry %q is malformed, or is not counted", key)
+	}
+	a.term(key, row.ExpiresMs, model.XetEntryLifetime)
+}
+
+func (a *audit) xetTotalsRow(key, tenant, value string) {
+	row, found := &messages.XetTotalsRow{}, len(a.c.state.KeysBelow(table.XetEntries.Prefix+tenant+"\x00"))
+	if a.decode(key, value, row) && row.Entries != uint64(found) {
+		a.problem("tenant %q has %d Xet entries, but counts %d", tenant, found, row.Entries)
 	}
 }

@@ -87,40 +87,71 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 	return row, ok
 }
 
-// ViewCanList reports whether a view can answer a List. The others depend on the state of volumes, of workers or of all
-// tenants. A read of the access table must not wait behind the listings of clients.
-func ViewCanList(m *messages.List) bool {
-	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES && m.Encoding == nil &&
-		m.Of != messages.List_RECORDS && m.Of != messages.List_ACCESS
+// ViewCanList reports whether a view can answer a List. That of the system's files depends on the state of volumes.
+func ViewCanList(m *messages.List) bool { return m.Tenant != model.SystemTenant }
+
+// ViewCanAnswer reports whether a view can answer a Query. An urgent one must not wait behind the listings of clients.
+func ViewCanAnswer(q *messages.Query) bool {
+	t := q.Traits()
+	return !t.GetAllTenants() && !t.GetNeedsWorkers() && !t.GetUrgent()
 }
 
 // Page is Catalog.Page for a List that ViewCanList accepts.
 func (r *ViewReader) Page(m *messages.List) *messages.ListReply {
-	c := &Catalog{state: expiry.New(nil)}
-	c.state.Rows, c.state.ClusterRow, c.state.AppliedIndex = r.view.rows, r.view.cluster, r.view.applied
+	c := r.emptyCaches()
 	if m.Of != messages.List_FILES {
-		c.loadTenant(m)
+		c.loadTenant(m.Tenant)
+	}
+	switch m.Of {
+	case messages.List_MOMENT:
+		c.loadRules(m.Tenant)
+	case messages.List_RELEASE_FILES:
+		c.loadLinks()
 	}
 	reply := c.Page(m)
 	r.state.Halted = cmp.Or(r.state.Halted, c.state.Halted)
 	return reply
 }
 
-// loadTenant loads the cached rows on which a listing depends.
-func (c *Catalog) loadTenant(m *messages.List) {
-	for _, key := range []string{table.KeyExpiry, table.PrefixTenant + m.Tenant} {
+// Query is Catalog.Query for a query that ViewCanAnswer accepts.
+func (r *ViewReader) Query(q *messages.Query) *messages.QueryReply {
+	c := r.emptyCaches()
+	c.loadTenant(q.Tenant)
+	switch q.Kind.(type) {
+	case *messages.Query_Versioning, *messages.Query_Lifecycle, *messages.Query_Effect:
+		c.loadRules(q.Tenant)
+	case *messages.Query_Release:
+		c.loadLinks()
+	}
+	reply := c.Query(q)
+	r.state.Halted = cmp.Or(r.state.Halted, c.state.Halted)
+	return reply
+}
+
+// emptyCaches returns a catalog with the rows of the view. The caller loads the cached rows on which its read depends.
+func (r *ViewReader) emptyCaches() *Catalog {
+	c := &Catalog{state: expiry.New(nil)}
+	c.state.Rows, c.state.ClusterRow, c.state.AppliedIndex = r.view.rows, r.view.cluster, r.view.applied
+	return c
+}
+
+func (c *Catalog) loadTenant(tenant string) {
+	for _, key := range []string{table.KeyExpiry, table.PrefixTenant + tenant} {
 		if value, found := c.state.Value(key); found {
 			c.load(key, value)
 		}
 	}
 	c.state.Linker = &c.state
-	if m.Release != "" { // links tell the ids of other clusters from names
-		end, _ := table.Successor(table.PrefixLink)
-		c.state.AscendRange(table.PrefixLink, end, c.load)
-	}
-	if m.Of >= messages.List_MOMENT && m.Of <= messages.List_EFFECT {
-		for _, prefix := range []string{table.PrefixRule, table.PrefixLifecycle} {
-			c.state.AscendRange(prefix+m.Tenant+"\x00", prefix+m.Tenant+"\x01", c.load)
-		}
+}
+
+// loadLinks loads the links, which tell the release ids of other clusters from names.
+func (c *Catalog) loadLinks() {
+	end, _ := table.Successor(table.PrefixLink)
+	c.state.AscendRange(table.PrefixLink, end, c.load)
+}
+
+func (c *Catalog) loadRules(tenant string) {
+	for _, prefix := range []string{table.PrefixRule, table.PrefixLifecycle} {
+		c.state.AscendRange(prefix+tenant+"\x00", prefix+tenant+"\x01", c.load)
 	}
 }

@@ -160,12 +160,15 @@ var costlyRequests = []func(m meter, dir string){
 	meter.sendRelease,
 	meter.receiveRelease,
 	func(m meter, dir string) {
+		for _, q := range allQueries("default", dir, &messages.SetLifecycle{Prefix: dir}) {
+			m.c.Query(q)
+			m.check(q)
+		}
 		for of := range messages.List_Of_name {
 			for _, marker := range []string{"", "z"} {
 				list := &messages.List{
 					Tenant: "default", Of: messages.List_Of(of), Prefix: dir, DirectoryFile: marker,
 					AtUnixUs: math.MaxInt64, Release: model.LatestRelease,
-					Lifecycle: &messages.SetLifecycle{Prefix: dir},
 				}
 				m.c.Page(list)
 				m.check(list)
@@ -246,15 +249,15 @@ func (m meter) composeParts(path string, part *messages.MultipartRef, most int) 
 	target := file(path, 0)
 	target.Tier, target.Part = 3, part
 	var parts []*messages.ComposePart
-	list := &messages.List{Tenant: "default", Of: messages.List_PARTS, Upload: costlyUpload}
+	list := &messages.PartsQuery{Upload: costlyUpload}
 	for more := true; more; more = list.After != "" {
-		page := m.c.Page(list)
+		page := m.c.Query(messages.NewQuery("default", list)).Parts
 		m.check(list)
-		for _, p := range page.Files[:min(len(page.Files), most-len(parts))] {
+		for _, p := range page.GetParts()[:min(len(page.GetParts()), most-len(parts))] {
 			parts = append(parts, &messages.ComposePart{Name: p.Path, Version: p.Row.Version})
 			target.SizeBytes += p.Row.SizeBytes
 		}
-		list.After = page.Next
+		list.After = page.GetNext()
 	}
 	if len(parts) == 0 {
 		return // an earlier request has ended the upload

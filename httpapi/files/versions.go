@@ -233,13 +233,17 @@ func ListVersioning(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	req.Of = messages.List_RULES
-	reply, err := listPage(c, req)
+	if err := parse.CheckReadable(req.Prefix); err != nil {
+		return err
+	}
+	query := messages.NewQuery(req.Tenant, &messages.VersioningQuery{Prefix: req.Prefix})
+	reply, err := c.Env.Gateway.Query(c.Context(), query)
 	if err != nil {
 		return err
 	}
+	c.SetConsistencyHeader(reply.Unchecked)
 	out := api.VersioningRules{Tenant: req.Tenant, Rules: []api.VersioningRule{}}
-	for _, row := range reply.Rules {
+	for _, row := range reply.Versioning.GetRules() {
 		if !visible(c, row.Prefix) {
 			continue
 		}

@@ -20,15 +20,16 @@ type oneRelease struct {
 	lookups, leases int
 }
 
-func (s *oneRelease) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	if req.Of != messages.List_RELEASE {
-		return s.rowStore.List(ctx, req)
+func (s *oneRelease) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	req := q.GetRelease()
+	if req == nil {
+		return s.rowStore.Query(ctx, q)
 	}
 	s.lookups++
-	if req.ReleaseDirectory != s.release.Directory || req.Release != "v1" && req.Release != s.release.Id {
+	if req.Directory != s.release.Directory || req.Ref != "v1" && req.Ref != s.release.Id {
 		return nil, model.Errorf(model.CodeNotFound, "list", "none").With(model.DetailReason, model.ReasonNoRelease)
 	}
-	return &messages.ListReply{Releases: []*messages.Release{s.release}}, nil
+	return &messages.QueryReply{Release: s.release}, nil
 }
 
 func (s *oneRelease) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {

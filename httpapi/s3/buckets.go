@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
@@ -77,24 +75,26 @@ func (r *request) findBuckets(prefix, after string) (map[string]*bucketRow, erro
 	if !shortName.MatchString(prefix) {
 		return records, nil
 	}
-	for _, list := range []*messages.List{
-		{Prefix: "/" + prefix, Delimiter: "/", After: "/" + after},
-		{Of: messages.List_BUCKETS, Prefix: prefix, After: after},
-	} {
-		for range maxBucketPages {
-			page, err := r.entries(proto.CloneOf(list))
-			if err != nil {
-				return nil, err
-			}
-			for _, name := range page.Prefixes {
-				records[strings.Trim(name, "/")] = nil
-			}
-			for _, b := range page.Buckets {
-				records[b.Name] = b.Row
-			}
-			if list.After = page.Next; list.After == "" {
-				break
-			}
+	for n, next := 0, "/"+after; n < maxBucketPages && next != ""; n++ {
+		page, err := r.entries(&messages.List{Prefix: "/" + prefix, Delimiter: "/", After: next})
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range page.Prefixes {
+			records[strings.Trim(name, "/")] = nil
+		}
+		next = page.Next
+	}
+	for range maxBucketPages {
+		page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.BucketsQuery{NamePrefix: prefix, After: after})
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range page.Buckets {
+			records[b.Name] = b.Row
+		}
+		if after = page.Next; after == "" {
+			break
 		}
 	}
 	return records, nil
@@ -224,23 +224,23 @@ func (r *request) deleteBucket() error {
 // checkNoReleases rejects the deletion of a bucket with releases, which would keep its space and reappear in the next
 // bucket of that name.
 func (r *request) checkNoReleases() error {
-	page, err := r.entries(&messages.List{Of: messages.List_RELEASE_DIRECTORIES, Prefix: "/" + r.bucket + "/",
-		Limit: 1})
-	if err != nil || len(page.Prefixes) == 0 {
+	page, err := messages.Ask(r.ctx, r.Store, r.Tenant,
+		&messages.ReleaseDirectoriesQuery{Prefix: "/" + r.bucket + "/", Limit: 1})
+	if err != nil || len(page.Directories) == 0 {
 		return err
 	}
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
-		"%s has releases; delete them with 'tiercel release rm'.", page.Prefixes[0]).With("BucketName", r.bucket)
+		"%s has releases; delete them with 'tiercel release rm'.", page.Directories[0]).With("BucketName", r.bucket)
 }
 
 // checkNoStaging rejects the deletion of a bucket with a staging area. No listing of the bucket shows its files, and
 // the caller may lack the right to delete them.
 func (r *request) checkNoStaging() error {
-	page, err := r.entries(&messages.List{Of: messages.List_STAGINGS, Prefix: "/" + r.bucket + "/", Limit: 1})
-	if err != nil || len(page.Prefixes) == 0 {
+	page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.StagingsQuery{Prefix: "/" + r.bucket + "/"})
+	if err != nil || len(page.Areas) == 0 {
 		return err
 	}
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
 		"A release is being staged; discard it with DELETE /api/v1/storage/releases/staging?path=%s",
-		page.Prefixes[0]).With("BucketName", r.bucket)
+		page.Areas[0]).With("BucketName", r.bucket)
 }

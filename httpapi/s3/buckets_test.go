@@ -13,22 +13,19 @@ import (
 	"tiercel/messages"
 )
 
-// listOf answers listings from paths and names of buckets, two on each page.
+// listOf answers listings from paths, two on each page.
 func listOf(entries ...string) func(*messages.List) *messages.ListReply {
 	slices.Sort(entries)
 	return func(req *messages.List) *messages.ListReply {
 		page, last := &messages.ListReply{}, ""
 		for _, e := range entries {
 			switch {
-			case e <= req.After || !strings.HasPrefix(e, req.Prefix) ||
-				strings.HasPrefix(e, "/") == (req.Of == messages.List_BUCKETS):
+			case e <= req.After || !strings.HasPrefix(e, req.Prefix):
 				continue
-			case len(page.Files)+len(page.Prefixes)+len(page.Buckets) == 2:
+			case len(page.Files)+len(page.Prefixes) == 2:
 				page.Next = last
 			case strings.HasSuffix(e, "/"):
 				page.Prefixes, last = append(page.Prefixes, e), e
-			case req.Of == messages.List_BUCKETS:
-				page.Buckets, last = append(page.Buckets, &messages.NamedBucket{Name: e}), e
 			default:
 				page.Files, last = append(page.Files, &messages.ListedFile{Path: e, Row: &messages.FileRow{}}), e
 			}
@@ -54,8 +51,8 @@ func (s *site) buckets(query string) (names []string) {
 
 func TestListBuckets_PagesThroughBucketsAndDirectoriesByName(t *testing.T) {
 	s := newSite(t)
-	s.store.list = listOf("/abc/", "/abc-d/", "/abc.e/", "/Upper/", "/file", "/logs/",
-		"logs", "abd")
+	s.store.list = listOf("/abc/", "/abc-d/", "/abc.e/", "/Upper/", "/file", "/logs/")
+	s.store.buckets = map[string]*bucketRow{"default/logs": {}, "default/abd": {}}
 	for _, query := range []string{"max-buckets=1", "max-buckets=2", "max-buckets=10000"} {
 		assert.Equal(t, []string{"abc", "abc-d", "abc.e", "abd", "logs"}, s.buckets(query), query)
 	}
@@ -65,7 +62,8 @@ func TestListBuckets_PagesThroughBucketsAndDirectoriesByName(t *testing.T) {
 }
 
 func TestListBuckets_ReadsALimitedNumberOfTheFilesAtTheTop(t *testing.T) {
-	s, entries := newSite(t), []string{"/aaa/", "/yyy/", "zzz"}
+	s, entries := newSite(t), []string{"/aaa/", "/yyy/"}
+	s.store.buckets = map[string]*bucketRow{"default/zzz": {}}
 	for i := range 10 * maxBucketPages {
 		entries = append(entries, fmt.Sprint("/file-", i))
 	}

@@ -342,9 +342,7 @@ func (r *request) listUploads() error {
 // only within it.
 func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
 	for next := ""; ; {
-		page, err := r.entries(&messages.List{
-			Of: messages.List_UPLOADS, Upload: &messages.MultipartRef{Bucket: r.bucket}, After: next,
-		})
+		page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.UploadsQuery{Bucket: r.bucket, After: next})
 		if err != nil {
 			return nil, err
 		}

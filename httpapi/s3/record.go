@@ -60,7 +60,7 @@ type bucketID struct{ tenant, name string }
 // BucketCache holds the settings of buckets for all interfaces of a node. S3 reads single buckets, and the others need
 // all policies of a tenant. Both kinds of read update the same records. It is safe for concurrent use.
 type BucketCache struct {
-	list func(context.Context, *messages.List) (*messages.ListReply, error)
+	store messages.Querier
 
 	mu      sync.Mutex
 	tenants map[string]*tenantBuckets
@@ -82,9 +82,9 @@ type policyListing struct {
 	err      error
 }
 
-// NewBucketCache returns an empty cache that lists buckets with list.
-func NewBucketCache(list func(context.Context, *messages.List) (*messages.ListReply, error)) *BucketCache {
-	return &BucketCache{list: list, tenants: map[string]*tenantBuckets{}}
+// NewBucketCache returns an empty cache of the buckets in store.
+func NewBucketCache(store messages.Querier) *BucketCache {
+	return &BucketCache{store: store, tenants: map[string]*tenantBuckets{}}
 }
 
 // entry returns the buckets of a tenant. At times it first removes all but the policies in use. It needs c.mu.
@@ -215,15 +215,15 @@ func (c *BucketCache) listPolicies(
 ) (listed map[string]*record, unchecked bool, _ error) {
 	listed = map[string]*record{}
 	for after, more := "", true; more; more = after != "" {
-		page, err := c.list(ctx,
-			&messages.List{Tenant: tenant, Of: messages.List_BUCKETS, After: after, Limit: model.MaxListLimit})
+		reply, err := c.store.Query(ctx, messages.NewQuery(tenant, &messages.BucketsQuery{After: after}))
 		if err != nil {
 			return listed, unchecked, err
 		}
-		if after = page.Next; page.Unchecked {
+		after = reply.Buckets.GetNext()
+		if reply.Unchecked {
 			unchecked, expires = true, time.Time{}
 		}
-		for _, named := range page.Buckets {
+		for _, named := range reply.Buckets.GetBuckets() {
 			if named.Row.GetPolicy() == "" {
 				continue
 			}
@@ -264,7 +264,7 @@ func (r *request) recordOf(bucket string) (*record, error) {
 func (r *request) readRecord(bucket string) (*record, error) {
 	b := &record{expires: time.Now().Add(recordLifetime)}
 	// Unlike Stat, this never answers from a catalog that may be behind, where a policy could be missing.
-	page, err := r.entries(&messages.List{Of: messages.List_BUCKETS, Prefix: bucket, Limit: 1})
+	page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.BucketsQuery{NamePrefix: bucket, Limit: 1})
 	if err != nil {
 		return nil, err
 	}

@@ -79,14 +79,18 @@ func TestBucketCache_AllInterfacesSeeWhatOneHasRead(t *testing.T) {
 	})
 }
 
+type querier func() (*messages.QueryReply, error)
+
+func (f querier) Query(context.Context, *messages.Query) (*messages.QueryReply, error) { return f() }
+
 func TestBucketCache_MissesNoPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		page, during := &messages.ListReply{}, func() {}
+		page, during := &messages.QueryReply{}, func() {}
 		var failure error
-		c := NewBucketCache(func(context.Context, *messages.List) (*messages.ListReply, error) {
+		c := NewBucketCache(querier(func() (*messages.QueryReply, error) {
 			defer during()
 			return page, failure
-		})
+		}))
 		hasAfter := func(d time.Duration) bool {
 			<-time.After(d)
 			all, err := c.All(t.Context(), "acme")
@@ -95,15 +99,16 @@ func TestBucketCache_MissesNoPolicy(t *testing.T) {
 		}
 		during = func() {
 			row := &bucketRow{Version: 7, Policy: "unreadable"}
-			page, during = &messages.ListReply{Buckets: []*messages.NamedBucket{{Name: "b", Row: row}}}, func() {}
+			buckets := &messages.BucketsPage{Buckets: []*messages.NamedBucket{{Name: "b", Row: row}}}
+			page, during = &messages.QueryReply{Buckets: buckets}, func() {}
 			c.drop(bucketID{"acme", "b"})
 		}
 		assert.False(t, hasAfter(0))
 		assert.True(t, hasAfter(0), "a change during a read")
-		page = &messages.ListReply{Unchecked: true}
+		page = &messages.QueryReply{Unchecked: true}
 		assert.True(t, hasAfter(recordLifetime), "a catalog that is behind")
 		assert.True(t, hasAfter(2*tenantIdleTime), "also after a pause")
-		page = &messages.ListReply{}
+		page = &messages.QueryReply{}
 		assert.True(t, hasAfter(0), "from memory")
 		assert.False(t, hasAfter(recordLifetime))
 		failure = assert.AnError

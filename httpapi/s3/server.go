@@ -93,7 +93,7 @@ type Server struct {
 // New returns the server for all S3 requests.
 func New(cfg Config) *Server {
 	if cfg.Buckets == nil {
-		cfg.Buckets = NewBucketCache(cfg.Store.List)
+		cfg.Buckets = NewBucketCache(cfg.Store)
 	}
 	s := &Server{Config: cfg}
 	s.addRoutes(operations())

@@ -109,13 +109,44 @@ func (s *rowStore) Delete(
 	return &messages.CommandResult{}, nil
 }
 
-func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	if req.Upload != nil {
-		return s.ListUploads(req)
+func (s *rowStore) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	if q.GetUploads() != nil || q.GetParts() != nil {
+		return s.Uploads.Query(ctx, q)
 	}
 	s.mu.Lock()
-	s.lists++
-	reply := &messages.ListReply{Rules: s.versioning}
+	defer s.endRead()
+	dirs := func(prefix string, staged bool) []string {
+		return slices.DeleteFunc(slices.Clone(s.released), func(dir string) bool {
+			return !strings.HasPrefix(dir, prefix) || staged != (model.StagingOf(dir) != "")
+		})
+	}
+	reply := &messages.QueryReply{}
+	switch k := q.Kind.(type) {
+	case *messages.Query_Versioning:
+		reply.Versioning = &messages.VersioningRules{Rules: s.versioning}
+	case *messages.Query_Stagings:
+		reply.Stagings = &messages.StagingsPage{Areas: dirs(k.Stagings.Prefix, true)}
+	case *messages.Query_ReleaseDirectories:
+		reply.ReleaseDirectories = &messages.ReleaseDirectories{Directories: dirs(k.ReleaseDirectories.Prefix, false)}
+	case *messages.Query_Buckets:
+		page := &messages.BucketsPage{}
+		for _, key := range slices.Sorted(maps.Keys(s.buckets)) {
+			if strings.HasPrefix(key, q.Tenant+"/"+k.Buckets.NamePrefix) && path.Base(key) > k.Buckets.After {
+				page.Buckets = append(page.Buckets, &messages.NamedBucket{Name: path.Base(key), Row: s.buckets[key]})
+			}
+		}
+		if len(page.Buckets) > 2 {
+			page.Buckets, page.Next = page.Buckets[:2], page.Buckets[1].Name
+		}
+		reply.Buckets = page
+	}
+	return reply, nil
+}
+
+func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	s.mu.Lock()
+	defer s.endRead()
+	reply := &messages.ListReply{}
 	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
 		if strings.HasPrefix(name, req.Tenant+req.Prefix) {
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
@@ -127,29 +158,20 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 			reply.Files, reply.Next = reply.Files[:n], reply.Files[n-1].Path
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(s.buckets)) {
-		if req.Of == messages.List_BUCKETS && strings.HasPrefix(key, req.Tenant+"/"+req.Prefix) {
-			reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Name: path.Base(key), Row: s.buckets[key]})
-		}
-	}
-	for _, dir := range s.released {
-		of := messages.List_RELEASE_DIRECTORIES
-		if model.StagingOf(dir) != "" {
-			of = messages.List_STAGINGS
-		}
-		if req.Of == of && strings.HasPrefix(dir, req.Prefix) {
-			reply.Prefixes = append(reply.Prefixes, dir)
-		}
-	}
 	if s.list != nil {
 		reply = s.list(req)
 	}
+	return reply, nil
+}
+
+// endRead counts a listing or a query, unlocks the store, and calls afterList.
+func (s *rowStore) endRead() {
+	s.lists++
 	s.mu.Unlock()
 	if then := s.afterList; then != nil {
 		s.afterList = nil
 		then()
 	}
-	return reply, nil
 }
 
 func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (*messages.CommandResult, error) {

@@ -18,7 +18,7 @@ type versioning struct {
 
 // versioningRules returns the versioning rules at and below the bucket. The first may be that of the whole tenant.
 func (r *request) versioningRules() ([]*messages.VersioningRow, error) {
-	reply, err := r.entries(&messages.List{Prefix: "/" + r.bucket + "/", Of: messages.List_RULES, Limit: 1})
+	reply, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.VersioningQuery{Prefix: "/" + r.bucket + "/"})
 	return reply.GetRules(), err
 }
 

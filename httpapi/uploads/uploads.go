@@ -178,12 +178,9 @@ func Show(c *request.Call) error {
 
 // List answers GET /uploads.
 func List(c *request.Call) (err error) {
-	req := &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_UPLOADS, Upload: &messages.MultipartRef{},
-		Prefix: uploadMark, Limit: uploadsPerPage,
-	}
-	if req.Tenant = c.Tenant(); c.Params["cursor"] != "" {
-		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, cursorRoot, "")
+	req := &messages.UploadsQuery{NamePrefix: uploadMark, Limit: uploadsPerPage}
+	if c.Params["cursor"] != "" {
+		req.After, err = parse.DecodeCursor(c.Params["cursor"], c.Tenant(), cursorRoot, "")
 		req.After = strings.TrimPrefix(req.After, cursorRoot)
 	}
 	if err != nil {
@@ -192,8 +189,7 @@ func List(c *request.Call) (err error) {
 	if err := c.DecideEach(); err != nil {
 		return err
 	}
-	ctx := c.Context()
-	page, err := c.Env.Gateway.List(ctx, req)
+	page, err := messages.Ask(c.Context(), c.Env.Gateway, c.Tenant(), req)
 	if err != nil {
 		return err
 	}
@@ -204,7 +200,7 @@ func List(c *request.Call) (err error) {
 		}
 	}
 	if page.Next != "" {
-		list.NextCursor = parse.EncodeCursor(req.Tenant, cursorRoot, "", cursorRoot+page.Next)
+		list.NextCursor = parse.EncodeCursor(c.Tenant(), cursorRoot, "", cursorRoot+page.Next)
 	}
 	return c.AnswerValue(list)
 }

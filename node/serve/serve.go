@@ -243,7 +243,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		return err
 	}
 	s.registerMetrics()
-	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client.List)
+	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client)
 	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
 	if s.mirror != nil {
 		running, cancel := context.WithCancel(context.Background())

@@ -84,6 +84,8 @@ func (c *State) Schedule(key string) {
 		c.setDeadlines(key, c.StagingPlan(name))
 	} else if name, isUpload := strings.CutPrefix(key, table.PrefixMultipart); isUpload {
 		c.setDeadlines(key, c.UploadPlan(name))
+	} else if HasTerm(key) {
+		c.setDeadlines(key, c.TermPlan(key))
 	} else if OfReleases(key) {
 		c.setDeadlines(key, c.ReleasePlan(key))
 	} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); c.scheduled(tenant, path) {

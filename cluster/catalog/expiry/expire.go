@@ -99,6 +99,10 @@ func (c *State) expireRows(e core.Entry) {
 			}
 			continue
 		}
+		if HasTerm(owner) {
+			c.endTerm(e, owner)
+			continue
+		}
 		if OfReleases(owner) {
 			rows += c.expireRelease(e, owner)
 			continue

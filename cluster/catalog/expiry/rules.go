@@ -39,52 +39,44 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 // rulesPerPage keeps a page of rules with their sources within one message.
 const rulesPerPage = 100
 
-// LifecyclePage answers a List of lifecycle rules, of their effect, or of due moves.
-func (c *State) LifecyclePage(m *messages.List) *messages.ListReply {
-	reply := &messages.ListReply{}
-	switch m.Of {
-	case messages.List_EFFECT:
-		if field, mustBe := lifecycle.BadField(m.Lifecycle); field != "" {
-			reply.Error = messages.FromError(lifecycle.Invalid(field, mustBe))
+// LifecyclePage answers a LifecycleQuery.
+func (c *State) LifecyclePage(tenant string, m *messages.LifecycleQuery) *messages.LifecyclePage {
+	page := &messages.LifecyclePage{}
+	for _, rule := range c.Lifecycle[tenant] {
+		if len(page.Rules) == rulesPerPage {
+			page.Next = page.Rules[rulesPerPage-1].Prefix
 			break
 		}
-		reply.Effect, reply.Next = c.effect(m)
-	case messages.List_DUE_MOVES:
-		reply.Moves, reply.Next = c.dueMoves(m.After)
-	default:
-		for _, rule := range c.Lifecycle[m.Tenant] {
-			if len(reply.Lifecycle) == rulesPerPage {
-				reply.Next = reply.Lifecycle[rulesPerPage-1].Prefix
-				break
-			}
-			if strings.HasPrefix(rule.Prefix, m.Prefix) && rule.Prefix > m.After {
-				reply.Lifecycle = append(reply.Lifecycle, rule)
-			}
+		if strings.HasPrefix(rule.Prefix, m.Prefix) && rule.Prefix > m.After {
+			page.Rules = append(page.Rules, rule)
 		}
 	}
-	return reply
+	return page
 }
 
-// effect counts what the rules would do to one page of the current and old versions with a prefix. The files
+// EffectPage counts what the rules would do to one page of the current and old versions with a prefix. The files
 // of the releases that they would delete count as old versions.
-func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next string) {
-	rules, _ := c.Lifecycle[m.Tenant].After(m.Lifecycle)
-	sum = &messages.LifecycleEffect{}
+func (c *State) EffectPage(tenant string, m *messages.EffectQuery) (*messages.EffectPage, error) {
+	if field, mustBe := lifecycle.BadField(m.Change); field != "" {
+		return nil, lifecycle.Invalid(field, mustBe)
+	}
+	rules, _ := c.Lifecycle[tenant].After(m.Change)
+	sum := &messages.LifecycleEffect{}
 	count := func(to **messages.FileCount, row *messages.FileRow, counts bool) {
 		if counts {
 			*to = (*to).Plus(1, row.SizeBytes)
 		}
 	}
 	for _, prefix := range []string{ // in key order
-		releases.DirKey(m.Tenant, m.Prefix), namespace.FileKey(m.Tenant, m.Prefix),
-		namespace.FileKey(m.Tenant, namespace.OldBegin+m.Prefix),
+		releases.DirKey(tenant, m.Prefix), namespace.FileKey(tenant, m.Prefix),
+		namespace.FileKey(tenant, namespace.OldBegin+m.Prefix),
 	} {
 		for key, _ := c.Seek(max(prefix, m.After)); strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
 			if c.Exhausted() {
-				return sum, key
+				return &messages.EffectPage{Effect: sum, Next: key}, nil
 			}
-			if dir, ok := strings.CutPrefix(key, releases.DirKey(m.Tenant, "")); ok {
-				for _, r := range release.AllSurplus(c.Releases(m.Tenant, dir), rules.For(dir).KeepReleases) {
+			if dir, ok := strings.CutPrefix(key, releases.DirKey(tenant, "")); ok {
+				for _, r := range release.AllSurplus(c.Releases(tenant, dir), rules.For(dir).KeepReleases) {
 					sum.Versions = sum.Versions.Plus(r.Files, r.SizeBytes)
 				}
 				continue
@@ -94,7 +86,7 @@ func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next st
 				continue
 			}
 			_, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
-			p := c.planBy(rules, m.Tenant, path, row)
+			p := c.planBy(rules, tenant, path, row)
 			expired := c.Due(p.RemoveAt)
 			count(&sum.Versions, row, row.Old() && expired)
 			count(&sum.Covered, row, !row.Old() && p != lifecycle.Plan{})
@@ -103,17 +95,18 @@ func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next st
 			count(&sum.Evictable, row, p.EvictRank != 0)
 		}
 	}
-	return sum, ""
+	return &messages.EffectPage{Effect: sum}, nil
 }
 
-// dueMoves returns one page of the files that are due to change their tier, those due longest first.
-func (c *State) dueMoves(after string) (moves []*messages.DueMove, next string) {
-	next = max(after, dueMove)
+// DueMovesPage returns one page of the files that are due to change their tier, those due longest first.
+func (c *State) DueMovesPage(m *messages.DueMovesQuery) *messages.DueMovesPage {
+	var moves []*messages.DueMove
+	next := max(m.After, dueMove)
 	for range rulesPerPage {
 		key, _ := c.Seek(next)
 		at, owner, ok := parseDeadline(key, dueMove)
 		if !ok || !c.Due(at) {
-			return moves, ""
+			return &messages.DueMovesPage{Moves: moves}
 		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		// A query has no date. The commit checks that of a retention.
@@ -123,7 +116,7 @@ func (c *State) dueMoves(after string) (moves []*messages.DueMove, next string) 
 		}
 		next = key + "\x00"
 	}
-	return moves, next
+	return &messages.DueMovesPage{Moves: moves, Next: next}
 }
 
 // CheckDueMove refuses a change of tier by a rule if no rule asks for it now.

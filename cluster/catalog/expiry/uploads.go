@@ -1,6 +1,9 @@
 package expiry
 
 import (
+	"strings"
+
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
@@ -20,4 +23,27 @@ func (c *State) expireUpload(name string) {
 		c.totals().Uploads++
 	}
 	c.Schedule(table.PrefixMultipart + name)
+}
+
+// HasTerm reports whether the row at a key states its own expiry: a lease of an upload, or an entry of the Xet index.
+func HasTerm(key string) bool {
+	return strings.HasPrefix(key, table.UploadLeases.Prefix) || strings.HasPrefix(key, table.XetEntries.Prefix)
+}
+
+// TermPlan returns when a row with a term expires.
+func (c *State) TermPlan(key string) lifecycle.Plan {
+	if name, isLease := strings.CutPrefix(key, table.UploadLeases.Prefix); isLease {
+		return lifecycle.Plan{RemoveAt: table.UploadLeases.Get(c, name).GetExpiresMs()}
+	}
+	return lifecycle.Plan{RemoveAt: table.XetEntries.Get(c, key[len(table.XetEntries.Prefix):]).GetExpiresMs()}
+}
+
+// endTerm removes a row with a term. Its deadline depends on no rule, so it is never out of date.
+func (c *State) endTerm(e core.Entry, key string) {
+	if rest, isEntry := strings.CutPrefix(key, table.XetEntries.Prefix); isEntry {
+		tenant, name, _ := strings.Cut(rest, "\x00")
+		c.RemoveXetEntry(e, tenant, name)
+	} else {
+		c.Remove(key)
+	}
 }

@@ -109,17 +109,14 @@ func (c *State) dropAllIncomplete(l *End) {
 	}
 }
 
-// ReleasePage adds the directories in which a release is arriving to the directories with releases. It reads the link
-// rows, because a view has not cached them.
-func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
-	reply := c.State.ReleasePage(m)
-	if m.Of != messages.List_RELEASE_DIRECTORIES {
-		return reply
-	}
-	dirs, prefix := reply.Prefixes, release.Below(m.Prefix)
+// ReleaseDirectories adds the directories in which a release is arriving to the directories with releases. It reads the
+// link rows, because a view has not cached them.
+func (c *State) ReleaseDirectories(tenant string, m *messages.ReleaseDirectoriesQuery) *messages.ReleaseDirectories {
+	limit := int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit))
+	dirs, prefix := c.DirectoriesWithReleases(tenant, m.Prefix, limit), release.Below(m.Prefix)
 	for _, name := range c.KeysBelow(table.PrefixLink) {
 		l := &End{Row: &messages.LinkRow{}}
-		if c.Get(table.PrefixLink+name, l.Row) && l.Row.Scope.Tenant == m.Tenant {
+		if c.Get(table.PrefixLink+name, l.Row) && l.Row.Scope.Tenant == tenant {
 			c.Ascend(l.incompleteKey(prefix), func(rest, _ string) bool {
 				if place, _ := release.Parse(prefix + rest); strings.HasPrefix(place.Directory, m.Prefix) {
 					dirs = append(dirs, place.Directory)
@@ -130,8 +127,7 @@ func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
 	}
 	slices.Sort(dirs)
 	dirs = slices.Compact(dirs)
-	reply.Prefixes = dirs[:min(len(dirs), int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)))]
-	return reply
+	return &messages.ReleaseDirectories{Directories: dirs[:min(len(dirs), limit)]}
 }
 
 // ArrivesOverLink reports whether a link waits for the files of a release.

@@ -52,16 +52,10 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 	return result
 }
 
-// EncodingPage answers a List of encoding rules.
-func (c *State) EncodingPage(m *messages.List) *messages.ListReply {
-	if m.Encoding == nil {
-		return &messages.ListReply{Encoding: table.Encodings.Get(c, m.Tenant)}
-	}
-	next, refused := c.encodingsAfter(m.Encoding)
-	if refused != nil {
-		return &messages.ListReply{Error: messages.FromError(refused.Err("set encoding rule"))}
-	}
-	return &messages.ListReply{Encoding: next}
+// PreviewEncoding answers an EncodingPreviewQuery.
+func (c *State) PreviewEncoding(m *messages.EncodingPreviewQuery) (*messages.EncodingRules, error) {
+	next, refused := c.encodingsAfter(m.Change)
+	return next, refused.Err("set encoding rule")
 }
 
 // encodingsAfter returns a tenant's rules as they would be after a command, or the refusal of that command.

@@ -62,10 +62,10 @@ const (
 	recordsPageNames   = 128 << 10 // bytes of keys
 )
 
-// RecordsPage answers a List of RECORDS with the rows that a rewrite may have to change. A cursor is the key at which
+// RecordsPage answers a RecordsQuery with the rows that a rewrite may have to change. A cursor is the key at which
 // to continue, or within a row "position\nstamp\nkey". That row begins again if it or its rules have changed.
-func (c *State) RecordsPage(m *messages.List) *messages.ListReply {
-	reply, from, first, stamp := &messages.ListReply{}, m.After, uint64(0), ""
+func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
+	reply, from, first, stamp := &messages.RecordsPage{}, m.After, uint64(0), ""
 	if fields := strings.SplitN(from, "\n", 3); len(fields) == 3 && from < table.PrefixPart {
 		first, _ = strconv.ParseUint(fields[0], 10, 64)
 		stamp, from = fields[1], fields[2]

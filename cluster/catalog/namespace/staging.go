@@ -65,21 +65,20 @@ func (c *State) EndStagingsBelow(tenant, dir string) bool {
 	return true
 }
 
-// Stagings returns one page of the addresses of the staging areas that begin with a prefix and have not ended. after
-// and next are as in List.
-func (c *State) Stagings(tenant, prefix, after string) (areas []string, next string) {
-	root := StagingName(tenant, "")
-	table.Stagings.Scan(c, root+prefix, root+after+"\x00", func(name string, row *messages.StagingRow) bool {
-		if len(areas) == stagingsPerPage {
-			next = areas[len(areas)-1]
+// StagingsPage answers a StagingsQuery.
+func (c *State) StagingsPage(tenant string, m *messages.StagingsQuery) *messages.StagingsPage {
+	page, root := &messages.StagingsPage{}, StagingName(tenant, "")
+	table.Stagings.Scan(c, root+m.Prefix, root+m.After+"\x00", func(name string, row *messages.StagingRow) bool {
+		if len(page.Areas) == stagingsPerPage {
+			page.Next = page.Areas[stagingsPerPage-1]
 			return false
 		}
 		if row.State != messages.StagingRow_ENDED {
-			areas = append(areas, name[len(root):])
+			page.Areas = append(page.Areas, name[len(root):])
 		}
 		return true
 	})
-	return areas, next
+	return page
 }
 
 // stagingsPerPage keeps a page of the longest addresses within one message.

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -33,44 +32,28 @@ func noRelease(path, ref string) *messages.CommandResult {
 	return refusal.New(model.ReasonNoRelease, "path", path, "release", ref)
 }
 
-// ReleasePage answers a List of any kind that concerns releases.
-func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
-	reply := &messages.ListReply{}
-	switch m.Of {
-	case messages.List_RELEASE_DIRECTORIES:
-		return &messages.ListReply{Prefixes: c.directories(m)}
-	case messages.List_CURRENT_RELEASES:
-		return c.currentPage(m)
-	case messages.List_RELEASE_ROWS:
-		return c.rowPage(m)
-	case messages.List_RELEASES:
-		return c.recordPage(m)
-	}
-	var r *messages.Release
+// QueryRelease answers a ReleaseQuery.
+func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messages.Release, _ error) {
 	var refused *messages.CommandResult
-	if m.ReleaseDirectory == "" {
-		r, refused = c.resolveRelease(m.Tenant, m.Prefix, m.Release)
+	if m.Directory == "" {
+		r, refused = c.resolveRelease(tenant, m.Prefix, m.Ref)
 	} else {
-		r, refused = c.lookUp(m.Tenant, m.ReleaseDirectory, m.Release)
+		r, refused = c.lookUp(tenant, m.Directory, m.Ref)
 	}
 	if r == nil {
-		reply.Error = messages.FromError(refused.Err("find release"))
-		return reply
+		return nil, refused.Err("find release")
 	}
-	c.hideLostTags(m.Tenant, r.Directory, r)
-	if reply.Releases = []*messages.Release{r}; m.Of == messages.List_RELEASE_FILES {
-		c.listRelease(m, r, reply)
-	}
-	return reply
+	c.hideLostTags(tenant, r.Directory, r)
+	return r, nil
 }
 
 // recordPageBytes fit into one message. They hold all releases of a directory, unless most have long messages or tags.
 const recordPageBytes = 768 << 10
 
-// recordPage returns the releases of a directory in the order of their names. They lack the directory, to save space.
-func (c *State) recordPage(m *messages.List) *messages.ListReply {
-	reply, size := &messages.ListReply{}, 0
-	prefix, current := rowName(m.Tenant, release.NamePath(m.Prefix, "")), c.CurrentName(m.Tenant, m.Prefix)
+// ReleasesPage answers a ReleasesQuery.
+func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages.ReleasesPage {
+	reply, size := &messages.ReleasesPage{}, 0
+	prefix, current := rowName(tenant, release.NamePath(m.Directory, "")), c.CurrentName(tenant, m.Directory)
 	table.Releases.Scan(c, prefix, prefix+m.After+"\x00", func(_ string, row *messages.ReleaseRow) bool {
 		reply.Releases = append(reply.Releases, row.Release)
 		if size += proto.Size(row.Release); size > recordPageBytes {
@@ -80,7 +63,7 @@ func (c *State) recordPage(m *messages.List) *messages.ListReply {
 	})
 	for _, r := range reply.Releases {
 		r.Current = r.Name == current
-		c.hideLostTags(m.Tenant, m.Prefix, r)
+		c.hideLostTags(tenant, m.Directory, r)
 	}
 	return reply
 }
@@ -88,29 +71,30 @@ func (c *State) recordPage(m *messages.List) *messages.ListReply {
 // rowsPerPage keeps a page of the largest release rows within one message.
 const rowsPerPage = 200
 
-func (c *State) rowPage(m *messages.List) *messages.ListReply {
-	reply, page := &messages.ListReply{}, &messages.List{After: m.After, Limit: rowsPerPage}
-	reply.Next = table.Releases.Page(c, rowName(m.Tenant, ""), page, func(address string, row *messages.ReleaseRow) {
+// ReleaseRowsPage answers a ReleaseRowsQuery.
+func (c *State) ReleaseRowsPage(tenant string, m *messages.ReleaseRowsQuery) *messages.ReleaseRowsPage {
+	page, root := &messages.ReleaseRowsPage{}, rowName(tenant, "")
+	page.Next = table.Releases.Page(c, root, "", m.After, rowsPerPage, func(address string, row *messages.ReleaseRow) {
 		place, _ := release.Parse(address)
-		reply.ReleaseRows = append(reply.ReleaseRows, &messages.ListedRelease{Directory: place.Directory, Row: row})
+		page.Rows = append(page.Rows, &messages.ListedRelease{Directory: place.Directory, Row: row})
 	})
-	for _, x := range reply.ReleaseRows {
-		x.Tenant, x.Owner = m.Tenant, c.DirRow(m.Tenant, x.Directory)
+	for _, x := range page.Rows {
+		x.Tenant, x.Owner = tenant, c.DirRow(tenant, x.Directory)
 	}
-	return reply
+	return page
 }
 
-// directories returns the first directories with a prefix that have a release, even a deleted or an unfinished one.
-func (c *State) directories(m *messages.List) (dirs []string) {
-	root := table.ReleaseIDs.Prefix + rowName(m.Tenant, "")
-	limit := int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit))
-	for key, _ := c.Seek(root + m.Prefix); strings.HasPrefix(key, root+m.Prefix) && len(dirs) < limit; {
+// DirectoriesWithReleases returns the first directories with a prefix that have a release, even a deleted or an
+// unfinished one.
+func (c *State) DirectoriesWithReleases(tenant, prefix string, limit int) (dirs []string) {
+	root := table.ReleaseIDs.Prefix + rowName(tenant, "")
+	for key, _ := c.Seek(root + prefix); strings.HasPrefix(key, root+prefix) && len(dirs) < limit; {
 		dir, _, _ := strings.Cut(key[len(root):], "\x00")
 		dirs = append(dirs, dir)
 		key, _ = c.Seek(root + dir + "\x01")
 	}
-	for _, a := range c.activationsOf(m.Tenant) {
-		if dir := a.Request.Directory; strings.HasPrefix(dir, m.Prefix) && !slices.Contains(dirs, dir) {
+	for _, a := range c.activationsOf(tenant) {
+		if dir := a.Request.Directory; strings.HasPrefix(dir, prefix) && !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -118,8 +102,14 @@ func (c *State) directories(m *messages.List) (dirs []string) {
 	return dirs[:min(len(dirs), limit)]
 }
 
-// listRelease adds a page of a release's files to a reply, with the paths of users.
-func (c *State) listRelease(m *messages.List, r *messages.Release, reply *messages.ListReply) {
+// ReleaseFilePage returns a page of a release's files, with the paths of users.
+func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
+	r, err := c.QueryRelease(m.Tenant,
+		&messages.ReleaseQuery{Ref: m.Release, Directory: m.ReleaseDirectory, Prefix: m.Prefix})
+	reply := &messages.ListReply{Error: messages.FromError(err)}
+	if r == nil {
+		return reply
+	}
 	prefix, after := m.Prefix, ""
 	if strings.HasPrefix(r.Directory, prefix) {
 		prefix = r.Directory
@@ -128,7 +118,7 @@ func (c *State) listRelease(m *messages.List, r *messages.Release, reply *messag
 		after = release.FilePath(r, m.After)
 	}
 	if !strings.HasPrefix(prefix, r.Directory) || after == "" && m.After > r.Directory {
-		return
+		return reply
 	}
 	prefix = release.FilePath(r, prefix)
 	reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, prefix, m.Delimiter, after, int(m.Limit))
@@ -139,4 +129,5 @@ func (c *State) listRelease(m *messages.List, r *messages.Release, reply *messag
 		reply.Prefixes[i] = release.UserPath(group)
 	}
 	reply.Next = release.UserPath(reply.Next)
+	return reply
 }

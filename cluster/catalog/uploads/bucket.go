@@ -65,11 +65,11 @@ func (c *State) endUploadsOf(tenant, bucket string) bool {
 	})
 }
 
-// BucketPage answers a List of BUCKETS.
-func (c *State) BucketPage(m *messages.List) *messages.ListReply {
-	reply := &messages.ListReply{}
-	reply.Next = table.Buckets.Page(c, owned(m.Tenant, ""), m, func(name string, row *messages.BucketRow) {
-		reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Tenant: m.Tenant, Name: name, Row: row})
+// BucketsPage answers a BucketsQuery.
+func (c *State) BucketsPage(tenant string, m *messages.BucketsQuery) *messages.BucketsPage {
+	page, root := &messages.BucketsPage{}, owned(tenant, "")
+	page.Next = table.Buckets.Page(c, root, m.NamePrefix, m.After, m.Limit, func(name string, row *messages.BucketRow) {
+		page.Buckets = append(page.Buckets, &messages.NamedBucket{Tenant: tenant, Name: name, Row: row})
 	})
-	return reply
+	return page
 }

@@ -71,6 +71,8 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 		c.saveMultipart(u)
 	case messages.ChangeMultipart_SHARE_PART:
 		return c.sharePart(e, u, m.Shared)
+	case messages.ChangeMultipart_LEASE:
+		return cmp.Or(c.changeLease(u, m.Lease), res)
 	case messages.ChangeMultipart_ASSEMBLE:
 		s, refused := c.nextStep(e, u, m.File, m.Parts)
 		if refused != nil {
@@ -197,16 +199,17 @@ func (c *State) drain(prefix string, remove func(rest string)) (done bool) {
 	}
 }
 
-// UploadPage answers a List of UPLOADS.
-func (c *State) UploadPage(m *messages.List) *messages.ListReply {
-	reply, root := &messages.ListReply{}, owned(m.Tenant, "")
-	if m.Upload != nil {
-		root = namespace.MultipartName(m.Tenant, &messages.MultipartRef{Bucket: m.Upload.Bucket})
+// UploadsPage answers an UploadsQuery.
+func (c *State) UploadsPage(tenant string, m *messages.UploadsQuery) *messages.UploadsPage {
+	page, root := &messages.UploadsPage{}, owned(tenant, "")
+	if !m.AllBuckets {
+		root = namespace.MultipartName(tenant, &messages.MultipartRef{Bucket: m.Bucket})
 	}
-	reply.Next = table.Multiparts.Page(c, root, m, func(name string, row *messages.MultipartRow) {
+	add := func(name string, row *messages.MultipartRow) {
 		_, ref := namespace.ParseMultipart(root + name)
 		ref.Id = row.File.Version
-		reply.Uploads = append(reply.Uploads, &messages.ListedUpload{Ref: ref, Row: row})
-	})
-	return reply
+		page.Uploads = append(page.Uploads, &messages.ListedUpload{Ref: ref, Row: row})
+	}
+	page.Next = table.Multiparts.Page(c, root, m.NamePrefix, m.After, m.Limit, add)
+	return page
 }

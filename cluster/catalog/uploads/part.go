@@ -132,15 +132,15 @@ func CountPart(u *messages.MultipartRow, part *messages.FileRow, sign int64) {
 	u.ChargedBytes += sign * quota.Charged(part).Bytes
 }
 
-// PartPage answers a List of PARTS.
-func (c *State) PartPage(m *messages.List) *messages.ListReply {
-	u, refused := c.findMultipart(m.Tenant, m.Upload)
+// PartsPage answers a PartsQuery.
+func (c *State) PartsPage(tenant string, m *messages.PartsQuery) (*messages.PartsPage, error) {
+	u, refused := c.findMultipart(tenant, m.Upload)
 	if refused != nil {
-		return &messages.ListReply{Error: messages.FromError(refused.Err("list parts"))}
+		return nil, refused.Err("list parts")
 	}
-	reply := &messages.ListReply{}
-	reply.Next = table.Parts.Page(c, u.partName(""), m, func(name string, row *messages.FileRow) {
-		reply.Files = append(reply.Files, &messages.ListedFile{Path: name, Row: row})
+	page := &messages.PartsPage{}
+	page.Next = table.Parts.Page(c, u.partName(""), "", m.After, m.Limit, func(name string, row *messages.FileRow) {
+		page.Parts = append(page.Parts, &messages.ListedFile{Path: name, Row: row})
 	})
-	return reply
+	return page, nil
 }

@@ -14,21 +14,25 @@ import (
 	"tiercel/messages"
 )
 
-// FilePage answers a List of files, versions or versioning rules. A moment at which versioning did not keep all files
+// VersioningRules answers a VersioningQuery.
+func (c *State) VersioningRules(tenant string, m *messages.VersioningQuery) *messages.VersioningRules {
+	all, expired := &messages.VersioningRules{}, c.ExpiredOf(tenant)
+	for _, rule := range c.Rules(tenant, cmp.Or(m.Prefix, "/")) {
+		rule = proto.CloneOf(rule)
+		rule.KeepSeconds = c.Lifecycle[tenant].For(rule.Prefix).KeepSeconds
+		rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
+		rule.Lock = c.LockRuleFor(tenant, rule.Prefix)
+		all.Rules = append(all.Rules, rule)
+	}
+	return all
+}
+
+// FilePage answers a List of files, of versions or of a moment. A moment at which versioning did not keep all files
 // below the prefix is refused with conflict.
 func (c *State) FilePage(m *messages.List) *messages.ListReply {
 	reply := &messages.ListReply{}
 	h := history{c: c, m: m, reply: reply, groups: namespace.Lister{Prefix: m.Prefix, Delimiter: m.Delimiter}}
 	switch {
-	case m.Of == messages.List_RULES:
-		expired := c.ExpiredOf(m.Tenant)
-		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
-			rule = proto.CloneOf(rule)
-			rule.KeepSeconds = c.Lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds
-			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
-			rule.Lock = c.LockRuleFor(m.Tenant, rule.Prefix)
-			reply.Rules = append(reply.Rules, rule)
-		}
 	case m.Of == messages.List_FILES && m.DirectoryFile == "":
 		reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, m.Prefix, m.Delimiter, m.After, int(m.Limit))
 	case m.Of == messages.List_MOMENT:

@@ -57,8 +57,8 @@ func (o Objects) Path(id OID) string { return o.Area + id.String() }
 
 // Open creates the area unless it exists.
 func (o Objects) Open(ctx context.Context) error {
-	page, err := o.list(ctx, &messages.List{Of: messages.List_STAGINGS, Prefix: o.Area})
-	if err != nil || len(page.Prefixes) > 0 {
+	page, err := messages.Ask(ctx, o.Gateway, o.Tenant, &messages.StagingsQuery{Prefix: o.Area})
+	if err != nil || len(page.GetAreas()) > 0 {
 		return err
 	}
 	return o.change(ctx, &messages.ChangeRelease{Action: messages.ChangeRelease_STAGE})
@@ -75,11 +75,6 @@ func (o Objects) change(ctx context.Context, m *messages.ChangeRelease) error {
 	return retryIfEnded(err)
 }
 
-func (o Objects) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, o.Tenant
-	return o.Gateway.List(ctx, req)
-}
-
 // retryIfEnded makes a client repeat a request whose area or upload a concurrent push has ended.
 func retryIfEnded(err error) error {
 	if model.ReasonOf(err) == model.ReasonStagingEnded || errors.Is(err, multipart.ErrNoUpload) {
@@ -90,7 +85,8 @@ func retryIfEnded(err error) error {
 
 // Find returns the row of an object, without extents, or nil.
 func (o Objects) Find(ctx context.Context, id OID) (*messages.FileRow, error) {
-	page, err := o.list(ctx, &messages.List{Prefix: o.Path(id), Limit: 1})
+	page, err := o.Gateway.List(ctx,
+		&messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: o.Tenant, Prefix: o.Path(id), Limit: 1})
 	if found := page.GetFiles(); len(found) > 0 && found[0].Path == o.Path(id) && id.Describes(found[0].Row) {
 		return found[0].Row, nil
 	}

@@ -20,15 +20,21 @@ type rowsOnly struct {
 	parts []*messages.ListedFile
 }
 
-func (g *rowsOnly) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	row := &messages.MultipartRow{File: &messages.FileRow{}}
-	page := &messages.ListReply{Uploads: []*messages.ListedUpload{{Ref: req.Upload, Row: row}}}
+func (g *rowsOnly) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	if m := q.GetUploads(); m != nil {
+		u := &messages.ListedUpload{
+			Ref: &messages.MultipartRef{Name: m.NamePrefix},
+			Row: &messages.MultipartRow{File: &messages.FileRow{Version: 1}},
+		}
+		return &messages.QueryReply{Uploads: &messages.UploadsPage{Uploads: []*messages.ListedUpload{u}}}, nil
+	}
+	page := &messages.PartsPage{}
 	for _, p := range g.parts {
-		if p.Path > req.After {
-			page.Files = append(page.Files, p)
+		if p.Path > q.GetParts().GetAfter() {
+			page.Parts = append(page.Parts, p)
 		}
 	}
-	return page, nil
+	return &messages.QueryReply{Parts: page}, nil
 }
 
 func (g *rowsOnly) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {

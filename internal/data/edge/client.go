@@ -204,6 +204,11 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 	return consult[*messages.ListReply](ctx, c, "list", req)
 }
 
+// Query is List for the other rows of the catalog. Most callers use it through messages.Ask.
+func (c *Client) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	return consult[*messages.QueryReply](ctx, c, "query", q)
+}
+
 // Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.
 func (c *Client) Status(ctx context.Context, nodes ...string) (*messages.ClusterStatusReply, error) {
 	if err := c.outside(); err != nil {

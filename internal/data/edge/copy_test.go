@@ -50,6 +50,8 @@ func (o *outdated) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (pr
 			return &messages.StatReply{Error: missing}, nil
 		}
 		return &messages.StatReply{Row: row, Unchecked: !truth}, nil
+	case *messages.Query:
+		return &messages.QueryReply{}, nil
 	case *messages.List:
 		if truth && !o.exists {
 			return &messages.ListReply{}, nil

@@ -86,8 +86,8 @@ func (r *recordRig) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (p
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch m := msg.(type) {
-	case *messages.List:
-		return &messages.ListReply{Encoding: r.current}, nil
+	case *messages.Query:
+		return &messages.QueryReply{Encoding: r.current}, nil
 	case *messages.Stat:
 		return &messages.StatReply{Row: r.files[m.Path]}, nil
 	case *messages.ClusterStatus:

@@ -39,10 +39,7 @@ func (c *Client) ChangeAccess(ctx context.Context, change *messages.ChangeAccess
 
 // ReadAccess returns the next changes of the access table after a version. It waits for a master.
 func (c *Client) ReadAccess(ctx context.Context, after uint64) (*messages.AccessPage, error) {
-	reply, err := c.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ACCESS, AfterVersion: after,
-	})
-	return reply.GetAccess(), err
+	return messages.Ask(ctx, c, "", &messages.AccessQuery{AfterVersion: after})
 }
 
 const (
@@ -88,9 +85,7 @@ type rewriting struct {
 }
 
 func (r *rewriting) page(ctx context.Context, cursor string) error {
-	page, err := r.client.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_RECORDS, After: cursor,
-	})
+	page, err := messages.Ask(ctx, r.client, "", &messages.RecordsQuery{After: cursor})
 	if err != nil {
 		return err
 	}

@@ -8,10 +8,9 @@ import (
 )
 
 // Lifecycle returns the lifecycle rules of a tenant whose prefix begins with this one, in byte order.
-func (c *Client) Lifecycle(ctx context.Context, tenant, prefix string) (rules []*messages.LifecycleRule, err error) {
-	err = c.lifecyclePages(ctx, &messages.List{Of: messages.List_LIFECYCLE, Tenant: tenant, Prefix: prefix},
-		func(page *messages.ListReply) { rules = append(rules, page.Lifecycle...) })
-	return rules, err
+func (c *Client) Lifecycle(ctx context.Context, tenant, prefix string) ([]*messages.LifecycleRule, error) {
+	all, err := messages.AskAll(ctx, c, tenant, &messages.LifecycleQuery{Prefix: prefix})
+	return all.GetRules(), err
 }
 
 // SetLifecycle replaces lifecycle rules, and returns how many it has removed. It returns invalid_argument for a bad
@@ -33,9 +32,8 @@ func (c *Client) LifecycleEffect(ctx context.Context, set *messages.SetLifecycle
 		return nil, err
 	}
 	sum := &messages.LifecycleEffect{}
-	err := c.lifecyclePages(ctx,
-		&messages.List{Of: messages.List_EFFECT, Tenant: set.Tenant, Prefix: set.Prefix, Lifecycle: set},
-		func(page *messages.ListReply) { sum.Add(page.Effect) })
+	err := messages.AskPages(ctx, c, set.Tenant, &messages.EffectQuery{Prefix: set.Prefix, Change: set},
+		func(page *messages.EffectPage) { sum.Add(page.Effect) })
 	return sum, err
 }
 
@@ -49,28 +47,11 @@ func (c *Client) checkMoves(ctx context.Context, set *messages.SetLifecycle) err
 	return nil
 }
 
-// lifecyclePages calls each for every page of a listing.
-func (c *Client) lifecyclePages(ctx context.Context, req *messages.List, each func(*messages.ListReply)) error {
-	for after := ""; ; {
-		page, err := c.List(ctx, &messages.List{
-			Header: &messages.Header{CheckedOnly: true}, Of: req.Of, Tenant: req.Tenant, Prefix: req.Prefix,
-			Lifecycle: req.Lifecycle, After: after,
-		})
-		if err != nil {
-			return err
-		}
-		if each(page); page.Next == "" {
-			return nil
-		}
-		after = page.Next
-	}
-}
-
 // MoveDueFiles changes the tier of the files that lifecycle rules ask for, one file at a time, and calls failed for
 // each that stays. It does nothing unless this node is the master. The catalog checks rule and version again when a
 // change is committed.
 func (c *Client) MoveDueFiles(ctx context.Context, failed func(*messages.DueMove, error)) error {
-	return c.lifecyclePages(ctx, &messages.List{Of: messages.List_DUE_MOVES}, func(page *messages.ListReply) {
+	return messages.AskPages(ctx, c, "", &messages.DueMovesQuery{}, func(page *messages.DueMovesPage) {
 		for _, m := range page.Moves {
 			s, err := c.statChecked(ctx, m.Tenant, m.Path)
 			if err == nil {

@@ -77,14 +77,12 @@ func (c *Client) EncodingRules(ctx context.Context, tenant string) ([]*messages.
 }
 
 func (c *Client) readRules(ctx context.Context, tenant string) (*messages.EncodingRules, error) {
-	page, err := c.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ENCODING, Tenant: tenant, Prefix: "/",
-	})
+	rules, err := messages.Ask(ctx, c, tenant, &messages.EncodingQuery{})
 	if err != nil {
 		return nil, err
 	}
-	c.rules.put(tenant, page.Encoding)
-	return page.Encoding, nil
+	c.rules.put(tenant, rules)
+	return rules, nil
 }
 
 // SetEncoding sets or removes an encoding rule, and reports whether its prefix had one. It returns invalid_argument for
@@ -120,10 +118,7 @@ func (c *Client) EstimateEncoding(ctx context.Context, set *messages.SetEncoding
 	if err := c.checkRule(ctx, set); err != nil {
 		return nil, err
 	}
-	after, err := c.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_ENCODING, Tenant: set.Tenant, Prefix: "/",
-		Encoding: set,
-	})
+	after, err := messages.Ask(ctx, c, set.Tenant, &messages.EncodingPreviewQuery{Change: set})
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +126,7 @@ func (c *Client) EstimateEncoding(ctx context.Context, set *messages.SetEncoding
 	if err != nil {
 		return nil, err
 	}
-	e := &estimate{client: c, tenant: set.Tenant, rules: after.Encoding.GetRules(), cluster: status.Cluster}
+	e := &estimate{client: c, tenant: set.Tenant, rules: after.GetRules(), cluster: status.Cluster}
 	if err := e.list(ctx, set.Rule.Prefix); err != nil {
 		return nil, err
 	}

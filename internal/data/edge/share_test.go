@@ -43,8 +43,8 @@ func (r *shareRig) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) 
 	switch m := msg.(type) {
 	case *messages.Stat:
 		return r.source, nil
-	case *messages.List:
-		return &messages.ListReply{}, nil
+	case *messages.Query:
+		return &messages.QueryReply{}, nil
 	case *messages.ClusterStatus:
 		return &messages.ClusterStatusReply{Unchecked: true}, nil
 	case *messages.Put:

@@ -26,6 +26,14 @@ func (c *Client) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipar
 	})
 }
 
+// SetXetEntry stores or deletes an entry of the Xet index.
+func (c *Client) SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error {
+	_, err := c.mutate(ctx, "change index", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_XetEntry{XetEntry: set},
+	})
+	return err
+}
+
 // PartExtents is Extents for a part of an upload.
 func (c *Client) PartExtents(
 	ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,

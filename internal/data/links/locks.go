@@ -18,7 +18,7 @@ const noLock = "it is locked, and its directory in the receiving cluster has no 
 type lockCheck struct {
 	cluster Cluster
 	tenant  string
-	rules   *messages.ListReply
+	rules   *messages.VersioningRules
 }
 
 func (s *Service) lockCheck(ref *messages.LinkRef) *lockCheck {
@@ -31,9 +31,7 @@ func (c *lockCheck) drops(ctx context.Context, e *messages.LinkEntry) (_ bool, e
 		return false, nil
 	}
 	if c.rules == nil {
-		c.rules, err = c.cluster.List(ctx, &messages.List{
-			Header: &messages.Header{CheckedOnly: true}, Tenant: c.tenant, Prefix: "/", Of: messages.List_RULES,
-		})
+		c.rules, err = messages.Ask(ctx, c.cluster, c.tenant, &messages.VersioningQuery{Prefix: "/"})
 	}
 	return !slices.ContainsFunc(c.rules.GetRules(), func(rule *messages.VersioningRow) bool {
 		return rule.Lock != nil && strings.HasPrefix(e.Path, rule.Prefix)

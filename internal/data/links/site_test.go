@@ -67,12 +67,15 @@ func (c *oneLink) ChangeMultipart(_ context.Context, m *messages.ChangeMultipart
 	return &messages.CommandResult{}, nil
 }
 
-func (c *oneLink) List(_ context.Context, m *messages.List) (*messages.ListReply, error) {
-	if m.Of == messages.List_UPLOADS {
-		row := &messages.MultipartRow{File: &messages.FileRow{Version: 1}}
-		return &messages.ListReply{Uploads: []*messages.ListedUpload{{Ref: m.Upload, Row: row}}}, nil
+func (c *oneLink) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	if m := q.GetUploads(); m != nil {
+		u := &messages.ListedUpload{
+			Ref: &messages.MultipartRef{Name: m.NamePrefix},
+			Row: &messages.MultipartRow{File: &messages.FileRow{Version: 1}},
+		}
+		return &messages.QueryReply{Uploads: &messages.UploadsPage{Uploads: []*messages.ListedUpload{u}}}, nil
 	}
-	return &messages.ListReply{Files: c.parts}, nil
+	return &messages.QueryReply{Parts: &messages.PartsPage{Parts: c.parts}}, nil
 }
 
 // sequential runs concurrent calls one after the other.

@@ -130,10 +130,7 @@ func (r record) checkQuarantine(ctx context.Context) error {
 
 // unfinished returns the recent records whose names have a prefix, except for rejected ones.
 func (m *Mirror) unfinished(ctx context.Context, tenant, prefix string) (records []record, _ error) {
-	page, err := m.store.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Of: messages.List_UPLOADS,
-		Upload: &messages.MultipartRef{}, Prefix: prefix, Limit: model.MaxListLimit,
-	})
+	page, err := messages.Ask(ctx, m.store, tenant, &messages.UploadsQuery{NamePrefix: prefix})
 	for _, u := range page.GetUploads() {
 		if m.age(u.Row.File.ModifiedUnixMs) > maxResumeAge {
 			continue

@@ -51,8 +51,10 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 		return row, err
 	}
 	// Another request may have completed the upload, before this one or meanwhile.
-	page, unknown := u.list(ctx,
-		&messages.List{Prefix: c.Path, OnePath: true, Of: messages.List_VERSIONS, Limit: completedAmong})
+	page, unknown := u.Store.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: u.Tenant,
+		Prefix: c.Path, OnePath: true, Of: messages.List_VERSIONS, Limit: completedAmong,
+	})
 	var oldest *messages.ListedFile // later versions are copies of it
 	for _, f := range page.GetFiles() {
 		if f.Path == c.Path && f.Row.Meta[MetaUpload] == c.ID {

@@ -25,9 +25,6 @@ type store struct {
 }
 
 func (s *store) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	if req.Upload != nil {
-		return s.ListUploads(req)
-	}
 	page := &messages.ListReply{}
 	for _, path := range slices.Sorted(maps.Keys(s.files)) {
 		if strings.HasPrefix(path, req.Prefix) && path > req.After {

@@ -16,6 +16,7 @@ var ErrNoUpload error = model.Errorf(model.CodeNotFound, "find upload",
 
 // Store is the cluster. *edge.Client implements it, and describes the methods.
 type Store interface {
+	messages.Querier
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
@@ -116,16 +117,12 @@ func (u *Upload) Find(ctx context.Context) error {
 // read sets Row, to nil if no upload has the name.
 func (u *Upload) read(ctx context.Context) error {
 	u.Row = nil
-	page, err := u.list(ctx, &messages.List{Of: messages.List_UPLOADS, Upload: u.Ref(""), Prefix: u.Name, Limit: 1})
+	page, err := messages.Ask(ctx, u.Store, u.Tenant,
+		&messages.UploadsQuery{Bucket: u.Bucket, NamePrefix: u.Name, Limit: 1})
 	if found := page.GetUploads(); len(found) > 0 && found[0].Ref.Name == u.Name {
 		u.Row = found[0].Row
 	}
 	return err
-}
-
-func (u *Upload) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, u.Tenant
-	return u.Store.List(ctx, req)
 }
 
 // PutPart stores the content of req as a part, in place of an earlier one of its name. It returns ErrNoUpload, and
@@ -165,14 +162,13 @@ const AllParts = 1 << 30
 // Parts returns up to most parts whose name is greater than after, and reports whether there are more.
 func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts, more bool, _ error) {
 	for more = true; more && len(parts) < most; more = after != "" {
-		page, err := u.list(ctx, &messages.List{
-			Of: messages.List_PARTS, Upload: u.Ref(""), After: after,
-			Limit: uint32(min(most-len(parts), model.MaxListLimit)),
+		page, err := messages.Ask(ctx, u.Store, u.Tenant, &messages.PartsQuery{
+			Upload: u.Ref(""), After: after, Limit: uint32(min(most-len(parts), model.MaxListLimit)),
 		})
 		if err != nil {
 			return nil, false, orNoUpload(err)
 		}
-		parts, after = append(parts, page.Files...), page.Next
+		parts, after = append(parts, page.Parts...), page.Next
 	}
 	return parts, more, nil
 }

@@ -211,11 +211,7 @@ func (k *fileSaver) moved(e *messages.Extent) bool {
 
 // pages returns the current files of a tenant, those of its releases, and its staged files.
 func (k *fileSaver) pages(tenant string) iter.Seq[[]*messages.ListedFile] {
-	prefixes := []string{"", model.ReleasesDir}
-	for after, more := "", true; more; more = after != "" {
-		page := k.cat.Page(&messages.List{Of: messages.List_STAGINGS, Tenant: tenant, After: after})
-		prefixes, after = append(prefixes, page.Prefixes...), page.Next
-	}
+	prefixes := append([]string{"", model.ReleasesDir}, readAll(k, tenant, &messages.StagingsQuery{}).GetAreas()...)
 	return func(yield func([]*messages.ListedFile) bool) {
 		for _, prefix := range prefixes {
 			for after, more := "", true; more; more = after != "" {

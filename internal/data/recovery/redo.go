@@ -325,10 +325,8 @@ func (r *redoing) unlessStagingEnded(
 	if area == "" || again == archive.Leave {
 		return again, nil
 	}
-	page, err := r.cluster.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_STAGINGS, Tenant: f.Tenant, Prefix: area,
-	})
-	if len(page.GetPrefixes()) == 0 {
+	page, err := messages.Ask(ctx, r.cluster, f.Tenant, &messages.StagingsQuery{Prefix: area})
+	if len(page.GetAreas()) == 0 {
 		return archive.Aside, err
 	}
 	return again, nil

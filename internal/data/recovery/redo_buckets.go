@@ -10,33 +10,16 @@ import (
 	"tiercel/messages"
 )
 
-// allPages returns the merged pages of a listing.
-func allPages(m *messages.List, list func(*messages.List) (*messages.ListReply, error)) (*messages.ListReply, error) {
-	for all := new(messages.ListReply); ; {
-		page, err := list(proto.CloneOf(m))
-		if err != nil {
-			return nil, err
-		}
-		proto.Merge(all, page)
-		if m.After = page.Next; m.After == "" {
-			return all, nil
-		}
-	}
-}
-
-func (k *fileSaver) listAll(m *messages.List) *messages.ListReply {
-	all, _ := allPages(m, func(m *messages.List) (*messages.ListReply, error) { return k.cat.Page(m), nil })
+// readAll returns all pages of a query to the catalog that is given up.
+func readAll[P messages.Page](k *fileSaver, tenant string, q messages.QueryFor[P]) P {
+	// Only the parts of an unknown upload would be an error.
+	all, _ := messages.AskAll(context.Background(), messages.QueryFunc(k.cat.Query), tenant, q)
 	return all
-}
-
-func (r *redoing) listAll(ctx context.Context, m *messages.List) (*messages.ListReply, error) {
-	m.Header = &messages.Header{CheckedOnly: true}
-	return allPages(m, func(m *messages.List) (*messages.ListReply, error) { return r.cluster.List(ctx, m) })
 }
 
 // buckets keeps the buckets of a tenant.
 func (k *fileSaver) buckets(tenant string) {
-	for _, b := range k.listAll(&messages.List{Of: messages.List_BUCKETS, Tenant: tenant}).Buckets {
+	for _, b := range readAll(k, tenant, &messages.BucketsQuery{}).Buckets {
 		if !k.unsure || b.Row.Version > k.part.Committed {
 			k.part.Buckets = append(k.part.Buckets, b)
 		}
@@ -49,7 +32,7 @@ func (r *redoing) storeBuckets(ctx context.Context) error {
 		if kept.Row.Version < min(r.gap.Common, r.gap.From) {
 			continue
 		}
-		found, err := r.listAll(ctx, &messages.List{Of: messages.List_BUCKETS, Tenant: kept.Tenant, Prefix: kept.Name})
+		found, err := messages.Ask(ctx, r.cluster, kept.Tenant, &messages.BucketsQuery{NamePrefix: kept.Name, Limit: 1})
 		if err != nil {
 			return err
 		}
@@ -85,7 +68,7 @@ func (r *redoing) removeBuckets(ctx context.Context, tenant string) error {
 			had[b.Name] = true
 		}
 	}
-	found, err := r.listAll(ctx, &messages.List{Of: messages.List_BUCKETS, Tenant: tenant})
+	found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.BucketsQuery{})
 	for _, b := range found.GetBuckets() {
 		if err == nil && !had[b.Name] && b.Row.Version < r.gap.Common {
 			err = r.cluster.ChangeBucket(ctx,

@@ -18,7 +18,7 @@ func releaseHash(x *messages.ListedRelease) uint64 {
 
 // releases keeps what the lost part did to the releases of a tenant.
 func (k *fileSaver) releases(tenant string) {
-	for _, x := range k.listAll(&messages.List{Of: messages.List_RELEASE_ROWS, Tenant: tenant}).ReleaseRows {
+	for _, x := range readAll(k, tenant, &messages.ReleaseRowsQuery{}).Rows {
 		if !k.unsure {
 			k.part.Paths = append(k.part.Paths, releaseHash(x))
 		}
@@ -38,11 +38,11 @@ func (r *redoing) nameReleases(ctx context.Context, tenants []string) error {
 	}
 	now, current := map[uint64]*messages.Release{}, map[string]string{}
 	for _, tenant := range tenants {
-		found, err := r.listAll(ctx, &messages.List{Of: messages.List_RELEASE_ROWS, Tenant: tenant})
+		found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.ReleaseRowsQuery{})
 		if err != nil {
 			return err
 		}
-		for _, x := range found.ReleaseRows {
+		for _, x := range found.Rows {
 			now[releaseHash(x)], current[owner(x)] = x.Row.Release, x.Owner.Current
 			if _, had := slices.BinarySearch(r.part.Paths, releaseHash(x)); !had &&
 				x.Row.Version < max(r.gap.Common, r.gap.From) {

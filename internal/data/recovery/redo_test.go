@@ -38,8 +38,12 @@ func (c *playedCluster) Ask(context.Context, messages.Headed) (messages.Answer, 
 	return &messages.ListQuotasReply{Quotas: []*messages.QuotaInfo{{Tenant: "t"}}}, nil
 }
 
+func (c *playedCluster) Query(_ context.Context, _ *messages.Query) (*messages.QueryReply, error) {
+	return &messages.QueryReply{ReleaseRows: &messages.ReleaseRowsPage{Rows: c.releases}}, nil
+}
+
 func (c *playedCluster) List(context.Context, *messages.List) (*messages.ListReply, error) {
-	out := &messages.ListReply{ReleaseRows: c.releases}
+	out := &messages.ListReply{}
 	for _, path := range slices.Sorted(maps.Keys(c.files)) {
 		out.Files = append(out.Files, &messages.ListedFile{Path: path, Row: c.files[path]})
 	}

@@ -20,10 +20,10 @@ func keptPart(dir string, row *messages.FileRow) string {
 
 // uploads keeps the multipart uploads of a tenant, with the parts that were stored or moved from an index on.
 func (k *fileSaver) uploads(tenant string, from uint64) error {
-	for _, u := range k.listAll(&messages.List{Of: messages.List_UPLOADS, Tenant: tenant}).Uploads {
+	for _, u := range readAll(k, tenant, &messages.UploadsQuery{AllBuckets: true}).Uploads {
 		kept := &messages.LostUpload{Tenant: tenant, Upload: u}
 		k.part.Uploads = append(k.part.Uploads, kept)
-		for _, p := range k.listAll(&messages.List{Of: messages.List_PARTS, Tenant: tenant, Upload: u.Ref}).Files {
+		for _, p := range readAll(k, tenant, &messages.PartsQuery{Upload: u.Ref}).GetParts() {
 			p.Row.Extents = k.cat.Extents(p.Row)
 			if p.Row.Version < from && !slices.ContainsFunc(p.Row.Extents, k.moved) {
 				continue
@@ -108,7 +108,7 @@ func (r *redoing) removeUploads(ctx context.Context, tenant string) error {
 	for _, kept := range r.part.Uploads {
 		had[kept.Upload.Ref.Id] = true
 	}
-	found, err := r.listAll(ctx, &messages.List{Of: messages.List_UPLOADS, Tenant: tenant})
+	found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.UploadsQuery{AllBuckets: true})
 	for _, u := range found.GetUploads() {
 		if err == nil && !had[u.Ref.Id] && u.Ref.Id < r.gap.Common {
 			_, err = r.cluster.ChangeMultipart(ctx,

@@ -27,13 +27,12 @@ func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 		case !IsGone(err):
 			return nil, err
 		case a.Reserved():
-			page, err := s.list(ctx, &messages.List{
-				Of: messages.List_RELEASE_DIRECTORIES, Prefix: a.Directory, Limit: 1,
-			})
+			page, err := messages.Ask(ctx, s.Store, s.Tenant,
+				&messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
 			if err != nil {
 				return nil, err
 			}
-			if slices.Contains(page.Prefixes, a.Directory) {
+			if slices.Contains(page.GetDirectories(), a.Directory) {
 				return &Address{Address: a}, nil
 			}
 		}

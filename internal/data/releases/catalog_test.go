@@ -45,6 +45,16 @@ func (s *catalogStore) apply(cmd *messages.Command) (*messages.CommandResult, er
 	return res, res.Err("test")
 }
 
+func (s *catalogStore) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	view := s.catalog.View()
+	defer view.Close()
+	var reply *messages.QueryReply
+	require.NoError(s.t, view.Read(func(r *catalog.ViewReader) { reply = r.Query(q) }))
+	require.Nil(s.t, reply.Error)
+	require.Less(s.t, proto.Size(reply), 1<<20)
+	return reply, nil
+}
+
 func (s *catalogStore) List(_ context.Context, m *messages.List) (page *messages.ListReply, _ error) {
 	view := s.catalog.View()
 	defer view.Close()

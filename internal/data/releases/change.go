@@ -16,6 +16,7 @@ import (
 
 // Store is the cluster. *edge.Client implements it, and describes the methods.
 type Store interface {
+	messages.Querier
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	ChangeRelease(ctx context.Context, change *messages.ChangeRelease) (*messages.CommandResult, error)
 	MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error)
@@ -190,15 +191,9 @@ func (s Service) StagePrivately(ctx context.Context, dir string) (string, error)
 }
 
 // Stagings returns the paths of the tenant's staging areas, in byte order.
-func (s Service) Stagings(ctx context.Context) (areas []string, _ error) {
-	for after, more := "", true; more; more = after != "" {
-		page, err := s.list(ctx, &messages.List{Of: messages.List_STAGINGS, After: after, Limit: model.MaxListLimit})
-		if err != nil {
-			return nil, err
-		}
-		areas, after = append(areas, page.Prefixes...), page.Next
-	}
-	return areas, nil
+func (s Service) Stagings(ctx context.Context) ([]string, error) {
+	all, err := messages.AskAll(ctx, s.Store, s.Tenant, &messages.StagingsQuery{})
+	return all.GetAreas(), err
 }
 
 // discardSteps limits the commands for which Discard waits.

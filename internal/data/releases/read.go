@@ -11,11 +11,6 @@ import (
 	"tiercel/messages"
 )
 
-func (s Service) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, s.Tenant
-	return s.Store.List(ctx, req)
-}
-
 // List returns the releases of a directory, newest first.
 func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, error) {
 	dir = model.AsDirectory(dir)
@@ -24,12 +19,10 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 	}
 	var all []*messages.Release
 	var current *messages.Release
-	for after, more := "", true; more; more = after != "" {
-		page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASES, Prefix: dir, After: after})
-		if err != nil {
-			return nil, err
-		}
-		all, after = append(all, page.Releases...), page.Next
+	err := messages.AskPages(ctx, s.Store, s.Tenant, &messages.ReleasesQuery{Directory: dir},
+		func(page *messages.ReleasesPage) { all = append(all, page.GetReleases()...) })
+	if err != nil {
+		return nil, err
 	}
 	for _, r := range slices.Backward(all) {
 		if r.Current && current == nil { // an earlier page may show an earlier one
@@ -45,14 +38,14 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 // whose plain files were deleted is in no other listing.
 func (s Service) Directories(ctx context.Context, dir string) ([]string, error) {
 	dir = model.AsDirectory(dir)
-	page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASE_DIRECTORIES, Prefix: dir})
-	return slices.DeleteFunc(slices.Clone(page.GetPrefixes()), func(d string) bool { return d == dir }), err
+	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir})
+	return slices.DeleteFunc(slices.Clone(page.GetDirectories()), func(d string) bool { return d == dir }), err
 }
 
 // Current returns a page with the current release of each directory that has releases, begins with prefix and sorts
 // after a cursor. Each has only its directory, name, id, time and size; if none is current, only the directory.
-func (s Service) Current(ctx context.Context, prefix, after string) (*messages.ListReply, error) {
-	return s.list(ctx, &messages.List{Of: messages.List_CURRENT_RELEASES, Prefix: prefix, After: after})
+func (s Service) Current(ctx context.Context, prefix, after string) (*messages.ReleasesPage, error) {
+	return messages.Ask(ctx, s.Store, s.Tenant, &messages.CurrentReleasesQuery{Prefix: prefix, After: after})
 }
 
 // Get returns a release of exactly this directory.
@@ -61,26 +54,21 @@ func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, e
 	if err := model.CheckReleaseDirectory(dir); err != nil {
 		return nil, err
 	}
-	return s.find(ctx, &messages.List{ReleaseDirectory: dir, Release: ref})
+	return s.find(ctx, &messages.ReleaseQuery{Directory: dir, Ref: ref})
 }
 
 // Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
 // "/models/llm/" includes that directory, and "/models/llm" does not. It returns conflict if two of them have a release
 // of this name, unless path is the inner one.
 func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
-	return s.find(ctx, &messages.List{Prefix: path, Release: ref})
+	return s.find(ctx, &messages.ReleaseQuery{Prefix: path, Ref: ref})
 }
 
-func (s Service) find(ctx context.Context, req *messages.List) (*messages.Release, error) {
-	if err := model.CheckReleaseRef(req.Release); err != nil {
+func (s Service) find(ctx context.Context, q *messages.ReleaseQuery) (*messages.Release, error) {
+	if err := model.CheckReleaseRef(q.Ref); err != nil {
 		return nil, err
 	}
-	req.Of = messages.List_RELEASE
-	page, err := s.list(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return page.Releases[0], nil
+	return messages.Ask(ctx, s.Store, s.Tenant, q)
 }
 
 // ContentID returns an id that two files of releases share only if their content is equal.
@@ -127,7 +115,8 @@ func (s Service) Read(
 // request and in the page are those of users. An empty prefix, or one above the directory, means the directory. If the
 // release is gone, the error has model.ReasonNoRelease: a listing is never short.
 func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
-	return s.list(ctx, &messages.List{
+	return s.Store.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant,
 		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id,
 		Prefix: req.Prefix, Delimiter: req.Delimiter, After: req.After, Limit: req.Limit,
 	})

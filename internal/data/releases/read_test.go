@@ -18,17 +18,20 @@ type shelf struct {
 	files  map[string][]*messages.ListedFile
 }
 
-func (s *shelf) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	name := req.Release
+func (s *shelf) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	name := q.GetRelease().Ref
 	if name == model.LatestRelease {
 		name = s.latest
 	}
-	if s.files[name] == nil {
+	_, err := s.List(ctx, &messages.List{Release: name})
+	return &messages.QueryReply{Release: &messages.Release{Directory: "/m/", Name: name, Id: name}}, err
+}
+
+func (s *shelf) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	if s.files[req.Release] == nil {
 		return nil, model.Errorf(model.CodeNotFound, "list", "gone").With(model.DetailReason, model.ReasonNoRelease)
 	}
-	return &messages.ListReply{
-		Releases: []*messages.Release{{Directory: "/m/", Name: name, Id: name}}, Files: s.files[name],
-	}, nil
+	return &messages.ListReply{Files: s.files[req.Release]}, nil
 }
 
 func newShelf() *shelf {
@@ -75,13 +78,13 @@ func TestDiff_ListsChangesByPath(t *testing.T) {
 // stores answers a listing with groups, and records the request.
 type stores struct {
 	Store
-	asked  *messages.List
+	asked  *messages.ReleaseDirectoriesQuery
 	groups []string
 }
 
-func (s *stores) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	s.asked = req
-	return &messages.ListReply{Prefixes: s.groups}, nil
+func (s *stores) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	s.asked = q.GetReleaseDirectories()
+	return &messages.QueryReply{ReleaseDirectories: &messages.ReleaseDirectories{Directories: s.groups}}, nil
 }
 
 func TestDirectories_AreThoseBelowThatHaveReleases(t *testing.T) {

@@ -13,8 +13,12 @@ import (
 // largeStore accepts every request. Its releases claim to have the most files.
 type largeStore struct{}
 
+func (largeStore) Query(_ context.Context, _ *messages.Query) (*messages.QueryReply, error) {
+	return &messages.QueryReply{Release: &messages.Release{Files: model.MaxAtomicFiles}}, nil
+}
+
 func (largeStore) List(context.Context, *messages.List) (*messages.ListReply, error) {
-	return &messages.ListReply{Releases: []*messages.Release{{Files: model.MaxAtomicFiles}}}, nil
+	return &messages.ListReply{}, nil
 }
 
 func (largeStore) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {

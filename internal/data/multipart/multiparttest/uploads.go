@@ -72,23 +72,24 @@ func (s *Uploads) PutPart(req *model.PutRequest, row *messages.FileRow) (*messag
 	return &messages.PutReply{Row: row}, nil
 }
 
-// ListUploads answers a List of UPLOADS or PARTS in one page.
-func (s *Uploads) ListUploads(m *messages.List) (*messages.ListReply, error) {
-	page := &messages.ListReply{}
-	if m.Of == messages.List_UPLOADS {
+// Query answers an UploadsQuery or a PartsQuery in one page.
+func (s *Uploads) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
+	if m := q.GetUploads(); m != nil {
+		page := &messages.UploadsPage{}
 		for _, u := range s.open {
-			if u.tenant == m.Tenant && u.Ref.Bucket == m.Upload.Bucket && strings.HasPrefix(u.Ref.Name, m.Prefix) {
+			if u.tenant == q.Tenant && u.Ref.Bucket == m.Bucket && strings.HasPrefix(u.Ref.Name, m.NamePrefix) {
 				page.Uploads = append(page.Uploads, u.ListedUpload)
 			}
 		}
-		return page, nil
+		return &messages.QueryReply{Uploads: page}, nil
 	}
-	u, err := s.find(m.Tenant, m.Upload)
+	u, err := s.find(q.Tenant, q.GetParts().Upload)
 	if err != nil {
 		return nil, err
 	}
+	page := &messages.PartsPage{}
 	for _, name := range slices.Sorted(maps.Keys(u.parts)) {
-		page.Files = append(page.Files, &messages.ListedFile{Path: name, Row: u.parts[name]})
+		page.Parts = append(page.Parts, &messages.ListedFile{Path: name, Row: u.parts[name]})
 	}
-	return page, nil
+	return &messages.QueryReply{Parts: page}, nil
 }
