@@ -15,7 +15,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
@@ -185,7 +184,7 @@ func TestAudit_NoTokenIsWrittenDownWhereverItWasSent(t *testing.T) {
 
 func TestAudit_ATenantsAdminSearchesOnlyItsTenant(t *testing.T) {
 	var searched []string
-	w := guarded(t, Config{SearchAudit: func(_ context.Context, q backend.AuditQuery) (api.AuditPage, error) {
+	w := guarded(t, Config{SearchAudit: func(_ context.Context, q api.AuditQuery) (api.AuditPage, error) {
 		searched = append(searched, q.Tenant)
 		return api.AuditPage{}, nil
 	}})

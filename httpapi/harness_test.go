@@ -19,6 +19,7 @@ import (
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 )
 
 const fileURL = "http://tiercel/api/v1/storage/files"
@@ -55,6 +56,7 @@ func serve(t *testing.T, cfg Config, ln net.Listener, dial func() (net.Conn, err
 	}
 	w := &world{t: t, gw: newFake(), dial: dial}
 	w.server = New(cfg, w.gw)
+	go w.server.Recheck(t.Context(), env.Live{})
 	served := make(chan error, 1)
 	go func() { served <- w.server.Serve(ln) }()
 	transport := &http.Transport{

@@ -18,6 +18,7 @@ import (
 	"tiercel/httpapi/meters"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -112,12 +113,28 @@ func (s *Server) serve(name string, own *connection.Listener, server *fasthttp.S
 	s.listeners, s.servers = append(s.listeners, own), append(s.servers, server)
 	s.mu.Unlock()
 	own.Pacer, own.Windows = &s.pacer, s.Windows
-	go own.Recheck(s.env.Base)
 	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, own.Addr(), err)
 	}
 	return nil
 }
+
+// Recheck stops abandoned uploads and requests with invalid credentials, every RecheckInterval until ctx ends. It must
+// run while the server does.
+func (s *Server) Recheck(ctx context.Context, e env.Env) error {
+	for e.Sleep(ctx, s.env.Config.RecheckInterval) {
+		s.mu.Lock()
+		listeners := s.listeners
+		s.mu.Unlock()
+		for _, l := range listeners {
+			l.Recheck(e.Now())
+		}
+	}
+	return nil
+}
+
+// Pace limits the rate of downloads until ctx ends. It must run while the server does.
+func (s *Server) Pace(ctx context.Context, e env.Env) error { return s.pacer.Run(ctx, e) }
 
 // Shutdown stops accepting connections, lets requests in flight finish, and closes idle connections. If ctx is done
 // first, it aborts the remaining requests and returns the error of ctx.

@@ -13,6 +13,7 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/actors/task"
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
@@ -45,20 +46,17 @@ func newAccessNode(t *testing.T, h *host, rt runtime.Runtime) *accessNode {
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), BodyCredit: 64 << 20, StepTimeout: 10 * time.Second, Env: c,
 	})
-	n.directory = identity.New(identity.Config{Cluster: n, Clock: n})
-	n.Go(func() { n.directory.Run(n.ctx) })
+	n.directory = identity.New(identity.Config{Cluster: n, Env: c})
+	h.runner, h.tasks = task.NewRunner(n.ctx, c), []task.Task{{Name: "access-table", Run: n.directory.Run}}
 	return n
 }
 
-func (n *accessNode) Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
-	return n.awaitFor(ctx, max(0, d), func() bool {
-		select {
-		case <-done:
-			return true
-		default:
-			return false
-		}
-	})
+// addAccessNode starts a directory in a process that has booted already.
+func addAccessNode(t *testing.T, h *host) *accessNode {
+	n := newAccessNode(t, h, h.node.Runtime())
+	_, err := n.SpawnRoot("task", func() runtime.Actor { return h.runner.Parent(h.tasks) })
+	require.NoError(t, err)
+	return n
 }
 
 func (n *accessNode) ReadAccess(ctx context.Context, after uint64) (*messages.AccessPage, error) {
@@ -181,7 +179,7 @@ func TestAccessSeeds(t *testing.T) {
 func TestStory_LeasesHoldOnFullLinks(t *testing.T) {
 	c := newSaturated(t, Params{Seed: 4400, Nodes: 3, NoFailover: true, Still: true}, 64<<20, shortLease)
 	for _, h := range c.story.hosts { // one of them has no catalog
-		n := newAccessNode(t, h, h.node.Runtime())
+		n := addAccessNode(t, h)
 		n.Go(func() {
 			for n.Sleep(n.ctx, time.Second) {
 				_, err := n.directory.Table(n.Now())
@@ -199,7 +197,7 @@ func TestStory_LeasesHoldOnFullLinks(t *testing.T) {
 
 func TestStory_UnknownTokensShareTheirReads(t *testing.T) {
 	p := newProbe(t, 4401)
-	n, unknown, rejected := newAccessNode(t, p.host, p.host.node.Runtime()), p.story.newToken(), 0
+	n, unknown, rejected := addAccessNode(t, p.host), p.story.newToken(), 0
 	p.story.world.Run(100 * time.Millisecond)
 	for range 20 {
 		n.Go(func() {

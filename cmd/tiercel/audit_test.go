@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
 )
 
@@ -24,7 +25,7 @@ func someLog(t *testing.T, node string) string {
 	t.Helper()
 	dir := t.TempDir()
 	now := time.Now()
-	l := audit.Open(dir, node, slog.New(slog.DiscardHandler))
+	l := audit.Open(env.Live{}, dir, node, slog.New(slog.DiscardHandler))
 	l.Write(httpapi.Action{
 		At: now.Add(-48 * time.Hour), Name: "ops", Role: "admin", Remote: "10.0.0.7:4711", Method: "PUT",
 		Route: someAPI + "/cluster/config", Subject: someAPI + "/cluster/config", Body: "{\"a\":\x1b[31m1}",

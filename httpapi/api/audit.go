@@ -10,6 +10,12 @@ const (
 	AuditRefusal = "refusal" // a request that was denied, or that failed without an effect
 )
 
+// AuditDone is the outcome of an action that has succeeded.
+const AuditDone = "done"
+
+// MaxJSONBytes limits a JSON request body, and so the Body of an audit record.
+const MaxJSONBytes = 64 << 10
+
 // AuditKinds lists the kinds of audit records.
 var AuditKinds = []string{AuditChange, AuditRoutine, AuditData, AuditRefusal}
 
@@ -74,4 +80,12 @@ type AuditRules struct {
 	Tenant     string  `json:"tenant"`
 	ByOperator []Grant `json:"by_operator"`
 	ByTenant   []Grant `json:"by_tenant"`
+}
+
+// AuditQuery asks for the newest records that match a filter.
+type AuditQuery struct {
+	AuditFilter
+	Before   int64 // only records with a lower sequence
+	Limit    int
+	Operator bool // the operator's searches do not wait for those of tenants
 }

@@ -39,10 +39,10 @@ func List(c *request.Call) error {
 	return c.AnswerValue(page)
 }
 
-func readQuery(c *request.Call) (backend.AuditQuery, error) {
+func readQuery(c *request.Call) (api.AuditQuery, error) {
 	p := c.Params
 	limit, err := c.Limit(100, api.MaxAuditRecords)
-	q := backend.AuditQuery{
+	q := api.AuditQuery{
 		Before: math.MaxInt64, Limit: int(limit), Operator: backend.IsOperator(c.Who),
 		AuditFilter: api.AuditFilter{
 			Action: p["action"], Outcome: p["outcome"], Kind: p["kind"], Principal: p["principal"], Tenant: p["tenant"],

@@ -15,7 +15,7 @@ type Action = api.AuditRecord
 
 // Outcomes other than error codes.
 const (
-	Done    = "done"
+	Done    = api.AuditDone
 	Allowed = "allowed" // of data access, which is recorded when it is authorized
 )
 
@@ -44,13 +44,5 @@ func DataAccess(a Action, actions model.Actions, path string, allowed bool) Acti
 // IsOperator reports whether the records and audit rules of a principal are those of the operator.
 func IsOperator(who *model.Principal) bool { return access.Holds(who, model.ActionManage) }
 
-// AuditQuery asks for the newest records that match a filter.
-type AuditQuery struct {
-	api.AuditFilter
-	Before   int64 // only records with a lower sequence
-	Limit    int
-	Operator bool // the operator's searches do not wait for those of tenants
-}
-
 // AuditSearch searches the audit logs of all nodes.
-type AuditSearch func(context.Context, AuditQuery) (api.AuditPage, error)
+type AuditSearch func(context.Context, api.AuditQuery) (api.AuditPage, error)

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/pace"
 	"tiercel/httpapi/admission"
 	"tiercel/internal/data/mirror"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -88,6 +89,8 @@ type Config struct {
 	// MaxRequests is the number of request slots that the tenants share (admission.Gate). Default 2,048, or three
 	// quarters of MaxConnections if that is less, so that a connection can always be evicted.
 	MaxRequests int
+	// Env starts the goroutines that outlive a handler. Default: the real one.
+	Env env.Env
 	// RecheckInterval is how often the credentials of requests in flight are checked again. Default 1 s.
 	RecheckInterval time.Duration
 	// MaxRequestsPerConnection closes a connection that has served this many requests. Default 1,000,000.
@@ -149,6 +152,7 @@ func (c Config) WithDefaults() Config {
 	orInt(&c.MaxConnections, DefaultMaxConnections)
 	orInt(&c.MaxConnectionsPerIP, 1024)
 	orInt(&c.MaxRequests, min(2048, max(1, c.MaxConnections*3/4)))
+	c.Env = env.OrLive(c.Env)
 	orInt(&c.RecheckInterval, time.Second)
 	orInt(&c.MaxRequestsPerConnection, 1_000_000)
 	orInt(&c.MinBytesPerSecond, 1024)

@@ -250,10 +250,10 @@ func (c *Conn) lingerOn(longest time.Duration) {
 func (c *Conn) DiscardInBackground() {
 	c.discardDone = make(chan struct{})
 	c.Linger.Store(true)
-	go func() {
+	c.owner.limits.Env.Go(func() {
 		defer close(c.discardDone)
 		c.discard(lingerTime)
-	}()
+	})
 }
 
 var discards = sync.Pool{New: func() any { return new([64 << 10]byte) }}

@@ -16,7 +16,7 @@ func TestListener_CancelsAnUploadWhoseClientHasLeft(t *testing.T) {
 	t.Parallel()
 	below, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	limits := backend.Config{RecheckInterval: 10 * time.Millisecond}.WithDefaults()
+	limits := backend.Config{}.WithDefaults()
 	ln := NewListener(below, &limits, meters.New(prometheus.NewRegistry()), nil)
 	defer ln.Close()
 	upload := func() (net.Conn, *Conn) {
@@ -41,8 +41,10 @@ func TestListener_CancelsAnUploadWhoseClientHasLeft(t *testing.T) {
 	require.NoError(t, client.Close())
 	require.False(t, cancelled(waiting) || cancelled(responding) || cancelled(abandoned))
 
-	go ln.Recheck(t.Context())
-	require.Eventually(t, func() bool { return cancelled(abandoned) }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		ln.Recheck(time.Now())
+		return cancelled(abandoned)
+	}, 20*time.Second, 10*time.Millisecond)
 	require.False(t, cancelled(waiting))
 	require.False(t, cancelled(responding))
 }

@@ -1,7 +1,6 @@
 package connection
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"maps"
@@ -161,9 +160,10 @@ func (l *Listener) refuseConn(c net.Conn) {
 		_ = c.Close() // too many rejections are in progress
 		return
 	}
-	go func() {
+	l.limits.Env.Go(func() {
 		defer func() { <-l.refusing }()
 		stray := &Conn{Conn: c, owner: l}
+		defer stray.Close()
 		to := c
 		if l.limits.TLS != nil {
 			to = tls.Server(c, l.limits.TLS)
@@ -174,8 +174,7 @@ func (l *Listener) refuseConn(c net.Conn) {
 				stray.lingerOn(l.limits.LingerTimeout)
 			}
 		}
-		_ = stray.Close()
-	}()
+	})
 }
 
 // release unregisters a closed connection, if it was registered.
@@ -281,27 +280,25 @@ func Of(c net.Conn) *Conn {
 	return own
 }
 
-// Recheck stops abandoned uploads and requests with invalid credentials, every RecheckInterval until ctx ends.
-func (l *Listener) Recheck(ctx context.Context) {
-	tick := time.NewTicker(l.limits.RecheckInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		now := time.Now()
-		for _, c := range l.conns() {
-			c.cancelAbandoned(now)
-			// The connection's own goroutine meets any error of these calls.
-			switch c.Session.Recheck(now) {
-			case admission.Interrupt:
-				l.met.RefusedRequests.WithLabelValues("revoked").Inc()
-				_ = c.Conn.SetReadDeadline(now)
-			case admission.Disconnect:
-				_ = c.Conn.Close()
-			}
-		}
+// Recheck stops abandoned uploads and requests with invalid credentials. Calls must not overlap.
+func (l *Listener) Recheck(now time.Time) {
+	for _, c := range l.conns() {
+		l.recheck(c, now)
 	}
+}
+
+func (l *Listener) recheck(c *Conn, now time.Time) {
+	verdict := admission.Disconnect // after a panic, so that one connection cannot keep the others from their check
+	defer func() {
+		// The connection's own goroutine meets any error of these calls.
+		switch verdict {
+		case admission.Interrupt:
+			l.met.RefusedRequests.WithLabelValues("revoked").Inc()
+			_ = c.Conn.SetReadDeadline(now)
+		case admission.Disconnect:
+			_ = c.Conn.Close()
+		}
+	}()
+	c.cancelAbandoned(now)
+	verdict = c.Session.Recheck(now)
 }

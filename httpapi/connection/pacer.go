@@ -1,19 +1,20 @@
 package connection
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/pace"
+	"tiercel/internal/env"
 )
 
 // downloadBytes is the size from which a response counts as a download.
 const downloadBytes = 128 << 10
 
 // Pacer applies pace.Downloads to the connections of all listeners of a node. The kernel enforces the limit, so it
-// covers the bytes in a socket's buffer, and no response waits for another. A Pacer has a goroutine only while there
-// are downloads.
+// covers the bytes in a socket's buffer, and no response waits for another.
 type Pacer struct {
 	// PeerBytes returns the bytes of content that the node has sent to other nodes.
 	PeerBytes func() uint64
@@ -47,6 +48,11 @@ func (d *download) setLimit(limit int64) {
 	}
 }
 
+func (d *download) release() {
+	d.setLimit(0)
+	d.conn.tracked.Store(false)
+}
+
 // track adds a connection that writes a download, unless its client is on this host. p may be nil.
 func (p *Pacer) track(c *Conn) {
 	c.downloading.Store(true)
@@ -55,23 +61,28 @@ func (p *Pacer) track(c *Conn) {
 	}
 	d := &download{conn: c, delivered: sendStateOf(c.Conn).delivered}
 	d.setLimit(p.limit.Load())
-	p.sampled.add(d, p.run)
+	p.sampled.add(d)
 }
 
-// run adjusts the limit until no download is left.
-func (p *Pacer) run() {
+// Run paces downloads until ctx ends.
+func (p *Pacer) Run(ctx context.Context, e env.Env) error {
+	defer p.limit.Store(0)
+	return p.sampled.run(ctx, e, p.adjust)
+}
+
+// adjust sets the limit after each sample, while there are downloads.
+func (p *Pacer) adjust(ctx context.Context, e env.Env) {
 	var rule pace.Downloads
 	var lastLag time.Duration
-	last, lastSent := time.Now(), p.PeerBytes()
-	for downloads := p.sampled.adopt(nil); len(downloads) > 0; downloads = p.sampled.adopt(downloads) {
-		time.Sleep(pace.SampleEvery)
-		downloads = p.sampled.adopt(downloads)
-		now, sent := time.Now(), p.PeerBytes()
+	last, lastSent := e.Now(), p.PeerBytes()
+	for p.sampled.next(ctx, e, pace.SampleEvery) {
+		downloads := p.sampled.active
+		now, sent := e.Now(), p.PeerBytes()
 		egress := pace.Egress{PeerRate: float64(sent-lastSent) / now.Sub(last).Seconds()}
 		var bytes float64
 		var lag time.Duration // mean delay until a socket is read, which is long on a busy CPU
-		downloads = slices.DeleteFunc(downloads, func(d *download) bool {
-			lag += time.Since(now) / time.Duration(len(downloads))
+		p.sampled.active = slices.DeleteFunc(downloads, func(d *download) bool {
+			lag += e.Now().Sub(now) / time.Duration(len(downloads))
 			delivered, active := d.sample(&egress)
 			bytes += delivered
 			return !active
@@ -82,7 +93,7 @@ func (p *Pacer) run() {
 		}
 		rule, last, lastLag, lastSent = rule.Next(egress), now, lag, sent
 		p.limit.Store(int64(rule.Limit))
-		for _, d := range downloads {
+		for _, d := range p.sampled.active {
 			d.setLimit(int64(rule.Limit))
 		}
 	}
@@ -95,8 +106,7 @@ func (d *download) sample(egress *pace.Egress) (bytes float64, active bool) {
 	bytes = float64(s.delivered-d.delivered) * float64(s.segmentBytes)
 	d.delivered = s.delivered
 	if !d.conn.downloading.Load() || bytes == 0 && !s.pending {
-		d.setLimit(0)
-		d.conn.tracked.Store(false)
+		d.release()
 		return bytes, false
 	}
 	egress.Downloads++

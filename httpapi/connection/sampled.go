@@ -1,35 +1,64 @@
 package connection
 
 import (
+	"context"
 	"net"
 	"sync"
+	"time"
+
+	"tiercel/internal/env"
 )
 
-// sampled passes connections to a goroutine that samples them, and that runs only while there are any.
-type sampled[T any] struct {
-	mu      sync.Mutex
-	added   []T // since the last sample
-	running bool
+// sampled passes connections to the task that samples them, which sleeps while there are none.
+type sampled[T interface{ release() }] struct {
+	active []T // owned by the task
+
+	mu    sync.Mutex
+	added []T           // since the last sample
+	wake  chan struct{} // not nil while the task sleeps
 }
 
-// add starts run unless it is running.
-func (s *sampled[T]) add(conn T, run func()) {
+func (s *sampled[T]) add(conn T) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.added = append(s.added, conn)
-	if !s.running {
-		s.running = true
-		go run()
+	if s.wake != nil {
+		close(s.wake)
+		s.wake = nil
 	}
 }
 
-// adopt appends the new connections. If the result is empty, the goroutine must return.
-func (s *sampled[T]) adopt(conns []T) []T {
+// adopt makes the new connections active. If none is active then, it returns a channel that the next add closes.
+func (s *sampled[T]) adopt() (idle <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	conns, s.added = append(conns, s.added...), nil
-	s.running = len(conns) > 0
-	return conns
+	s.active, s.added = append(s.active, s.added...), nil
+	if len(s.active) == 0 {
+		s.wake = make(chan struct{})
+	}
+	return s.wake
+}
+
+// run calls sample whenever connections become active, until ctx ends. No connection keeps its limit afterwards.
+func (s *sampled[T]) run(ctx context.Context, e env.Env, sample func(context.Context, env.Env)) error {
+	defer func() {
+		left := s.active
+		s.active = nil
+		for _, conn := range left {
+			conn.release()
+		}
+	}()
+	for ctx.Err() == nil {
+		if idle := s.adopt(); idle == nil || e.Wait(ctx, idle) == nil {
+			sample(ctx, e)
+		}
+	}
+	return nil
+}
+
+// next waits for the next sample. It returns false if no connection is active, or ctx has ended.
+func (s *sampled[T]) next(ctx context.Context, e env.Env, interval time.Duration) bool {
+	return s.adopt() == nil && e.Sleep(ctx, interval) && s.adopt() == nil
 }
 
 func onSameHost(c net.Conn) bool {

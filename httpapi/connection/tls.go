@@ -47,13 +47,18 @@ const recheckEvery = time.Second
 
 // recheck repeats the VerifyConnection of the TLS config, and ends the connection when that fails.
 func (c *tlsConn) recheck() {
-	switch {
-	case c.closed.Load():
-	case c.owner.limits.TLS.VerifyConnection(c.ConnectionState()) != nil:
-		_ = Of(c).Conn.Close() // the server's goroutine notices, and releases the rest
-	default:
-		time.AfterFunc(recheckEvery, c.recheck)
+	if c.closed.Load() {
+		return
 	}
+	trusted := false // also after a panic
+	defer func() {
+		if trusted {
+			c.owner.limits.Env.After(recheckEvery, c.recheck)
+		} else {
+			_ = Of(c).Conn.Close() // the server's goroutine notices, and releases the rest
+		}
+	}()
+	trusted = c.owner.limits.TLS.VerifyConnection(c.ConnectionState()) == nil
 }
 
 // Close implements net.Conn.

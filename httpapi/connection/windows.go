@@ -2,12 +2,14 @@ package connection
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/pace"
+	"tiercel/internal/env"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 )
 
 // Windows applies pace.Windows to the connections on which a node receives content, from clients and from other nodes.
-// The zero value is ready for use. It has a goroutine only while content arrives.
+// The zero value is ready for use.
 type Windows struct {
 	// Waits receives the time for which connections have a limit. Set it before the first connection.
 	Waits pace.Waits
@@ -33,7 +35,7 @@ type inflow struct {
 	tracked atomic.Bool
 	peer    bool // it is from another node
 
-	// Owned by Windows.run while the connection is tracked.
+	// Owned by Windows.Run while the connection is tracked.
 	conn  net.Conn
 	host  string
 	state receiveState
@@ -73,22 +75,24 @@ func (w *Windows) received(c net.Conn, f *inflow, bytes int) {
 	}
 	f.conn, f.state, f.idle = c, receiveStateOf(c), 0
 	f.host, _, _ = net.SplitHostPort(c.RemoteAddr().String()) // it is a TCP address
-	w.sampled.add(f, w.run)
+	w.sampled.add(f)
 }
 
-// run adjusts the windows until no content arrives.
-func (w *Windows) run() {
+// Run manages the windows until ctx ends.
+func (w *Windows) Run(ctx context.Context, e env.Env) error { return w.sampled.run(ctx, e, w.adjust) }
+
+// adjust sets the windows after each sample, while content arrives.
+func (w *Windows) adjust(ctx context.Context, e env.Env) {
 	var rule pace.Windows
-	last := time.Now()
-	for flows := w.sampled.adopt(nil); len(flows) > 0; flows = w.sampled.adopt(flows) {
-		time.Sleep(pace.WindowsEvery)
-		now := time.Now()
-		for _, f := range flows {
+	last := e.Now()
+	for w.sampled.next(ctx, e, pace.WindowsEvery) {
+		now := e.Now()
+		for _, f := range w.sampled.active {
 			if f.limit > 0 {
 				w.Waits.Add(pace.InboundLink, 1, now.Sub(last))
 			}
 		}
-		flows, last = adjustWindows(&rule, w.sampled.adopt(flows), now.Sub(last)), now
+		w.sampled.active, last = adjustWindows(&rule, w.sampled.active, now.Sub(last)), now
 	}
 }
 
@@ -114,11 +118,15 @@ func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) [
 			f.setLimit(rule.Limit(roundTrips[f.host], f.state.queue-sharedQueue, f.state.segmentBytes))
 			return false
 		}
-		f.setLimit(0)
-		f.read.Store(0)
-		f.tracked.Store(false)
+		f.release()
 		return true
 	})
+}
+
+func (f *inflow) release() {
+	f.setLimit(0)
+	f.read.Store(0)
+	f.tracked.Store(false)
 }
 
 // setLimit also repeats an unchanged limit, because the kernel overwrites it when it enlarges the receive buffer.

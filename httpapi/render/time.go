@@ -16,5 +16,5 @@ func OptionalTimestamp(unixMs int64) *api.Timestamp {
 
 // Timestamp converts Unix milliseconds to a timestamp.
 func Timestamp(unixMs int64) api.Timestamp {
-	return api.Timestamp(time.UnixMilli(unixMs).UTC().Format("2006-01-02T15:04:05.000Z07:00"))
+	return api.TimestampOf(time.UnixMilli(unixMs))
 }

@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -19,33 +19,8 @@ import (
 // auditedParameters are the query parameters whose values are logged. Other values could be secrets.
 var auditedParameters = []string{"dry_run", "force", "version", ParamBypass, "prefix", "directory", "name", "tenant"}
 
-// secretForms match tokens of all kinds, JWTs, and the secret parts of signed URLs and of JSON. The first group is
-// kept. A text without the hint is not searched.
-var secretForms = []struct {
-	hint string
-	form *regexp.Regexp
-}{
-	{model.TokenPrefix, regexp.MustCompile(`(` + model.TokenPrefix + `)[\w-]{24,}`)},
-	{"eyJ", regexp.MustCompile(`(eyJ)[\w-]{8,}\.[\w-]{8,}\.[\w-]*`)},
-	{"=", regexp.MustCompile(`((?:Signature|Security-Token|security-token)=)[\w%+/=.-]{16,}`)},
-	{`"`, regexp.MustCompile(`("(?:\w*token|\w*secret|secret\w*key|password)"\s*:\s*")[\w+/=.~-]+`)},
-}
-
-// WithoutSecrets is ForLog for a short text.
-func WithoutSecrets(text []byte) string { return ForLog(string(text), maxLoggedBytes) }
-
-// ForLog returns a text of a request with its secrets masked. A text longer than limit loses its middle.
-func ForLog(text string, limit int) string {
-	for _, secret := range secretForms {
-		if strings.Contains(text, secret.hint) {
-			text = secret.form.ReplaceAllString(text, "${1}…")
-		}
-	}
-	if len(text) > limit {
-		text = text[:limit/2] + "…" + text[len(text)-limit/2:]
-	}
-	return strings.ToValidUTF8(text, "?")
-}
+// WithoutSecrets is access.ForLog for a short text.
+func WithoutSecrets(text []byte) string { return access.ForLog(string(text), maxLoggedBytes) }
 
 // maxLoggedBytes limits a path, a parameter or a message. Every valid path fits.
 const maxLoggedBytes = len(FilesPrefix) + model.MaxStoredPathBytes
@@ -56,7 +31,7 @@ func (c *Call) subject() string {
 	if plain, err := url.PathUnescape(path); err == nil {
 		path = plain
 	}
-	said := ForLog(path, maxLoggedBytes)
+	said := access.ForLog(path, maxLoggedBytes)
 	params, err := parse.Query(c.Query)
 	if err != nil {
 		return said + "?…"
@@ -65,7 +40,7 @@ func (c *Call) subject() string {
 	for i, p := range params[:min(len(params), maxParams)] {
 		said += string("?&"[min(i, 1)])
 		if slices.Contains(auditedParameters, p.Key) {
-			said += p.Key + "=" + ForLog(p.Value, maxLoggedBytes)
+			said += p.Key + "=" + access.ForLog(p.Value, maxLoggedBytes)
 		} else {
 			said += "…"
 		}
@@ -98,12 +73,12 @@ func (c *Call) Action() *backend.Action {
 	}
 	a := c.AuditAction()
 	a.Kind, a.Subject, a.Status = kind, c.subject(), c.HTTP.Response.StatusCode()
-	a.Outcome, a.Detail = cmp.Or(string(c.Failed), backend.Done), ForLog(c.AuditDetail, MaxJSONBytes)
+	a.Outcome, a.Detail = cmp.Or(string(c.Failed), backend.Done), access.ForLog(c.AuditDetail, MaxJSONBytes)
 	if dry, _ := parse.HasFlag(c.Query, "dry_run"); dry { // a route without this parameter has rejected it
 		a.Kind = api.AuditRoutine
 	}
 	body, named := canonicalJSON(c.auditBody)
-	a.Body = ForLog(body, MaxJSONBytes)
+	a.Body = access.ForLog(body, MaxJSONBytes)
 	if a.Operator && (a.Affected == "" || c.AuditTenant != "") && !strings.HasPrefix(a.Route, BasePath+"/cluster/") {
 		named = cmp.Or(c.AuditTenant, named, c.Params["tenant"])
 		if model.CheckTenant(named) == nil {
@@ -171,7 +146,7 @@ func (c *Call) reportRefusal(err error) {
 	}
 	e := render.ClientError(err)
 	a := c.AuditAction()
-	a.Outcome, a.Status, a.Detail = string(e.Code), render.Statuses[e.Code].Code, ForLog(e.Message, maxLoggedBytes)
+	a.Outcome, a.Status, a.Detail = string(e.Code), render.Statuses[e.Code].Code, access.ForLog(e.Message, maxLoggedBytes)
 	c.Env.Config.Refused(*a)
 }
 

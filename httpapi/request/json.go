@@ -10,11 +10,12 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 )
 
 // MaxJSONBytes bounds a JSON request body.
-const MaxJSONBytes = 64 << 10
+const MaxJSONBytes = api.MaxJSONBytes
 
 // ReadObject reads the JSON body of a request. A failure is in Err of the result.
 func (c *Call) ReadObject(known ...string) *parse.Fields {

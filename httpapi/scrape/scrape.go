@@ -58,11 +58,12 @@ func scraper(s *request.Env, reg *prometheus.Registry) fasthttp.RequestHandler {
 func ofMaster[T any](
 	s *request.Env, read func(*request.Env, context.Context) *T, families []metrics.Family[*T],
 ) prometheus.Collector {
-	source := &metrics.OfMaster[T]{Term: s.Config.MasterTerm, Timeout: s.Config.ScrapeTimeout, Read: func() *T {
+	source := &metrics.OfMaster[T]{Env: s.Config.Env, Term: s.Config.MasterTerm, Timeout: s.Config.ScrapeTimeout}
+	source.Read = func() *T {
 		ctx, cancel := context.WithTimeout(s.Base, readingTimeout)
 		defer cancel()
 		return read(s, ctx)
-	}}
+	}
 	return metrics.Table(source.Get, families)
 }
 

@@ -1,8 +1,11 @@
 package metrics
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"tiercel/internal/env"
 )
 
 // maxAge is how long a reading may be shown in place of a newer one that is slow.
@@ -10,6 +13,7 @@ const maxAge = 2 * time.Minute
 
 // OfMaster is a source for Table that has a value only while this node is the master.
 type OfMaster[T any] struct {
+	Env env.Env
 	// Term returns the term in which this node is the master, or 0.
 	Term func() uint64
 	// Read may block. It returns nil if it fails. Only one call runs at a time, however many scrapes there are.
@@ -30,13 +34,10 @@ func (m *OfMaster[T]) Get() *T {
 	if term == 0 {
 		return nil
 	}
-	select {
-	case <-m.refresh(term):
-	case <-time.After(m.Timeout):
-	}
+	m.Env.WaitFor(context.Background(), m.Timeout, m.refresh(term))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.term != m.Term() || time.Since(m.at) > maxAge {
+	if m.term != m.Term() || m.Env.Now().Sub(m.at) > maxAge {
 		return nil
 	}
 	return m.value
@@ -47,13 +48,19 @@ func (m *OfMaster[T]) refresh(term uint64) <-chan struct{} {
 	defer m.mu.Unlock()
 	if m.reading == nil {
 		m.reading = make(chan struct{})
-		go func() {
-			value := m.Read()
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			close(m.reading)
-			m.reading, m.value, m.term, m.at = nil, value, term, time.Now()
-		}()
+		m.Env.Go(func() { m.read(term) })
 	}
 	return m.reading
+}
+
+// read stores a reading. A panic counts as a failed one.
+func (m *OfMaster[T]) read(term uint64) {
+	var value *T
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		close(m.reading)
+		m.reading, m.value, m.term, m.at = nil, value, term, m.Env.Now()
+	}()
+	value = m.Read()
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/internal/env"
 )
 
 func TestOfMaster_NeverHangsAndShowsOnlyThePresentTerm(t *testing.T) {
@@ -15,7 +17,8 @@ func TestOfMaster_NeverHangsAndShowsOnlyThePresentTerm(t *testing.T) {
 		answers := make(chan *int, 1)
 		defer close(answers)
 		m := &OfMaster[int]{
-			Term: term.Load, Timeout: time.Second, Read: func() *int { reads.Add(1); return <-answers },
+			Env: env.Live{}, Term: term.Load, Timeout: time.Second,
+			Read: func() *int { reads.Add(1); return <-answers },
 		}
 		assert.Nil(t, m.Get())
 		assert.Zero(t, reads.Load(), "a node that is not the master asks nobody")

@@ -1,11 +1,15 @@
 package services
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -32,4 +36,25 @@ func Removed(status *messages.ClusterStatusReply) (nodes []string) {
 		}
 	}
 	return nodes
+}
+
+// The status lists all workers, so the nodes of a large cluster read it less often.
+const (
+	followEvery          = 2 * time.Second
+	followEveryPerWorker = 20 * time.Millisecond
+)
+
+// FollowRemovals keeps passing the removed nodes to exclude, until ctx ends. A removal is permanent, so a stale status
+// does no harm.
+func FollowRemovals(ctx context.Context, e env.Env, read Status, exclude func(model.NodeID)) {
+	for pause := time.Duration(0); e.Sleep(ctx, pause); {
+		status, err := read(ctx)
+		pause = followEvery + time.Duration(len(status.GetWorkers()))*followEveryPerWorker
+		if err != nil {
+			continue
+		}
+		for _, node := range Removed(status) {
+			exclude(model.NodeID(node))
+		}
+	}
 }

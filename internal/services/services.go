@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -18,6 +19,8 @@ const (
 	op       = "call a node"
 )
 
+var errPanic error = model.Errorf(model.CodeInternal, op, "internal error; the log of that node says more")
+
 // Handler answers a call. It may block until ctx ends.
 type Handler = func(ctx context.Context, from model.NodeID, request []byte) ([]byte, error)
 
@@ -27,6 +30,7 @@ type Status = func(context.Context) (*messages.ClusterStatusReply, error)
 // Registry has the services of a node. It is safe for concurrent use.
 type Registry struct {
 	base   context.Context
+	env    env.Env
 	self   model.NodeID
 	status Status
 	byName sync.Map // to service
@@ -38,8 +42,8 @@ type service struct {
 }
 
 // New returns an empty registry, whose calls end with base.
-func New(base context.Context, self model.NodeID, status Status) *Registry {
-	return &Registry{base: base, self: self, status: status}
+func New(base context.Context, e env.Env, self model.NodeID, status Status) *Registry {
+	return &Registry{base: base, env: e, self: self, status: status}
 }
 
 // Register adds a service.
@@ -57,11 +61,15 @@ func (r *Registry) Start(call *messages.CallNode, done func([]byte, error)) {
 	}
 	select {
 	case s.slots <- struct{}{}:
-		go func() {
-			response, err := r.run(s.handle, model.NodeID(call.Header.GetOrigin()), call.Request)
-			<-s.slots
-			done(response, err)
-		}()
+		r.env.Go(func() {
+			var response []byte
+			err := errPanic // unless run returns
+			defer func() {
+				<-s.slots
+				done(response, err)
+			}()
+			response, err = r.run(s.handle, model.NodeID(call.Header.GetOrigin()), call.Request)
+		})
 	default:
 		done(nil, model.Errorf(model.CodeOverloaded, op, "%s has too many calls of %s", r.self, call.Service))
 	}
@@ -71,7 +79,7 @@ func (r *Registry) run(handle Handler, from model.NodeID, request []byte) ([]byt
 	if len(request) > MaxBytes {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "the request exceeds %d bytes", MaxBytes)
 	}
-	ctx, cancel := context.WithTimeout(r.base, timeout)
+	ctx, cancel := r.env.Timeout(r.base, timeout)
 	defer cancel()
 	if from != r.self {
 		status, err := r.status(ctx)

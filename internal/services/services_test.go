@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -29,7 +30,7 @@ func TestRemoved_OmitsANodeThatStillVotes(t *testing.T) {
 }
 
 func TestRegistry_ServesOnlyMembersWithinItsLimits(t *testing.T) {
-	r := New(t.Context(), "self", testStatus)
+	r := New(t.Context(), env.Guard{Env: env.Live{}, Report: func(*env.Panic) {}}, "self", testStatus)
 	r.Register("double", func(_ context.Context, _ model.NodeID, b []byte) ([]byte, error) {
 		return make([]byte, 2*len(b)), nil
 	})
@@ -43,6 +44,10 @@ func TestRegistry_ServesOnlyMembersWithinItsLimits(t *testing.T) {
 			Request: make([]byte, bytes)},
 			func(_ []byte, err error) { done <- err })
 		return done
+	}
+	r.Register("broken", func(context.Context, model.NodeID, []byte) ([]byte, error) { panic("bug") })
+	for range maxCalls + 1 {
+		require.Equal(t, model.CodeInternal, model.CodeOf(<-call("member", "broken", 0)))
 	}
 	for range maxCalls {
 		call("member", "stuck", 0)

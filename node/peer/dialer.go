@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/links"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -23,6 +24,7 @@ const (
 
 // Dialer connects a node to other clusters. It is safe for concurrent use.
 type Dialer struct {
+	env      env.Env
 	path     string
 	timeouts timeouts
 
@@ -34,8 +36,8 @@ type Dialer struct {
 }
 
 // Open returns a dialer with the secrets of a file, or with none if path is empty.
-func Open(path string) (*Dialer, error) {
-	d := &Dialer{path: path, timeouts: defaultTimeouts, endpoints: map[[2]string]*endpoint{}}
+func Open(e env.Env, path string) (*Dialer, error) {
+	d := &Dialer{env: e, path: path, timeouts: defaultTimeouts, endpoints: map[[2]string]*endpoint{}}
 	if path == "" {
 		return d, nil
 	}
@@ -84,9 +86,7 @@ func (d *Dialer) Dial(dial *messages.LinkDial) (links.Site, error) {
 			if model.CodeOf(err) != model.CodeOverloaded || round == overloadedRounds {
 				return answer, err
 			}
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
+			if !d.env.Sleep(ctx, time.Second) {
 				return nil, err
 			}
 		}
@@ -125,7 +125,7 @@ func (d *Dialer) choose(dial *messages.LinkDial) ([]*endpoint, error) {
 			if err := s.allows(u); err != nil {
 				return nil, err
 			}
-			d.endpoints[key] = newEndpoint(u.String(), s, d.timeouts)
+			d.endpoints[key] = newEndpoint(d.env, u.String(), s, d.timeouts)
 		}
 		if e := d.endpoints[key]; e.failed.Load() {
 			e.recheck()

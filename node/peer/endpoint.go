@@ -15,6 +15,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -34,6 +35,7 @@ var defaultTimeouts = timeouts{quiet: time.Second, probe: 4 * time.Second, silen
 
 // endpoint is one node of another cluster, with the connections to it.
 type endpoint struct {
+	env        env.Env
 	url, token string
 	transport  *http.Transport // used without a client, so no redirect is followed
 	timeouts   timeouts
@@ -42,8 +44,8 @@ type endpoint struct {
 	received   atomic.Uint64 // reads of answers, of all calls
 }
 
-func newEndpoint(url string, s secret, p timeouts) *endpoint {
-	return &endpoint{url: url, token: s.Token, timeouts: p, transport: &http.Transport{
+func newEndpoint(e env.Env, url string, s secret, p timeouts) *endpoint {
+	return &endpoint{env: e, url: url, token: s.Token, timeouts: p, transport: &http.Transport{
 		DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		TLSClientConfig:        &tls.Config{RootCAs: s.roots, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    20 * time.Second,
@@ -58,7 +60,7 @@ func newEndpoint(url string, s secret, p timeouts) *endpoint {
 // counts as ready if answers to other calls have arrived meanwhile.
 func (e *endpoint) ready(ctx context.Context) bool {
 	before := e.received.Load()
-	ctx, cancel := context.WithTimeout(ctx, e.timeouts.probe)
+	ctx, cancel := e.env.Timeout(ctx, e.timeouts.probe)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz?writes=true", nil)
 	if err != nil {
@@ -74,9 +76,9 @@ func (e *endpoint) ready(ctx context.Context) bool {
 // recheck finds out in the background whether a failed endpoint works again, so that no call waits for that.
 func (e *endpoint) recheck() {
 	if e.rechecking.CompareAndSwap(false, true) {
-		time.AfterFunc(e.timeouts.quiet, func() {
+		e.env.Go(func() {
 			defer e.rechecking.Store(false)
-			if e.ready(context.Background()) {
+			if ctx := context.Background(); e.env.Sleep(ctx, e.timeouts.quiet) && e.ready(ctx) {
 				e.failed.Store(false)
 			}
 		})
@@ -98,15 +100,10 @@ func (p progress) Read(into []byte) (int, error) {
 // watch returns when a request has ended or should be given up. With others to try, it does not wait long for a node
 // that is not ready.
 func (e *endpoint) watch(ctx context.Context, moved *atomic.Uint64, others bool) {
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(e.timeouts.quiet):
-		}
+	for last := e.env.Now(); e.env.Sleep(ctx, e.timeouts.quiet); {
 		if moved.Swap(0) > 0 {
-			last = time.Now()
-		} else if time.Since(last) > e.timeouts.silent || others && !e.ready(ctx) && moved.Load() == 0 {
+			last = e.env.Now()
+		} else if e.env.Now().Sub(last) > e.timeouts.silent || others && !e.ready(ctx) && moved.Load() == 0 {
 			return
 		}
 	}
@@ -117,10 +114,10 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var moved atomic.Uint64
-	go func() {
+	e.env.Go(func() {
+		defer cancel()
 		e.watch(ctx, &moved, others)
-		cancel()
-	}()
+	})
 	body := func() io.ReadCloser { return io.NopCloser(progress{new(net.Buffers(slices.Clone(chunks))), &moved}) }
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url+callPath, body())
 	if err != nil {

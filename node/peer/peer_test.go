@@ -19,6 +19,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -30,7 +31,7 @@ func newToken() string {
 func open(t *testing.T, secrets string) (*Dialer, error) {
 	path := filepath.Join(t.TempDir(), "secrets.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("secrets: ["+secrets+"]"), 0o600))
-	return Open(path)
+	return Open(env.Live{}, path)
 }
 
 func node(t *testing.T, serve http.HandlerFunc) string {
@@ -120,7 +121,7 @@ func TestSecrets_ARunningLinkGetsANewTokenOnlyFromAPrivateFile(t *testing.T) {
 }
 
 func TestCall_SkipsEndpointsThatFailAndUsesThemAgainLater(t *testing.T) {
-	d, _ := Open("")
+	d, _ := Open(env.Live{}, "")
 	d.timeouts.quiet = 10 * time.Millisecond
 	var back atomic.Bool
 	stuck := node(t, func(w http.ResponseWriter, r *http.Request) {
@@ -151,7 +152,7 @@ func TestCall_SkipsEndpointsThatFailAndUsesThemAgainLater(t *testing.T) {
 }
 
 func TestCall_KeepsTheErrorsOfTheClusterAndMakesAllOthersUnavailable(t *testing.T) {
-	d, _ := Open("")
+	d, _ := Open(env.Live{}, "")
 	_, err := caller(t, d, "", node(t, refusing(404, "not_found")))()
 	assert.Equal(t, &model.Error{
 		Code: model.CodeNotFound, Op: "link", Message: "no", Details: map[string]string{"reason": "no_link"},
@@ -186,7 +187,7 @@ func TestCall_RejectsAnAnswerOfAnotherFormat(t *testing.T) {
 func TestReady_AProbeMayTimeOutWhileOtherCallsAreAnswered(t *testing.T) {
 	for _, answers := range []bool{false, true} {
 		ctx, timeOut := context.WithCancel(t.Context())
-		e := newEndpoint("", secret{}, timeouts{quiet: time.Hour, probe: time.Hour})
+		e := newEndpoint(env.Live{}, "", secret{}, timeouts{quiet: time.Hour, probe: time.Hour})
 		e.url = node(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method != http.MethodHead {
 				echo(w, r)

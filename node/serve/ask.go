@@ -16,7 +16,7 @@ const (
 
 // askActor returns an actor's reply, or nil if none comes within actorTimeout.
 func askActor[R messages.Headed](ctx context.Context, s *serving, to *actor.PID, request messages.Headed) (reply R) {
-	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
+	ctx, cancel := s.env.Timeout(ctx, actorTimeout)
 	defer cancel()
 	if answer, err := s.node.Edge().Ask(ctx, to, messages.WithHeader(request)); err == nil {
 		reply, _ = answer.(R)
@@ -24,19 +24,10 @@ func askActor[R messages.Headed](ctx context.Context, s *serving, to *actor.PID,
 	return reply
 }
 
-// sleep waits for d, or until ctx ends. It reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // poll calls done until it returns true or ctx ends, and returns its last result.
-func poll(ctx context.Context, done func() bool) bool {
+func (s *serving) poll(ctx context.Context, done func() bool) bool {
 	for !done() {
-		if !sleep(ctx, pollEvery) {
+		if !s.env.Sleep(ctx, pollEvery) {
 			return false
 		}
 	}

@@ -2,39 +2,33 @@ package serve
 
 import (
 	"context"
-	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/links"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
 	"tiercel/messages"
 	"tiercel/node/config"
 )
 
-const auditService = "audit"
-
-// openAudit opens the audit log, and starts its writer and the delivery to a URL.
 func (s *serving) openAudit() {
-	sec := &s.secrets
-	sec.audit = audit.Open(s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
-	sec.audit.Required = s.requiredByOperator
-	sec.watches.Go(func() { sec.audit.Run(sec.base, time.Now) })
-	if to := s.cfg.Audit; to.Collector != "" && to.Collector != config.Stdout {
-		sec.watches.Go(func() { sec.audit.Deliver(sec.base, audit.ToURL(to.Collector, to.AuthFile)) })
-	}
+	s.secrets.audit = audit.Open(s.env, s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
+	s.secrets.audit.Required = s.requiredByOperator
 }
 
-// printAudit starts the delivery to stdout. It follows the ready line, which scripts expect first.
-func (s *serving) printAudit(stdout io.Writer) {
-	if s.cfg.Audit.Collector == config.Stdout {
-		s.secrets.watches.Go(func() { s.secrets.audit.Deliver(s.secrets.base, audit.ToWriter(stdout)) })
+// deliverAudit sends the audit log to the collector until ctx ends.
+func (s *serving) deliverAudit(ctx context.Context, e env.Env) error {
+	if to := s.cfg.Audit; to.Collector != config.Stdout {
+		s.secrets.audit.Deliver(ctx, audit.ToURL(to.Collector, to.AuthFile))
+	} else if e.Wait(ctx, s.printedReady) == nil { // scripts expect the ready line first
+		s.secrets.audit.Deliver(ctx, audit.ToWriter(s.env, s.stdout))
 	}
+	return nil
 }
 
 // refusedS3 counts and audits a request that failed authentication or authorization.
@@ -44,16 +38,16 @@ func (s *serving) refusedS3(who *model.Principal, a httpapi.Action) {
 		reason = model.CodePermissionDenied
 	}
 	s.http.CountRefusal(reason)
-	s.secrets.audit.Refuse(backend.By(a, who, time.Now()))
+	s.secrets.audit.Refuse(backend.By(a, who, s.env.Now()))
 }
 
 func (s *serving) auditS3(who *model.Principal, a httpapi.Action) {
-	s.secrets.audit.Write(backend.By(a, who, time.Now()))
+	s.secrets.audit.Write(backend.By(a, who, s.env.Now()))
 }
 
 // auditLink records what a link that this node drives does in its own cluster.
 func (s *serving) auditLink(call *messages.LinkCall, answer *messages.LinkAnswer) {
-	by := httpapi.Action{At: time.Now().UTC(), Name: "node", Route: "link"}
+	by := httpapi.Action{At: s.env.Now().UTC(), Name: "node", Route: "link"}
 	links.Audit{By: by, Write: s.secrets.audit.Write, Watched: s.watched}.Call(call, answer, nil)
 }
 
@@ -76,29 +70,9 @@ func (s *serving) requiredByOperator(a *api.AuditRecord) bool {
 		func(action string) bool { return strings.Contains(a.Access, action) })
 }
 
-// searchAudit implements backend.AuditSearch. Without a list of the nodes it searches this one.
-func (s *serving) searchAudit(ctx context.Context, q backend.AuditQuery) (api.AuditPage, error) {
-	listing, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	status, unlisted := s.client.Cluster(listing)
-	nodes, removed := []string{string(s.data.Dir.Identity().NodeID)}, 0
-	for i, w := range status.GetWorkers() {
-		if w.State == messages.WorkerState_LEFT {
-			removed++
-		} else {
-			nodes = append(nodes, status.WorkerNodes[i])
-		}
-	}
-	slices.Sort(nodes)
-	call := func(ctx context.Context, node string, request []byte) ([]byte, error) {
-		return s.client.CallNode(ctx, model.NodeID(node), auditService, request)
-	}
-	page, err := s.secrets.audit.Search(ctx, q, slices.Compact(nodes), call)
-	page.Removed = removed
-	if unlisted != nil {
-		page.Unreachable = append(page.Unreachable, "all other nodes")
-	}
-	return page, err
+// searchAudit implements backend.AuditSearch.
+func (s *serving) searchAudit(ctx context.Context, q api.AuditQuery) (api.AuditPage, error) {
+	return s.secrets.audit.SearchCluster(ctx, s.client, q)
 }
 
 // serveAudit answers the search of another node.

@@ -21,26 +21,16 @@ type clusterAccess struct {
 // authenticates reports whether clients need credentials.
 func (s *serving) authenticates() bool { return s.secrets.tokens != nil || s.cfg.Managed() }
 
-// openIdentity starts to follow the cluster's access table.
+// openIdentity creates the node's copy of the access table.
 func (s *serving) openIdentity() {
-	cfg := identity.Config{Cluster: s.client}
+	cfg := identity.Config{Cluster: s.client, Env: s.env}
 	if s.secrets.tokens != nil {
 		cfg.File = s.secrets.tokens.Table
 	}
 	s.identity = identity.New(cfg)
-	s.issuers = issuers.New(s.secrets.base, s.identity)
+	s.issuers = issuers.New(s.env, s.identity)
 	s.identity.AddBearer(s.issuers.Identify)
-	if s.authenticates() {
-		s.secrets.watches.Go(s.issuers.Run)
-	}
 	s.publishLocal()
-	s.secrets.watches.Go(func() {
-		select {
-		case <-s.ready:
-			s.identity.Run(s.secrets.base)
-		case <-s.secrets.base.Done():
-		}
-	})
 }
 
 // awaitIdentity delays the ready line until the cluster's credentials work.

@@ -3,13 +3,13 @@ package serve
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"tiercel/actors"
 	"tiercel/cluster/bootstrap"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -33,9 +33,9 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 			out.NotJoined = append(out.NotJoined, r.Address)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := s.env.Timeout(ctx, joinTimeout)
 	defer cancel()
-	poll(ctx, func() bool {
+	s.poll(ctx, func() bool {
 		for _, r := range s.survey(ctx, out.NotJoined, decision.Node) {
 			if r.GetClusterId() != "" {
 				out.ClusterID = r.ClusterId
@@ -58,18 +58,15 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 // node that does not answer is nil.
 func (s *serving) survey(ctx context.Context, addresses []string, chosen string) []*messages.AskFoundingReply {
 	replies := make([]*messages.AskFoundingReply, len(addresses))
-	var asking sync.WaitGroup
-	for i, address := range addresses {
-		asking.Go(func() {
-			for try := 0; try < surveyTries && replies[i] == nil; try++ {
-				replies[i] = askActor[*messages.AskFoundingReply](ctx, s, actors.MemberAt(s.node, address),
-					&messages.AskFounding{Founder: chosen})
-			}
-		})
-		if i == 0 {
-			asking.Wait()
+	ask := func(i int) {
+		for try := 0; try < surveyTries && replies[i] == nil; try++ {
+			replies[i] = askActor[*messages.AskFoundingReply](ctx, s, actors.MemberAt(s.node, addresses[i]),
+				&messages.AskFounding{Founder: chosen})
 		}
 	}
-	asking.Wait()
+	if others := len(addresses) - 1; others >= 0 {
+		ask(0)
+		env.Each(s.env, others, others, func(i int) { ask(1 + i) })
+	}
 	return replies
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
@@ -15,7 +16,7 @@ import (
 func (s *serving) checkJoin(ctx context.Context, fs vfs.FS) error {
 	if fresh, err := datadir.IsNew(fs); err == nil && fresh {
 		for _, address := range s.cfg.Join {
-			if forClients(ctx, address) {
+			if forClients(ctx, s.env, address) {
 				return model.Errorf(model.CodeInvalidArgument, "join",
 					"--join %s is the port for clients of that node; name the one for nodes, which is its --rpc",
 					address)
@@ -27,8 +28,8 @@ func (s *serving) checkJoin(ctx context.Context, fs vfs.FS) error {
 
 // forClients reports whether an address is a node's HTTP port. No answer counts as false, because it may be the rpc
 // port of a node that is down.
-func forClients(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+func forClients(ctx context.Context, e env.Env, address string) bool {
+	ctx, cancel := e.Timeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", nil)
 	if err != nil {

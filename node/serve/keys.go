@@ -3,69 +3,19 @@ package serve
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/keyring"
-	"tiercel/internal/trust/tokens"
 	"tiercel/node/config"
 	"tiercel/node/watch"
 )
 
-const (
-	keyCommandTimeout = 20 * time.Second
-	keyCommandEvery   = time.Minute
-	followKeysEvery   = time.Second
-)
+const keyCommandEvery = time.Minute
 
-// readKeyring returns the keys that the settings name, or none.
-func readKeyring(ctx context.Context, cfg config.Server) (ring keyring.Ring, err error) {
-	switch {
-	case cfg.Keyring != "":
-		if ring, err = readKeyringFile(cfg.Keyring, cfg.DataDir); err != nil {
-			err = fmt.Errorf("keyring %s: %w", cfg.Keyring, err)
-		}
-	case cfg.KeyringCommand != "":
-		ctx, cancel := context.WithTimeout(ctx, keyCommandTimeout)
-		defer cancel()
-		if ring, err = keyring.Run(ctx, cfg.KeyringCommand); err != nil {
-			err = fmt.Errorf("keyring-command: %w", err)
-		}
-	}
-	return ring, err
-}
-
-func readKeyringFile(path, dataDir string) (keyring.Ring, error) {
-	switch info, err := os.Stat(path); {
-	case errors.Is(err, os.ErrNotExist):
-		return nil, errors.New("there is no such file; copy the cluster's keyring there, or create its first one " +
-			"with 'tiercel keyring create'")
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular() || info.Size() > keyring.MaxBytes:
-		return nil, fmt.Errorf("it is not a regular file of at most %d bytes", keyring.MaxBytes)
-	case tokens.OthersAccess(info) != 0:
-		return nil, fmt.Errorf("others on this machine have access to it (%#o); chmod 600 it", info.Mode().Perm())
-	}
-	if rel, err := filepath.Rel(realPath(dataDir), realPath(path)); err == nil && filepath.IsLocal(rel) {
-		return nil, errors.New("it is in the data directory, next to the content that it protects; move it elsewhere")
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	return keyring.Parse(text)
-}
-
-// realPath returns an absolute path without symbolic links, or "" if there is no such file.
-func realPath(path string) string {
-	path, _ = filepath.Abs(path)
-	path, _ = filepath.EvalSymlinks(path)
-	return path
+func keyringSource(cfg config.Server) keyring.Source {
+	return keyring.Source{File: cfg.Keyring, Command: cfg.KeyringCommand, DataDir: cfg.DataDir}
 }
 
 // openKeyring reads the keyring, and reads it again when its file changes and on SIGHUP.
@@ -77,25 +27,20 @@ func (s *serving) openKeyring() (err error) {
 	} else if s.cfg.KeyringCommand != "" {
 		s.watch(watch.Files(), "keyring", "--keyring-command", reload)
 	}
-	sec.keys, err = keyring.Open(func() (keyring.Ring, error) { return readKeyring(sec.base, s.cfg) })
+	sec.keys, err = keyring.Open(s.env, func() (keyring.Ring, error) {
+		return keyringSource(s.cfg).Read(s.base, s.env)
+	})
 	return err
 }
 
-// followKeys keeps the active versions current, and repeats the keyring's command.
-func (s *serving) followKeys() {
-	sec := &s.secrets
-	sec.watches.Go(func() {
-		for ok := true; ok; ok = sleep(sec.base, followKeysEvery) {
-			_ = sec.keys.Follow(sec.base) // it fails while there is no master
+// repeatKeyCommand reloads the keyring from its command until ctx ends.
+func (s *serving) repeatKeyCommand(ctx context.Context, e env.Env) error {
+	for e.Sleep(ctx, keyCommandEvery) {
+		if changes, err := s.secrets.keys.Reload(); changes != "" || err != nil {
+			s.readAgain("keyring", "--keyring-command", changes, err)
 		}
-	})
-	sec.watches.Go(func() {
-		for s.cfg.KeyringCommand != "" && sleep(sec.base, keyCommandEvery) {
-			if changes, err := sec.keys.Reload(); changes != "" || err != nil {
-				s.readAgain("keyring", "--keyring-command", changes, err)
-			}
-		}
-	})
+	}
+	return nil
 }
 
 // Rewrite implements httpapi.Node.

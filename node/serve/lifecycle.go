@@ -15,7 +15,7 @@ const (
 
 // moveDueFiles carries out the changes of tier that lifecycle rules ask for, while this node is the master.
 func (s *serving) moveDueFiles(ctx context.Context) {
-	for pause := movesEvery; sleep(ctx, pause); {
+	for pause := movesEvery; s.env.Sleep(ctx, pause); {
 		pause = movesEvery
 		// Its own error means that this node is not the master.
 		_ = s.client.MoveDueFiles(ctx, func(m *messages.DueMove, err error) {

@@ -6,7 +6,6 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
-	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -18,7 +17,7 @@ type nodeLinks struct {
 
 func (s *serving) newLinks() *nodeLinks {
 	return &nodeLinks{client: s.client, Service: links.New(links.Config{
-		Cluster: s.client, Env: env.Live{}, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink,
+		Cluster: s.client, Env: s.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink,
 	})}
 }
 

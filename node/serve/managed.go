@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"tiercel/actors/runtime/live"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/authority"
 	"tiercel/node/config"
 )
@@ -23,8 +24,9 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 		names = append(names, ip.String())
 	}
 	managed, err := authority.Open(ctx, authority.Config{
-		Server: s.cfg, Identity: s.data.Dir.Identity(), Names: names, Keys: s.secrets.keys, Records: s.secrets.audit,
-		Log: s.log,
+		Env: s.env, DataDir: s.cfg.DataDir, CAFile: s.cfg.ManagedCA(), Join: s.cfg.Join, JoinToken: s.cfg.JoinToken,
+		TLSLifetime: s.cfg.TLSLifetime, Identity: s.data.Dir.Identity(), Names: names, Keys: s.secrets.keys,
+		Records: s.secrets.audit, Log: s.log,
 	})
 	if err != nil {
 		return nil, err
@@ -33,36 +35,32 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 	return managed, nil
 }
 
-// runManaged keeps the certificate current. It returns a channel that is closed when the node is ready, and has the
-// certificate that clients expect.
-func (s *serving) runManaged(failed chan<- error) <-chan struct{} {
-	managed, ready := s.secrets.managed, make(chan struct{})
-	if managed == nil {
-		return s.ready
+// attachManaged connects a managed node to its cluster, and sets s.certified.
+func (s *serving) attachManaged() {
+	if s.secrets.managed == nil {
+		s.certified = s.ready
+		return
 	}
-	managed.Attach(authority.Cluster{
+	s.certified = make(chan struct{})
+	s.secrets.managed.Attach(authority.Cluster{
 		Nodes: s.client, Rows: s.identity, Sealer: s.sealer, Services: s.services, Address: s.node.Address(),
-		Ready: s.ready, Master: func() bool { return s.node.MasterTerm() != 0 },
+		Ready: s.ready, Master: s.isMaster,
 	})
-	s.secrets.watches.Go(func() {
-		if err := managed.Run(s.secrets.base, func() { close(ready) }); err != nil {
-			select {
-			case failed <- err:
-			case <-s.secrets.base.Done():
-			}
-		}
-	})
-	return ready
 }
 
-// awaitAuthority waits for ready at the first start of a managed node. Until then, a restored node has a sealing key
-// with which a removed node could forge STS sessions.
-func (s *serving) awaitAuthority(ready <-chan struct{}) {
+// renewCertificate keeps the certificate current until ctx ends. A node that cannot get its first one exits.
+func (s *serving) renewCertificate(ctx context.Context, _ env.Env) error {
+	if err := s.secrets.managed.Run(ctx, func() { close(s.certified) }); err != nil && ctx.Err() == nil {
+		s.exit(err)
+	}
+	return nil
+}
+
+// awaitAuthority waits for the certificate at the first start of a managed node. Until then, a restored node has a
+// sealing key with which a removed node could forge STS sessions.
+func (s *serving) awaitAuthority() {
 	if s.secrets.managed != nil && s.secrets.managed.Ready() != nil {
-		select {
-		case <-ready:
-		case <-s.secrets.base.Done():
-		}
+		_ = s.env.Wait(s.base, s.certified) // when base ends, the server is shut down
 	}
 }
 

@@ -2,7 +2,6 @@ package serve
 
 import (
 	goruntime "runtime"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -33,7 +32,7 @@ var nodeFamilies = []metrics.Family[*serving]{
 	metrics.Many("tiercel_certificate_remaining_seconds", "certificate", "Time until expiry: node, authority.",
 		func(s *serving, emit metrics.Emit) {
 			for name, end := range s.secrets.certs.Expiries() {
-				emit(time.Until(end).Seconds(), name)
+				emit(end.Sub(s.env.Now()).Seconds(), name)
 			}
 		}),
 	metrics.One("tiercel_gateway_body_memory_bytes", "Memory that bodies of requests hold.",

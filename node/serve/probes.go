@@ -42,11 +42,11 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 	c := &s.catchUp
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.done || time.Since(c.lagAt) < lagEvery {
+	if c.done || s.env.Now().Sub(c.lagAt) < lagEvery {
 		return c.done, c.lag.Reason
 	}
 	c.lag = s.lag(ctx)
-	c.lagAt, c.done = time.Now(), c.lag.Reason == ""
+	c.lagAt, c.done = s.env.Now(), c.lag.Reason == ""
 	if !c.done && c.progress.Stalled(c.lag, c.lagAt) {
 		c.done = true
 		s.log.Warn("this node makes no progress in catching up, and counts as started", "reason", c.lag.Reason)

@@ -6,16 +6,19 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"sync"
+	"strings"
 	"syscall"
 	"time"
 
+	"tiercel/actors/task"
 	"tiercel/cluster/model"
 	"tiercel/httpapi"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
 	"tiercel/internal/trust/authority"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/keyring"
+	"tiercel/internal/trust/licensing"
 	"tiercel/internal/trust/tokens"
 	"tiercel/node/config"
 	"tiercel/node/peer"
@@ -33,16 +36,12 @@ type secrets struct {
 	audit   *audit.Log
 	peers   *peer.Dialer
 	keys    *keyring.Live
-
-	base    context.Context // of the watches; ended by stop
-	stop    context.CancelFunc
-	watches sync.WaitGroup
+	reloads []task.Task // one for each watched file
 }
 
 // openSecrets reads the files; the error lists everything that is wrong with all of them.
 func (s *serving) openSecrets() error {
 	sec := &s.secrets
-	sec.base, sec.stop = context.WithCancel(context.Background())
 	var problems []error
 	var err error
 	if path := s.cfg.AuthTokens; path != "" {
@@ -57,14 +56,14 @@ func (s *serving) openSecrets() error {
 	if s.cfg.TLSCert != "" {
 		f := certFiles(s.cfg)
 		files := watch.Files(f.Paths()...)
-		sec.certs, err = certs.Open(f, time.Now)
+		sec.certs, err = certs.Open(f, s.env.Now)
 		problems = append(problems, err)
 		s.watch(files, "certificates", f.Cert, func() (string, error) { return "", sec.certs.Reload() })
 	}
 	if path := s.cfg.LinkSecrets; path != "" {
 		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })
 	}
-	sec.peers, err = peer.Open(s.cfg.LinkSecrets)
+	sec.peers, err = peer.Open(s.env, s.cfg.LinkSecrets)
 	problems = append(problems, err, s.openKeyring())
 	if err := errors.Join(problems...); err != nil {
 		return model.Errorf(model.CodeInvalidArgument, "read tokens and certificates", "%w", err)
@@ -75,7 +74,8 @@ func (s *serving) openSecrets() error {
 // CheckFiles reads every file that the settings name, and lists what is wrong with all of
 // them. Nothing is kept open.
 func CheckFiles(cfg config.Server) error {
-	_, err := readLicense(cfg.License)
+	e := env.Live{}
+	_, err := licensing.Read(cfg.License)
 	var coded *model.Error
 	if errors.As(err, &coded) {
 		err = errors.New(coded.Message)
@@ -86,12 +86,12 @@ func CheckFiles(cfg config.Server) error {
 		problems = append(problems, err)
 	}
 	if cfg.TLSCert != "" && cfg.TLSKey != "" { // package config reports if only one is set
-		_, err = certs.Open(certFiles(cfg), time.Now)
+		_, err = certs.Open(certFiles(cfg), e.Now)
 		problems = append(problems, err)
 	}
-	_, err = readKeyring(context.Background(), cfg)
+	_, err = keyringSource(cfg).Read(context.Background(), e)
 	problems = append(problems, err)
-	_, err = peer.Open(cfg.LinkSecrets)
+	_, err = peer.Open(e, cfg.LinkSecrets)
 	return errors.Join(append(problems, err)...)
 }
 
@@ -111,23 +111,23 @@ func certFiles(cfg config.Server) certs.Files {
 func (s *serving) watch(files *watch.Watch, what, path string, reload func() (changes string, err error)) {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
-	s.secrets.watches.Go(func() {
-		defer signal.Stop(hangup)
-		select {
-		case <-s.secretsRead:
-			files.Run(s.secrets.base, reloadInterval, hangup, func() {
+	context.AfterFunc(s.base, func() { signal.Stop(hangup) })
+	s.secrets.reloads = append(s.secrets.reloads, task.Task{
+		Name: "reload-" + strings.ReplaceAll(what, " ", "-"),
+		Run: func(ctx context.Context, e env.Env) error {
+			files.Run(ctx, e, reloadInterval, hangup, func() {
 				changes, err := reload()
 				s.readAgain(what, path, changes, err)
 			})
-		case <-s.secrets.base.Done():
-		}
+			return nil
+		},
 	})
 }
 
 // readAgain logs and audits the result of a reload.
 func (s *serving) readAgain(what, path, changes string, err error) {
 	a := httpapi.Action{
-		At: time.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done,
+		At: s.env.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done,
 		Detail: changes,
 	}
 	if err != nil {
@@ -158,15 +158,4 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
 	cfg.Watched, cfg.SearchAudit = s.watched, s.searchAudit
 	return cfg
-}
-
-// closeSecrets ends the watches, then the audit log that they write to.
-func (s *serving) closeSecrets() {
-	if s.secrets.stop != nil {
-		s.secrets.stop()
-		s.secrets.watches.Wait()
-	}
-	if s.secrets.audit != nil {
-		s.secrets.audit.Close()
-	}
 }

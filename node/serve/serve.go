@@ -28,11 +28,13 @@ import (
 	"tiercel/httpapi/s3"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/mirror"
+	"tiercel/internal/data/recovery"
 	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/identity"
 	"tiercel/internal/trust/issuers"
+	"tiercel/internal/trust/licensing"
 	"tiercel/internal/trust/sealing"
 	"tiercel/internal/version"
 	"tiercel/messages"
@@ -53,10 +55,13 @@ const shutdownTimeout = 15 * time.Second
 // ready line to stdout once requests can be served.
 func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Writer) (err error) {
 	s := &serving{
-		cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{}),
+		cfg: cfg, log: log, stdout: stdout, halted: make(chan error, 1), failed: make(chan error, 1),
+		ready: make(chan struct{}), printedReady: make(chan struct{}),
 	}
 	s.state.Store(&readiness{reason: "the node is starting"})
-	s.runner = task.NewRunner(context.Background(), env.Live{})
+	s.env = env.Guard{Env: env.Live{}, Report: s.logPanic}
+	s.base, s.cancel = context.WithCancel(context.Background())
+	s.runner = task.NewRunner(s.base, env.Live{})
 	s.memory = limitMemory(log)
 	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
 	// CPU. It is never touched, so it takes no memory.
@@ -74,30 +79,18 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	failed := make(chan error, 1)
-	ready := s.runManaged(failed)
-	go func() { failed <- s.http.Serve(s.listener) }()
-	if s.s3 != nil {
-		go func() {
-			s.awaitAuthority(ready)
-			failed <- s.serveS3()
-		}()
-	}
-	s.secrets.watches.Go(s.excludeRemoved)
+	s.serveClients()
 	select {
-	case <-ready:
+	case <-s.certified:
 		s.awaitIdentity(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		s.printJoinCommand(stdout)
-		s.printAudit(stdout)
-		go s.offerLicense(ctx)
-		go s.redo(ctx)
-		s.followKeys()
+		close(s.printedReady)
 		go s.moveDueFiles(ctx)
 	case err := <-s.halted:
-		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}
-	case err := <-failed:
+		return &haltedError{s.licence.ExplainRefusal(err, s.cfg.License, s.env.Now()), s.samePorts()}
+	case err := <-s.failed:
 		return err
 	case <-ctx.Done():
 		return nil
@@ -109,7 +102,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		return nil
 	case err := <-s.halted:
 		return &haltedError{err, s.samePorts()}
-	case err := <-failed:
+	case err := <-s.failed:
 		return err
 	}
 }
@@ -130,44 +123,51 @@ type readiness struct {
 
 // serving is one running node; its parts are closed in reverse order.
 type serving struct {
-	cfg      config.Server
-	log      *slog.Logger
-	runner   *task.Runner
-	data     *actors.Data
-	indexes  *lsm.Dir
-	node     *live.Node
-	client   *edge.Client
-	identity *identity.Directory
-	issuers  *issuers.Verifier
-	services *services.Registry
-	sealer   *sealing.Sealer
-	licence  licence
-	registry *prometheus.Registry
-	memory   memory
-	listener net.Listener
-	s3       net.Listener // nil: off
-	http     *httpapi.Server
-	policies *s3.BucketCache
-	windows  connection.Windows
-	halted   chan error
-	state    atomic.Pointer[readiness]
-	ready    chan struct{}
-	once     atomic.Bool // the node has served
-	catchUp  catchUp
-	secrets  secrets
-	// secretsRead is closed once the audit log is open, so that reloads can be recorded.
-	secretsRead chan struct{}
-	notices     atomic.Pointer[[]string] // what operators should know about this node
+	cfg         config.Server
+	log         *slog.Logger
+	stdout      io.Writer
+	env         env.Env         // logs the panics of its goroutines
+	base        context.Context // ends after the last request
+	cancel      context.CancelFunc
+	runner      *task.Runner
+	data        *actors.Data
+	indexes     *lsm.Dir
+	node        *live.Node
+	client      *edge.Client
+	identity    *identity.Directory
+	issuers     *issuers.Verifier
+	services    *services.Registry
+	sealer      *sealing.Sealer
+	licence     licensing.File
+	registry    *prometheus.Registry
+	memory      memory
+	listener    net.Listener
+	s3          net.Listener // nil: off
+	http        *httpapi.Server
+	policies    *s3.BucketCache
+	windows     connection.Windows
+	halted      chan error
+	failed      chan error
+	state       atomic.Pointer[readiness]
+	once        atomic.Bool // the node has served
+	catchUp     catchUp
+	secrets     secrets
+	ofFiles     atomic.Pointer[[]*messages.Warning] // the last result of fileWarnings
+	replayer    *recovery.Replayer
 	links       *nodeLinks
 	mirror      *mirror.Mirror // nil: off
 	tracer      trace.Tracer   // nil: off
 	closeTraces func()
-	stopMirror  func()
+
+	// The stages of the start, closed in this order.
+	ready        chan struct{} // the node has a master
+	certified    chan struct{} // it also has the certificate that clients expect
+	printedReady chan struct{} // it has printed the ready line
 }
 
 func (s *serving) open(ctx context.Context) error {
 	var err error
-	if s.licence, err = readLicense(s.cfg.License); err != nil {
+	if s.licence, err = licensing.Read(s.cfg.License); err != nil {
 		return err
 	}
 	fs, err := vfs.NewDirFS(s.cfg.DataDir)
@@ -199,7 +199,6 @@ func (s *serving) open(ctx context.Context) error {
 	for _, w := range s.ownWarnings() { // also in the status, but operators read the log at a start
 		s.log.Warn("access control of this node", "reason", w.Text)
 	}
-	close(s.secretsRead)
 	if err := s.openTraces(s.data.Dir.Identity().NodeID); err != nil {
 		return err
 	}
@@ -242,21 +241,19 @@ func (s *serving) startNode(ctx context.Context) error {
 	if err := s.openSealing(); err != nil {
 		return err
 	}
+	s.attachManaged()
 	s.registerMetrics()
 	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client)
 	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
-	if s.mirror != nil {
-		running, cancel := context.WithCancel(context.Background())
-		wait := env.Live{}.Go(func() { _ = s.mirror.Run(running) }) // it logs a panic
-		s.stopMirror = func() { cancel(); wait() }
-	}
+	s.replayer = &recovery.Replayer{Cluster: s.client, FS: s.data.Dir.FS, Log: s.log}
+	s.ofFiles.Store(new(s.fileWarnings()))
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
 		Waits:      waits,
-		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror,
+		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror, Env: s.env,
 	}), s.client)
 	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())
@@ -272,14 +269,15 @@ func (s *serving) peerBytes() (sent uint64) {
 
 func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
-	opt.Runner, opt.DriveLink, opt.Indexes = s.runner, s.links.Drive, s.indexes.Attach
+	opt.Runner, opt.Tasks, opt.DriveLink, opt.Indexes = s.runner, s.tasks(), s.links.Drive, s.indexes.Attach
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
 	// Leave time for three missed heartbeats and the delays of the ranked candidates.
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
-	opt.License, opt.LicenseKeys = s.initialLicense(), s.licence.keys
+	opt.License = s.licence.Initial(s.data.Dir.Identity().ClusterID, s.env.Now(), s.log)
+	opt.LicenseKeys = s.licence.Keys
 	opt.RandomPort = portOf(s.cfg.RPC) == "0"
 	opt.ArchiveEvery = s.cfg.JournalInterval
 	// An upload must not expire while its client is allowed to pause.
@@ -293,7 +291,7 @@ func (s *serving) options() actors.Options {
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
 	opt.DefaultBudget, opt.StartCall = stepTimeout, s.services.Start
 	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
-	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
+	opt.Notices, opt.Traffic = s.reportedWarnings, s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
 		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,
@@ -322,13 +320,11 @@ func (s *serving) isReady() (bool, string) {
 func (s *serving) close() error {
 	var errs []error
 	if s.http != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+		ctx, cancel := s.env.Timeout(context.Background(), shutdownTimeout)
 		defer cancel()
 		errs = append(errs, s.http.Shutdown(ctx))
 	}
-	if s.stopMirror != nil {
-		s.stopMirror()
-	}
+	s.cancel()
 	s.runner.Stop()
 	if s.listener != nil {
 		_ = s.listener.Close() // closed already when HTTP was served
@@ -336,7 +332,9 @@ func (s *serving) close() error {
 	if s.s3 != nil {
 		_ = s.s3.Close() // as above
 	}
-	s.closeSecrets()
+	if s.secrets.audit != nil {
+		s.secrets.audit.Close() // after the tasks, which write to it
+	}
 	if s.node != nil {
 		s.indexes.Unthrottle()
 		errs = append(errs, s.node.Stop())

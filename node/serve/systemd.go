@@ -24,19 +24,19 @@ func (s *serving) notifySystemd(ctx context.Context) (stop func()) {
 	}
 	running, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
-	go func() {
+	s.env.Go(func() { // not a task: it begins before the node has actors
 		defer close(done)
-		for began, last := time.Now(), ""; running.Err() == nil; {
-			if state := systemdState(s.state.Load(), time.Since(began)); state != last {
+		for began, last := s.env.Now(), ""; running.Err() == nil; {
+			if state := systemdState(s.state.Load(), s.env.Now().Sub(began)); state != last {
 				last = state
 				s.notify(socket, state)
 			}
-			sleep(running, notifyEvery)
+			s.env.Sleep(running, notifyEvery)
 		}
 		if ctx.Err() != nil { // not for a node that halts: it may start again in this process
 			s.notify(socket, "STOPPING=1\nSTATUS=stopping")
 		}
-	}()
+	})
 	return func() {
 		cancel()
 		<-done
@@ -59,7 +59,7 @@ func (s *serving) notify(socket, state string) {
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
 	if err == nil {
 		defer conn.Close()
-		_ = conn.SetWriteDeadline(time.Now().Add(startTimeout)) // fails only on a closed socket
+		_ = conn.SetWriteDeadline(s.env.Now().Add(startTimeout)) // fails only on a closed socket
 		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {

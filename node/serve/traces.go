@@ -23,7 +23,7 @@ func (s *serving) openTraces(node model.NodeID) error {
 	}
 	s.tracer = provider.Tracer("tiercel")
 	s.closeTraces = func() {
-		ctx, cancel := context.WithTimeout(context.Background(), lastSpansTimeout)
+		ctx, cancel := s.env.Timeout(context.Background(), lastSpansTimeout)
 		defer cancel()
 		if err := provider.Shutdown(ctx); err != nil {
 			s.log.Warn("the last traces could not be sent", "error", err)

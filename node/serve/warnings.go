@@ -1,10 +1,11 @@
 package serve
 
 import (
+	"context"
 	"slices"
-	"sync/atomic"
 
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -38,22 +39,16 @@ func (s *serving) fileWarnings() []*messages.Warning {
 	return append(out, warning.AuditFailing.Each(s.secrets.audit.Warnings()...)...)
 }
 
-// watchWarnings returns the function from which the worker gets the warnings that it reports to the master. An actor
-// must not wait, so a goroutine looks at the files.
-func (s *serving) watchWarnings() func() []*messages.Warning {
-	var ofFiles atomic.Pointer[[]*messages.Warning]
-	ofFiles.Store(new(s.fileWarnings()))
-	s.secrets.watches.Go(func() {
-		for sleep(s.secrets.base, reloadInterval) {
-			ofFiles.Store(new(s.fileWarnings()))
-		}
-	})
-	return func() []*messages.Warning {
-		out := slices.Concat(*ofFiles.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...))
-		out = slices.Concat(out, s.issuers.Warnings(), s.mirror.Warnings())
-		if redone := s.notices.Load(); redone != nil {
-			out = append(out, warning.ChangesRedone.Each(*redone...)...)
-		}
-		return out
+// watchFileWarnings keeps a copy of fileWarnings until ctx ends, because an actor must not wait for a disk.
+func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
+	for e.Sleep(ctx, reloadInterval) {
+		s.ofFiles.Store(new(s.fileWarnings()))
 	}
+	return nil
+}
+
+// reportedWarnings returns the warnings that the worker reports to the master. It does not block.
+func (s *serving) reportedWarnings() []*messages.Warning {
+	return slices.Concat(*s.ofFiles.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...),
+		s.issuers.Warnings(), s.mirror.Warnings(), s.replayer.Warnings())
 }

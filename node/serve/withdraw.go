@@ -17,24 +17,24 @@ const handOverTimeout = 5 * time.Second
 // --shutdown-delay has passed.
 func (s *serving) withdraw() {
 	s.http.BeginShutdown()
-	delay := time.After(s.cfg.ShutdownDelay)
+	end := s.env.Now().Add(s.cfg.ShutdownDelay)
 	s.handOver()
 	if s.cfg.ShutdownDelay > 0 {
-		<-delay
+		s.env.Sleep(s.base, end.Sub(s.env.Now()))
 		s.handOver() // this node may have become the leader in the meantime
 	}
 }
 
 // handOver transfers leadership to the best candidate if this node is the leader, and waits for the transfer to finish.
 func (s *serving) handOver() {
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	ctx, cancel := s.env.Timeout(context.Background(), handOverTimeout)
 	defer cancel()
 	if !s.describeLog(ctx).GetLeading() || s.node.Stats().LinksUp == 0 {
 		return
 	}
 	reply, err := s.client.Ask(ctx, &messages.DescribeMaster{})
 	master, _ := reply.(*messages.DescribeMasterReply)
-	done := err == nil && poll(ctx, func() bool {
+	done := err == nil && s.poll(ctx, func() bool {
 		if log := s.describeLog(ctx); log.GetLeader() != 0 && log.Leader != log.RaftId {
 			s.log.Info("leadership transferred")
 			return true

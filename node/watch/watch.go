@@ -7,34 +7,38 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"tiercel/internal/env"
 )
 
 // Watch holds a set of files and their state at the last check.
 type Watch struct {
 	paths []string
 	last  string
+	due   bool // a signal has arrived
 }
 
 // Files records the current state of files. Call it before reading them.
 func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerprint(paths)} }
 
 // Run polls the files until ctx ends. It calls changed when a file has changed, and for each signal on now.
-func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Signal, changed func()) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
+func (w *Watch) Run(ctx context.Context, e env.Env, every time.Duration, now <-chan os.Signal, changed func()) {
 	for {
-		asked := false
+		pause, cancel := e.Timeout(ctx, every)
 		select {
-		case <-ctx.Done():
-			return
 		case <-now:
-			asked = true
-		case <-tick.C:
+			w.due = true
+		case <-pause.Done():
 		}
-		// Record the state before reading, so that the next check sees a concurrent change.
-		if seen := fingerprint(w.paths); asked || seen != w.last {
-			w.last = seen
+		cancel()
+		if ctx.Err() != nil {
+			return
+		}
+		// Take the state before reading, so that the next check sees a concurrent change. Record it afterwards, so that
+		// the next Run repeats a call that has panicked.
+		if seen := fingerprint(w.paths); w.due || seen != w.last {
 			changed()
+			w.last, w.due = seen, false
 		}
 	}
 }

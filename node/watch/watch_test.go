@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/internal/env"
 	"tiercel/node/watch"
 )
 
@@ -26,7 +28,7 @@ func TestFiles_NoticesWhatIsWrittenSwappedRemovedOrAskedFor(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("before"), 0o600))
 	go func() {
 		defer close(ended)
-		files.Run(ctx, time.Millisecond, now, func() { reported.Add(1) })
+		files.Run(ctx, env.Live{}, time.Millisecond, now, func() { reported.Add(1) })
 	}()
 	next := int64(0)
 	expect := func(what string) {
@@ -57,4 +59,17 @@ func TestFiles_NoticesWhatIsWrittenSwappedRemovedOrAskedFor(t *testing.T) {
 	cancel()
 	<-ended
 	assert.Equal(t, next, reported.Load(), "nothing was told twice")
+}
+
+func TestRun_RepeatsACallThatHasPanicked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "f")
+		files, calls := watch.Files(path), 0
+		require.NoError(t, os.WriteFile(path, nil, 0o600))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		assert.Panics(t, func() { files.Run(ctx, env.Live{}, time.Second, nil, func() { panic("bug") }) })
+		files.Run(ctx, env.Live{}, time.Second, nil, func() { calls++ })
+		assert.Equal(t, 1, calls)
+	})
 }

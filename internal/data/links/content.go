@@ -159,20 +159,24 @@ func (o *openFiles) find(linkID uint64, wanted *messages.LinkEntry) *openFile {
 // replace closes the file with the content of a row, and adds next unless that is nil. If there are too many files
 // then, it closes the one that was used least recently.
 func (o *openFiles) replace(ctx context.Context, row *messages.FileRow, next *openFile) {
+	if closed := o.swap(row, next); closed != nil {
+		closed.pin.Release(ctx, 0)
+	}
+}
+
+// swap changes the list for replace, and returns the removed file or nil.
+func (o *openFiles) swap(row *messages.FileRow, next *openFile) (closed *openFile) {
 	o.mu.Lock()
+	defer o.mu.Unlock()
 	i := slices.IndexFunc(o.files, func(f *openFile) bool { return f.row.LinkStamp.Content == row.LinkStamp.Content })
 	if next != nil {
 		o.files = append(o.files, next)
 	}
-	var closed *openFile
 	if i >= 0 || len(o.files) > maxOpenFiles {
 		i = max(i, 0)
 		closed, o.files = o.files[i], slices.Concat(o.files[:i], o.files[i+1:])
 	}
-	o.mu.Unlock()
-	if closed != nil {
-		closed.pin.Release(ctx, 0)
-	}
+	return closed
 }
 
 // close releases the pin on the content of an entry, if this node has one.

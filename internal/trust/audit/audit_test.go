@@ -15,24 +15,25 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
-func action(n int) httpapi.Action {
-	return httpapi.Action{
+func action(n int) api.AuditRecord {
+	return api.AuditRecord{
 		At: time.Unix(int64(n), 0).UTC(), Name: "ops", Role: "admin", Method: "POST", Route: "/r",
-		Subject: fmt.Sprintf("/r/%d", n), Outcome: httpapi.Done, Status: 200,
+		Subject: fmt.Sprintf("/r/%d", n), Outcome: api.AuditDone, Status: 200,
 	}
 }
 
 // lines reads the actions of a file.
-func lines(t *testing.T, path string) (out []httpapi.Action) {
+func lines(t *testing.T, path string) (out []api.AuditRecord) {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.True(t, bytes.HasSuffix(text, []byte("\n")))
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-		var a httpapi.Action
+		var a api.AuditRecord
 		if json.Unmarshal([]byte(line), &a) == nil {
 			out = append(out, asGiven(a))
 		}
@@ -41,7 +42,7 @@ func lines(t *testing.T, path string) (out []httpapi.Action) {
 }
 
 // asGiven removes what the log has added to a record.
-func asGiven(a httpapi.Action) httpapi.Action {
+func asGiven(a api.AuditRecord) api.AuditRecord {
 	a.Sequence, a.Kind = 0, ""
 	return a
 }
@@ -50,7 +51,7 @@ func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func openLog(t *testing.T, dir string, to io.Writer) *Log {
 	t.Helper()
-	l := Open(dir, "", slog.New(slog.NewTextHandler(to, nil)))
+	l := Open(env.Live{}, dir, "", slog.New(slog.NewTextHandler(to, nil)))
 	t.Cleanup(l.Close)
 	return l
 }
@@ -60,7 +61,7 @@ func TestLog_AppendsALineAnActionAndGoesOnAfterARestart(t *testing.T) {
 	l := openLog(t, dir, io.Discard)
 	path := filepath.Join(dir, "audit", "audit.log")
 	l.Write(action(1))
-	assert.Equal(t, []httpapi.Action{action(1)}, lines(t, path))
+	assert.Equal(t, []api.AuditRecord{action(1)}, lines(t, path))
 	l.Close()
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	require.NoError(t, err)
@@ -70,7 +71,7 @@ func TestLog_AppendsALineAnActionAndGoesOnAfterARestart(t *testing.T) {
 
 	l = openLog(t, dir, io.Discard)
 	l.Write(action(2))
-	assert.Equal(t, []httpapi.Action{action(1), action(2)}, lines(t, path), "a torn line costs no other")
+	assert.Equal(t, []api.AuditRecord{action(1), action(2)}, lines(t, path), "a torn line costs no other")
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	assert.Equal(t, os.FileMode(0o600), info.Mode().Perm())
@@ -92,7 +93,7 @@ func TestLog_AFullDiskStopsNothingAndIsWarnedOfUntilALineCanBeWritten(t *testing
 	require.NoError(t, os.Remove(path))
 	l.Write(action(3))
 	assert.Empty(t, l.Warnings())
-	assert.Equal(t, []httpapi.Action{action(3)}, lines(t, path))
+	assert.Equal(t, []api.AuditRecord{action(3)}, lines(t, path))
 }
 
 func TestLog_OneThatCannotBeOpenedStopsNothingAndIsTriedAgain(t *testing.T) {
@@ -107,7 +108,7 @@ func TestLog_OneThatCannotBeOpenedStopsNothingAndIsTriedAgain(t *testing.T) {
 	require.NoError(t, os.Remove(blocked))
 	l.Write(action(2))
 	assert.Empty(t, l.Warnings())
-	assert.Equal(t, []httpapi.Action{action(2)}, lines(t, filepath.Join(blocked, "audit.log")))
+	assert.Equal(t, []api.AuditRecord{action(2)}, lines(t, filepath.Join(blocked, "audit.log")))
 }
 
 func TestLog_ALineIsBoundedWhateverWentWrong(t *testing.T) {
@@ -129,12 +130,12 @@ func TestLog_AFileThatWasTakenAwayIsBegunAgainAtTheNextLine(t *testing.T) {
 	l.Write(action(1))
 	require.NoError(t, os.Rename(path, path+".kept"))
 	l.Write(action(2))
-	assert.Equal(t, []httpapi.Action{action(1)}, lines(t, path+".kept"))
-	assert.Equal(t, []httpapi.Action{action(2)}, lines(t, path))
+	assert.Equal(t, []api.AuditRecord{action(1)}, lines(t, path+".kept"))
+	assert.Equal(t, []api.AuditRecord{action(2)}, lines(t, path))
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "audit")))
 	l.Write(action(3))
-	assert.Equal(t, []httpapi.Action{action(3)}, lines(t, path))
+	assert.Equal(t, []api.AuditRecord{action(3)}, lines(t, path))
 
 	said := &bytes.Buffer{}
 	l.log = slog.New(slog.NewTextHandler(said, nil))

@@ -17,6 +17,7 @@ import (
 
 	"tiercel/httpapi/api"
 	"tiercel/internal/atomicfile"
+	"tiercel/internal/env"
 )
 
 const (
@@ -35,7 +36,7 @@ type Collector func(ctx context.Context, lines []byte) error
 // outage of the collector and a restart of the node.
 func (l *Log) Deliver(ctx context.Context, send Collector) {
 	sent := l.readDelivered()
-	for wait := time.Duration(0); pause(ctx, wait); {
+	for wait := time.Duration(0); l.env.Sleep(ctx, wait); {
 		switch more, err := l.deliver(ctx, send, sent); {
 		case err != nil:
 			wait = min(max(2*wait, deliverEvery), maxRetryPause)
@@ -90,28 +91,29 @@ const notDelivered = "audit records are not delivered to the collector"
 
 func (l *Log) noteGap(s *series) {
 	l.mu.Lock()
-	l.lostAt = time.Now()
+	l.lostAt = l.env.Now()
 	l.mu.Unlock()
 	l.write(l.seriesOf(key{routine, s.owner}), api.AuditRecord{
-		At: time.Now().UTC(), Name: "node", Affected: s.owner, Route: "deliver", Subject: s.fileName(),
+		At: l.env.Now().UTC(), Name: "node", Affected: s.owner, Route: "deliver", Subject: s.fileName(),
 		Outcome: dropped, Detail: "records may have been removed before the collector received them",
 	})
 }
 
-// ToWriter returns a collector that prints the lines. A blocked writer does not delay a shutdown.
-func ToWriter(w io.Writer) Collector {
+// ToWriter returns a collector that prints the lines. A blocked writer does not delay a shutdown, unless e is the
+// Env of a task.
+func ToWriter(e env.Env, w io.Writer) Collector {
 	return func(ctx context.Context, lines []byte) error {
-		done := make(chan error, 1)
-		go func() {
-			_, err := w.Write(lines)
-			done <- err
-		}()
-		select {
-		case err := <-done:
+		var failure error
+		done := make(chan struct{})
+		wait := e.Go(func() {
+			defer close(done)
+			_, failure = w.Write(lines)
+		})
+		if err := e.Wait(ctx, done); err != nil {
 			return err
-		case <-ctx.Done():
-			return ctx.Err()
 		}
+		wait() // passes a panic on
+		return failure
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
 const (
@@ -27,6 +28,7 @@ type Log struct {
 	// Required, if not nil, reports whether a rule of the operator asks for a data record. Set it before Write.
 	Required func(*api.AuditRecord) bool
 
+	env       env.Env
 	dir, node string
 	log       *slog.Logger
 	unit      int64 // of the sizes in classes
@@ -48,16 +50,16 @@ type Log struct {
 
 // Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
 // again.
-func Open(dataDir, node string, log *slog.Logger) *Log {
+func Open(e env.Env, dataDir, node string, log *slog.Logger) *Log {
 	l := &Log{
-		dir: filepath.Join(dataDir, dirName), node: node, log: log, unit: 1 << 20,
+		env: e, dir: filepath.Join(dataDir, dirName), node: node, log: log, unit: 1 << 20,
 		writers: make(chan struct{}, maxWriters), wake: make(chan struct{}, 1), searches: newTurns(),
 		merges: newTurns(),
 		series: map[key]*series{}, tenants: map[class]int{}, queues: map[key]*queue{}, problems: map[string]string{},
 	}
 	entries, _ := os.ReadDir(l.dir) // a failure shows below
-	for _, e := range entries {
-		if k, ok := keyOfFile(e.Name()); ok && l.series[k] == nil {
+	for _, entry := range entries {
+		if k, ok := keyOfFile(entry.Name()); ok && l.series[k] == nil {
 			s := l.seriesOf(k)
 			s.newest.Store(s.lastSequence())
 			l.sequence = max(l.sequence, s.newest.Load()) // the clock may have been set back
@@ -128,10 +130,7 @@ func (l *Log) Write(a api.AuditRecord) {
 	}
 	clean(&a)
 	s, bytes := l.seriesOf(keyOf(&a)), max(weight(&a), len(encode(&a)))
-	l.mu.Lock()
-	repeated := a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(&a)
-	tooMany := s.class == changes && !s.allowance.take(a.Principal, int64(bytes), s.size.Load(), time.Now())
-	l.mu.Unlock()
+	repeated, tooMany := l.count(s, &a, bytes)
 	if tooMany {
 		s = l.seriesOf(key{excess, s.owner})
 	}
@@ -140,12 +139,21 @@ func (l *Log) Write(a api.AuditRecord) {
 	}
 }
 
+// count reports whether a record repeats a denial, and whether it exceeds the allowance of its series.
+func (l *Log) count(s *series, a *api.AuditRecord, bytes int) (repeated, tooMany bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	repeated = a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(a)
+	tooMany = s.class == changes && !s.allowance.take(a.Principal, int64(bytes), s.size.Load(), l.env.Now())
+	return repeated, tooMany
+}
+
 // write appends records to a series.
 func (l *Log) write(s *series, records ...api.AuditRecord) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.mu.Lock()
-	first := max(l.sequence+1, time.Now().UnixMicro())
+	first := max(l.sequence+1, l.env.Now().UnixMicro())
 	last := first + int64(len(records)) - 1
 	l.sequence = last
 	l.mu.Unlock()
@@ -154,12 +162,7 @@ func (l *Log) write(s *series, records ...api.AuditRecord) {
 		a.Sequence, a.Node, a.Kind = first+int64(i), l.node, kind
 		lines[i] = encode(&a)
 	}
-	l.writers <- struct{}{}
-	err := os.MkdirAll(l.dir, 0o700)
-	if err == nil {
-		err = s.append(lines, kind == api.AuditChange)
-	}
-	<-l.writers
+	err := l.appendLines(s, lines)
 	s.newest.Store(last)
 	l.report(notWritten(s.class), err)
 	switch {
@@ -175,6 +178,16 @@ func (l *Log) write(s *series, records ...api.AuditRecord) {
 			l.log.Error("audit line not written; it is here instead", "error", err, "line", string(line))
 		}
 	}
+}
+
+// appendLines needs s.mu.
+func (l *Log) appendLines(s *series, lines [][]byte) error {
+	l.writers <- struct{}{}
+	defer func() { <-l.writers }()
+	if err := os.MkdirAll(l.dir, 0o700); err != nil {
+		return err
+	}
+	return s.append(lines, classes[s.class].kind == api.AuditChange)
 }
 
 func notWritten(c class) string { return classes[c].kind + " records are not written to the audit log" }
@@ -197,7 +210,7 @@ func (l *Log) Warnings() (out []string) {
 	for _, what := range slices.Sorted(maps.Keys(l.problems)) {
 		out = append(out, what+": "+l.problems[what])
 	}
-	if time.Since(l.lostAt) < lossWarning {
+	if l.env.Now().Sub(l.lostAt) < lossWarning {
 		out = append(out, "audit records were dropped; see 'tiercel audit --outcome dropped'")
 	}
 	return out

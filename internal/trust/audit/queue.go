@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
 // Limits on the data records that wait for the disk. An owner can always queue minQueued, whatever the others do.
@@ -77,7 +78,7 @@ func (l *Log) protect(tenant string, a *api.AuditRecord) bool {
 	s, bytes := l.seriesOf(key{watched, tenant}), max(weight(a), len(encode(a)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.allowance.take(a.Principal, int64(bytes), s.size.Load(), time.Now()) {
+	if s.allowance.take(a.Principal, int64(bytes), s.size.Load(), l.env.Now()) {
 		return true
 	}
 	if whose, first := s.allowance.firstExcess(a.Principal, s.size.Load()); first {
@@ -103,33 +104,19 @@ func (l *Log) drop(q *queue, a *api.AuditRecord) {
 	if q.lost.Repeated == 0 || a.At.Before(q.lost.At) {
 		q.lost.At = a.At
 	}
-	l.lostAt = time.Now()
+	l.lostAt = l.env.Now()
 	q.lost.Until = l.lostAt.UTC()
 	q.lost.Repeated += cmp.Or(a.Repeated, 1)
 }
 
 // Run writes the queued records until ctx ends.
-func (l *Log) Run(ctx context.Context, now func() time.Time) {
+func (l *Log) Run(ctx context.Context, e env.Env) error {
 	const gather = 20 * time.Millisecond // so that one write takes many records
-	tick := time.NewTicker(sumEvery)
-	defer tick.Stop()
-	for pause(ctx, gather) {
-		select {
-		case <-ctx.Done():
-		case <-l.wake:
-		case <-tick.C:
-		}
-		l.Flush(now())
+	for e.Sleep(ctx, gather) {
+		e.WaitFor(ctx, sumEvery, l.wake)
+		l.Flush(e.Now())
 	}
-}
-
-// pause waits, and reports whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+	return nil
 }
 
 // Flush writes the queued records, and the sums of windows that have ended.
@@ -138,8 +125,22 @@ func (l *Log) Flush(now time.Time) {
 }
 
 func (l *Log) flush(sums func(*refusals) []api.AuditRecord) {
-	due := map[key][]api.AuditRecord{}
+	due, shrunk := l.takeQueued(sums)
+	for k, records := range due {
+		if len(records) > 0 {
+			l.write(l.seriesOf(k), records...)
+		}
+	}
+	for _, s := range shrunk {
+		l.trim(s)
+	}
+}
+
+// takeQueued empties the queues. It also returns the series to be trimmed.
+func (l *Log) takeQueued(sums func(*refusals) []api.AuditRecord) (map[key][]api.AuditRecord, []*series) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
+	due, shrunk := map[key][]api.AuditRecord{}, l.shrunk
 	for k, q := range l.queues {
 		due[k], q.records = append(q.records, sums(&q.refusals)...), nil
 		if q.lost.Repeated > 0 {
@@ -149,19 +150,14 @@ func (l *Log) flush(sums func(*refusals) []api.AuditRecord) {
 			delete(l.queues, k)
 		}
 	}
-	shrunk := l.shrunk
 	l.queued, l.shrunk = 0, nil
-	l.mu.Unlock()
-	for k, records := range due {
-		if len(records) > 0 {
-			l.write(l.seriesOf(k), records...)
-		}
-	}
-	for _, s := range shrunk {
-		s.mu.Lock()
-		if err := s.trim(); err != nil {
-			l.log.Warn("old audit records cannot be removed", "error", err)
-		}
-		s.mu.Unlock()
+	return due, shrunk
+}
+
+func (l *Log) trim(s *series) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.trim(); err != nil {
+		l.log.Warn("old audit records cannot be removed", "error", err)
 	}
 }

@@ -13,19 +13,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
 // read is what a Reader shows of some logs, as the seconds of action and stranger.
-func read(t *testing.T, f Filter, most int64, dirs []string, files ...string) ([]httpapi.Action, Report) {
+func read(t *testing.T, f Filter, most int64, dirs []string, files ...string) ([]api.AuditRecord, Report) {
 	t.Helper()
 	r, err := OpenReader(dirs, files)
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, r.Close()) }()
 	report, err := r.Survey(f, most)
 	require.NoError(t, err)
-	var out []httpapi.Action
-	require.NoError(t, r.Show(f, report, func(a *httpapi.Action) error {
+	var out []api.AuditRecord
+	require.NoError(t, r.Show(f, report, func(a *api.AuditRecord) error {
 		out = append(out, asGiven(*a))
 		return nil
 	}))
@@ -37,7 +38,7 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
 	l.unit = 300
-	var want []httpapi.Action
+	var want []api.AuditRecord
 	for n := range 20 {
 		done, refused := action(n), stranger(0, fmt.Sprintf("10.0.0.%d:1", n))
 		done.At, refused.At = at(float64(10*n)), at(float64(10*n+5))
@@ -54,7 +55,7 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 	for _, a := range got {
 		left[a.At.String()] = true
 	}
-	var there []httpapi.Action
+	var there []api.AuditRecord
 	for _, a := range want {
 		if left[a.At.String()] {
 			there = append(there, a)
@@ -76,18 +77,18 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 func TestReader_ChoosesByTimeOutcomeAndWhatWasAsked(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
-	drain := httpapi.Action{
+	drain := api.AuditRecord{
 		At: at(0), Name: "ops", Method: "POST", Route: basePath + "/cluster/workers/{id}/drain",
-		Subject: basePath + "/cluster/workers/n-2/drain?dry_run=true", Outcome: httpapi.Done,
+		Subject: basePath + "/cluster/workers/n-2/drain?dry_run=true", Outcome: api.AuditDone,
 	}
-	quota := httpapi.Action{
+	quota := api.AuditRecord{
 		At: at(10), Name: "ops", Method: "POST", Route: basePath + "/quotas", Subject: basePath + "/quotas",
 		Outcome: "conflict",
 	}
-	reload := httpapi.Action{
-		At: at(20), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml", Outcome: httpapi.Done,
+	reload := api.AuditRecord{
+		At: at(20), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml", Outcome: api.AuditDone,
 	}
-	for _, a := range []httpapi.Action{drain, quota, reload} {
+	for _, a := range []api.AuditRecord{drain, quota, reload} {
 		l.Write(a)
 	}
 	l.Refuse(stranger(5, "10.0.0.1:1"))
@@ -98,19 +99,19 @@ func TestReader_ChoosesByTimeOutcomeAndWhatWasAsked(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		f    Filter
-		want []httpapi.Action
+		want []api.AuditRecord
 	}{
-		{"all", Filter{}, []httpapi.Action{drain, first, sum, quota, reload}},
-		{"since", Filter{Since: at(10)}, []httpapi.Action{sum, quota, reload}},
-		{"since the end of an ongoing series", Filter{Since: at(30)}, []httpapi.Action{sum}},
+		{"all", Filter{}, []api.AuditRecord{drain, first, sum, quota, reload}},
+		{"since", Filter{Since: at(10)}, []api.AuditRecord{sum, quota, reload}},
+		{"since the end of an ongoing series", Filter{Since: at(30)}, []api.AuditRecord{sum}},
 		{"since later", Filter{Since: at(31)}, nil},
-		{"an outcome", Filter{Outcome: "unauthenticated"}, []httpapi.Action{first, sum}},
-		{"an action", Filter{Action: "Drain"}, []httpapi.Action{drain}},
-		{"a worker", Filter{Action: "workers/n-2"}, []httpapi.Action{drain}},
-		{"a method and a route", Filter{Action: "POST /quotas"}, []httpapi.Action{quota}},
-		{"the node's own", Filter{Action: "reload tokens"}, []httpapi.Action{reload}},
-		{"its file", Filter{Action: "/etc/"}, []httpapi.Action{reload}},
-		{"several", Filter{Since: at(1), Action: "post", Outcome: "conflict"}, []httpapi.Action{quota}},
+		{"an outcome", Filter{Outcome: "unauthenticated"}, []api.AuditRecord{first, sum}},
+		{"an action", Filter{Action: "Drain"}, []api.AuditRecord{drain}},
+		{"a worker", Filter{Action: "workers/n-2"}, []api.AuditRecord{drain}},
+		{"a method and a route", Filter{Action: "POST /quotas"}, []api.AuditRecord{quota}},
+		{"the node's own", Filter{Action: "reload tokens"}, []api.AuditRecord{reload}},
+		{"its file", Filter{Action: "/etc/"}, []api.AuditRecord{reload}},
+		{"several", Filter{Since: at(1), Action: "post", Outcome: "conflict"}, []api.AuditRecord{quota}},
 	} {
 		got, _ := read(t, c.f, 0, []string{dir})
 		assert.Equal(t, c.want, got, c.name)
@@ -134,7 +135,7 @@ func TestReader_CountsWhatCannotBeReadAndGoesOn(t *testing.T) {
 	l.Write(action(2))
 	garble(`{"at":"2026-01-01T00:0`)
 	got, report := read(t, Filter{}, 0, []string{dir})
-	assert.Equal(t, []httpapi.Action{action(1), action(2)}, got)
+	assert.Equal(t, []api.AuditRecord{action(1), action(2)}, got)
 	assert.Equal(t, Report{Lines: 2, Shown: 2, Unreadable: 5, Torn: 1}, report)
 
 	require.NoError(t, os.Truncate(path, 0)) // by a program that copies and truncates
@@ -163,16 +164,16 @@ func TestReader_AFileByTwoNamesIsReadOnce(t *testing.T) {
 	path := filepath.Join(dir, "audit", "audit.log")
 	require.NoError(t, os.Link(path, path+".1"))
 	got, _ := read(t, Filter{}, 0, []string{dir})
-	assert.Equal(t, []httpapi.Action{action(1)}, got)
+	assert.Equal(t, []api.AuditRecord{action(1)}, got)
 }
 
 func TestReader_PutsTheLogsOfSeveralNodesInOrder(t *testing.T) {
 	var dirs []string
-	var want []httpapi.Action
+	var want []api.AuditRecord
 	logs := make([]*Log, 3)
 	for i := range logs {
 		dirs = append(dirs, t.TempDir())
-		logs[i] = Open(dirs[i], fmt.Sprintf("n-%d", i), discard())
+		logs[i] = Open(env.Live{}, dirs[i], fmt.Sprintf("n-%d", i), discard())
 		defer logs[i].Close()
 	}
 	for n := range 30 {
@@ -220,8 +221,8 @@ func TestReader_KeepsNothing(t *testing.T) {
 	seen := 0
 	report, err := r.Survey(Filter{}, 0)
 	require.NoError(t, err)
-	var last *httpapi.Action
-	require.NoError(t, r.Show(Filter{}, report, func(a *httpapi.Action) error {
+	var last *api.AuditRecord
+	require.NoError(t, r.Show(Filter{}, report, func(a *api.AuditRecord) error {
 		assert.True(t, last == nil || last == a, "one line at a time is held")
 		last = a
 		seen++

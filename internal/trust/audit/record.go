@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/request"
 )
 
 // Limits on the fields of a record.
@@ -18,16 +18,16 @@ const (
 // clean masks the secrets of a record and limits its size. A request that was carried out keeps its whole body, so that
 // padding hides nothing.
 func clean(a *api.AuditRecord) {
-	long, body := maxDetailBytes, request.MaxJSONBytes
+	long, body := maxDetailBytes, api.MaxJSONBytes
 	if a.Kind == api.AuditRefusal {
 		long, body = 1<<10, 1<<10
 	}
 	for _, field := range []*string{&a.RequestID, &a.Identity, &a.Method} {
-		*field = request.ForLog(*field, maxNameBytes)
+		*field = access.ForLog(*field, maxNameBytes)
 	}
-	a.Subject, a.Detail = request.ForLog(a.Subject, long), request.ForLog(a.Detail, long)
+	a.Subject, a.Detail = access.ForLog(a.Subject, long), access.ForLog(a.Detail, long)
 	// JSON takes six bytes for a control character.
-	a.Body = strings.Map(func(r rune) rune { return max(r, ' ') }, request.ForLog(a.Body, body))
+	a.Body = strings.Map(func(r rune) rune { return max(r, ' ') }, access.ForLog(a.Body, body))
 }
 
 // encode returns the line of a record.

@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi"
+	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
 // at is a moment of these tests, seconds after their begin.
@@ -23,27 +24,27 @@ func at(seconds float64) time.Time {
 }
 
 // stranger is a refusal of somebody without a known token.
-func stranger(seconds float64, remote string) httpapi.Action {
-	return httpapi.Action{
+func stranger(seconds float64, remote string) api.AuditRecord {
+	return api.AuditRecord{
 		At: at(seconds), Remote: remote, Method: "GET", Route: "/files", Outcome: "unauthenticated", Status: 401,
 		Detail: "not known",
 	}
 }
 
 // denied is a refusal of a token for its role.
-func denied(seconds float64, name, method, route string) httpapi.Action {
-	return httpapi.Action{
+func denied(seconds float64, name, method, route string) api.AuditRecord {
+	return api.AuditRecord{
 		At: at(seconds), Remote: "10.0.0.1:5", Name: name, Method: method, Route: route,
 		Outcome: string(model.CodePermissionDenied), Status: 403,
 	}
 }
 
-func summed(a httpapi.Action, from, to float64, n int64) httpapi.Action {
+func summed(a api.AuditRecord, from, to float64, n int64) api.AuditRecord {
 	a.At, a.Until, a.Repeated = at(from), at(to), n
 	return a
 }
 
-func refusedLines(t *testing.T, dir string) []httpapi.Action {
+func refusedLines(t *testing.T, dir string) []api.AuditRecord {
 	t.Helper()
 	path := filepath.Join(dir, "audit", "refused.log")
 	if _, err := os.Stat(path); os.IsNotExist(err) {
@@ -58,14 +59,14 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 	l.Refuse(stranger(0, "10.0.0.1:5000"))
 	l.Flush(at(0))
 	first := stranger(0, "10.0.0.1:5000")
-	assert.Equal(t, []httpapi.Action{first}, refusedLines(t, dir), "logged immediately")
+	assert.Equal(t, []api.AuditRecord{first}, refusedLines(t, dir), "logged immediately")
 	for i := range 1000 {
 		l.Refuse(stranger(1+float64(i)/100, fmt.Sprintf("10.0.0.1:%d", 5000+i)))
 	}
 	l.Flush(at(59))
 	assert.Len(t, refusedLines(t, dir), 1, "a flood is not one line a request")
 	l.Flush(at(60))
-	want := []httpapi.Action{first, summed(first, 1, 10.99, 1000)}
+	want := []api.AuditRecord{first, summed(first, 1, 10.99, 1000)}
 	assert.Equal(t, want, refusedLines(t, dir))
 	l.Refuse(stranger(100, "10.0.0.1:7"))
 	l.Refuse(stranger(130, "10.0.0.1:8"))
@@ -81,15 +82,15 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 }
 
 func TestRefusals_WhatMakesTwoOfThemAlike(t *testing.T) {
-	nobody := func(remote, route, outcome string) httpapi.Action {
-		return httpapi.Action{At: at(0), Remote: remote, Method: "GET", Route: route, Outcome: outcome}
+	nobody := func(remote, route, outcome string) api.AuditRecord {
+		return api.AuditRecord{At: at(0), Remote: remote, Method: "GET", Route: route, Outcome: outcome}
 	}
-	because := func(why string) httpapi.Action {
-		return httpapi.Action{At: at(0), Remote: "10.0.0.1:1", Outcome: "unauthenticated", Detail: why}
+	because := func(why string) api.AuditRecord {
+		return api.AuditRecord{At: at(0), Remote: "10.0.0.1:1", Outcome: "unauthenticated", Detail: why}
 	}
 	for _, c := range []struct {
 		name  string
-		a, b  httpapi.Action
+		a, b  api.AuditRecord
 		alike bool
 	}{
 		{"another port", stranger(0, "10.0.0.1:1"), stranger(0, "10.0.0.1:2"), true},
@@ -105,8 +106,8 @@ func TestRefusals_WhatMakesTwoOfThemAlike(t *testing.T) {
 		{"another token", denied(0, "ci", "PUT", "/a"), denied(0, "cd", "PUT", "/a"), false},
 		{"another route, of a token", denied(0, "ci", "PUT", "/a"), denied(0, "ci", "PUT", "/b"), false},
 		{"another method, of a token", denied(0, "ci", "PUT", "/a"), denied(0, "ci", "GET", "/a"), false},
-		{"another tenant that a token asked for", httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "a"},
-			httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "b"}, true},
+		{"another tenant that a token asked for", api.AuditRecord{Name: "ci", Outcome: "not_found", Detail: "a"},
+			api.AuditRecord{Name: "ci", Outcome: "not_found", Detail: "b"}, true},
 		{"the same of a token", denied(0, "ci", "PUT", "/a"), denied(9, "ci", "PUT", "/a"), true},
 	} {
 		var r refusals
@@ -150,13 +151,13 @@ func TestRefusals_ADeniedChangeIsCountedAndAFailedOneIsListed(t *testing.T) {
 	second, conflict, unknown := denied(1, "ci", "POST", "/cluster/scrub"), action(3), action(4)
 	conflict.Outcome, conflict.Status = "conflict", 409
 	unknown.Outcome, unknown.Status = "unavailable", 503
-	for _, a := range []httpapi.Action{first, second, conflict, conflict, unknown} {
+	for _, a := range []api.AuditRecord{first, second, conflict, conflict, unknown} {
 		l.Write(a)
 	}
 	l.Flush(at(60))
-	assert.Equal(t, []httpapi.Action{first, conflict, conflict, summed(second, 1, 1, 1)},
+	assert.Equal(t, []api.AuditRecord{first, conflict, conflict, summed(second, 1, 1, 1)},
 		lines(t, filepath.Join(dir, "audit", "failed.log")))
-	assert.Equal(t, []httpapi.Action{unknown}, lines(t, filepath.Join(dir, "audit", "audit.log")), "it may be applied")
+	assert.Equal(t, []api.AuditRecord{unknown}, lines(t, filepath.Join(dir, "audit", "audit.log")), "it may be applied")
 }
 
 func TestRefusals_WhatIsStillCountedIsWrittenAtTheEnd(t *testing.T) {
@@ -165,7 +166,7 @@ func TestRefusals_WhatIsStillCountedIsWrittenAtTheEnd(t *testing.T) {
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	l.Refuse(stranger(1, "10.0.0.1:1"))
 	l.Close()
-	assert.Equal(t, []httpapi.Action{
+	assert.Equal(t, []api.AuditRecord{
 		stranger(0, "10.0.0.1:1"), summed(stranger(0, "10.0.0.1:1"), 1, 1, 1),
 	}, refusedLines(t, dir))
 }
@@ -220,12 +221,12 @@ func TestRefusals_NobodyWhoIsRefusedWaitsForTheDisk(t *testing.T) {
 
 func TestRun_WritesWhatIsRefusedWithoutBeingAsked(t *testing.T) {
 	dir := t.TempDir()
-	l := Open(dir, "n-1", discard())
+	l := Open(env.Live{}, dir, "n-1", discard())
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		l.Run(ctx, func() time.Time { return at(0) })
+		_ = l.Run(ctx, env.Live{})
 	}()
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	want := stranger(0, "10.0.0.1:1")
@@ -238,6 +239,6 @@ func TestRun_WritesWhatIsRefusedWithoutBeingAsked(t *testing.T) {
 	<-ended
 	l.Write(action(1))
 	l.Close()
-	assert.Equal(t, []httpapi.Action{want}, refusedLines(t, dir))
+	assert.Equal(t, []api.AuditRecord{want}, refusedLines(t, dir))
 	assert.Equal(t, "n-1", lines(t, filepath.Join(dir, "audit", "audit.log"))[0].Node, "each line names its node")
 }

@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/backend"
 )
 
 // class is the first part of a file's name.
@@ -104,7 +103,7 @@ func keyOf(a *api.AuditRecord) key {
 
 // hadNoEffect reports whether a request has certainly changed nothing. After a server error or a timeout it may have.
 func hadNoEffect(a *api.AuditRecord) bool {
-	return a.Outcome != backend.Done && (a.Status/100 == 4 || a.Outcome == string(model.CodeOverloaded))
+	return a.Outcome != api.AuditDone && (a.Status/100 == 4 || a.Outcome == string(model.CodeOverloaded))
 }
 
 // allowance limits how fast a series fills. In an hour, one principal may fill 1/128 of it, and all together 1/32. So a

@@ -10,11 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/backend"
+	"tiercel/internal/env"
+	"tiercel/messages"
 )
 
 // Limits on the work for one page.
@@ -63,7 +62,7 @@ func (p *page) merge(other page, limit int) {
 }
 
 // search returns a page of this node's records.
-func (l *Log) search(ctx context.Context, q backend.AuditQuery) (all page, err error) {
+func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error) {
 	release, err := l.searches.take(ctx, q.Operator)
 	if err != nil {
 		return all, err
@@ -100,7 +99,7 @@ func (l *Log) search(ctx context.Context, q backend.AuditQuery) (all page, err e
 
 // Serve answers the call that Search makes on another node.
 func (l *Log) Serve(ctx context.Context, request []byte) ([]byte, error) {
-	var q backend.AuditQuery
+	var q api.AuditQuery
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, "read the audit log", "malformed query: %w", err)
 	}
@@ -126,7 +125,7 @@ func (l *Log) Serve(ctx context.Context, request []byte) ([]byte, error) {
 type Caller func(ctx context.Context, node string, request []byte) ([]byte, error)
 
 // Search returns a page of the merged records of some nodes.
-func (l *Log) Search(ctx context.Context, q backend.AuditQuery, nodes []string, call Caller) (api.AuditPage, error) {
+func (l *Log) Search(ctx context.Context, q api.AuditQuery, nodes []string, call Caller) (api.AuditPage, error) {
 	var out api.AuditPage
 	request, err := json.Marshal(q)
 	if err != nil {
@@ -138,7 +137,7 @@ func (l *Log) Search(ctx context.Context, q backend.AuditQuery, nodes []string, 
 	}
 	defer release()
 	ask := func(node string) (found page, err error) {
-		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		ctx, cancel := l.env.Timeout(ctx, nodeTimeout)
 		defer cancel()
 		if node == l.node {
 			return l.search(ctx, q)
@@ -150,29 +149,56 @@ func (l *Log) Search(ctx context.Context, q backend.AuditQuery, nodes []string, 
 		return found, err
 	}
 	var mu sync.Mutex
-	var calls errgroup.Group
-	calls.SetLimit(parallelNodes)
 	all := page{Records: []api.AuditRecord{}}
-	for _, node := range nodes {
-		calls.Go(func() error {
-			found, err := ask(node)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				out.Unreachable = append(out.Unreachable, node)
-			} else {
-				all.merge(found, q.Limit)
-			}
-			return err
-		})
-	}
-	if err := calls.Wait(); err != nil {
-		l.log.Debug("the audit log of a node cannot be read", "error", err)
-	}
+	env.Each(l.env, len(nodes), parallelNodes, func(i int) {
+		found, err := ask(nodes[i])
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			l.log.Debug("the audit log of a node cannot be read", "error", err)
+			out.Unreachable = append(out.Unreachable, nodes[i])
+		} else {
+			all.merge(found, q.Limit)
+		}
+	})
 	slices.Sort(out.Unreachable)
 	out.Records = all.Records
 	if all.Next > 0 {
 		out.NextCursor = strconv.FormatInt(all.Next, 10)
 	}
 	return out, nil
+}
+
+// Service is the name under which nodes offer Serve.
+const Service = "audit"
+
+// Cluster reaches the other nodes (internal/data/edge).
+type Cluster interface {
+	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
+	CallNode(ctx context.Context, node model.NodeID, service string, request []byte) ([]byte, error)
+}
+
+// SearchCluster is Search on all nodes. Without a list of the nodes it searches this one.
+func (l *Log) SearchCluster(ctx context.Context, c Cluster, q api.AuditQuery) (api.AuditPage, error) {
+	listing, cancel := l.env.Timeout(ctx, nodeTimeout)
+	defer cancel()
+	status, unlisted := c.Cluster(listing)
+	nodes, removed := []string{l.node}, 0
+	for i, w := range status.GetWorkers() {
+		if w.State == messages.WorkerState_LEFT {
+			removed++
+		} else {
+			nodes = append(nodes, status.WorkerNodes[i])
+		}
+	}
+	slices.Sort(nodes)
+	call := func(ctx context.Context, node string, request []byte) ([]byte, error) {
+		return c.CallNode(ctx, model.NodeID(node), Service, request)
+	}
+	page, err := l.Search(ctx, q, slices.Compact(nodes), call)
+	page.Removed = removed
+	if unlisted != nil {
+		page.Unreachable = append(page.Unreachable, "all other nodes")
+	}
+	return page, err
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/backend"
+	"tiercel/internal/env"
 )
 
 func TestSearch_PagesHaveEachRecordOfATenantOnceAndNameMissingNodes(t *testing.T) {
 	logs := map[string]*Log{}
 	for _, node := range []string{"a", "b"} {
-		logs[node] = Open(t.TempDir(), node, discard())
+		logs[node] = Open(env.Live{}, t.TempDir(), node, discard())
 		logs[node].unit, logs[node].sequence = 1<<10, 1<<52 // the nodes use the same sequences
 	}
 	var want, got []string
@@ -42,7 +42,7 @@ func TestSearch_PagesHaveEachRecordOfATenantOnceAndNameMissingNodes(t *testing.T
 		}
 		return logs[node].Serve(ctx, request)
 	}
-	for q := (backend.AuditQuery{AuditFilter: Filter{Tenant: "acme"}, Before: math.MaxInt64, Limit: 5}); q.Before > 0; {
+	for q := (api.AuditQuery{AuditFilter: Filter{Tenant: "acme"}, Before: math.MaxInt64, Limit: 5}); q.Before > 0; {
 		page, err := logs["a"].Search(t.Context(), q, []string{"a", "b", "c"}, call)
 		require.NoError(t, err)
 		assert.Equal(t, []string{"c"}, page.Unreachable)
@@ -63,7 +63,7 @@ func TestSearch_ReadsALimitedPartForOnePage(t *testing.T) {
 	for range maxScanBytes / 2 / len(other.Body) {
 		l.write(l.seriesOf(keyOf(&other)), other)
 	}
-	q := backend.AuditQuery{AuditFilter: Filter{Principal: "wanted", Kind: api.AuditRoutine}, Before: math.MaxInt64,
+	q := api.AuditQuery{AuditFilter: Filter{Principal: "wanted", Kind: api.AuditRoutine}, Before: math.MaxInt64,
 		Limit: 9}
 	for found := range 2 {
 		page, err := l.search(t.Context(), q)

@@ -47,9 +47,9 @@ func (n *Node) ServeJoin(conn net.Conn) {
 	if json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&r) != nil || !nodeID.MatchString(string(r.Node)) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
+	ctx, cancel := n.cfg.Env.Timeout(context.Background(), admitTimeout)
 	defer cancel()
-	record := api.AuditRecord{At: time.Now().UTC(), Route: "join", Subject: string(r.Node), Outcome: "done"}
+	record := api.AuditRecord{At: n.cfg.Env.Now().UTC(), Route: "join", Subject: string(r.Node), Outcome: "done"}
 	record.Remote, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	answer, err := n.admit(ctx, r, &record)
 	switch code := model.CodeOf(err); {
@@ -74,11 +74,11 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, err
 	}
-	table, err := n.cluster.Rows.TableSince(time.Now())
+	table, err := n.cluster.Rows.TableSince(n.cfg.Env.Now())
 	if err != nil {
 		return none, err
 	}
-	row, err := checkToken(table, token)
+	row, err := n.checkToken(table, token)
 	if err != nil {
 		return none, model.Errorf(model.CodeUnauthenticated, "",
 			"%s. 'tiercel access join-token create' prints a new join command", reasonOf(err))
@@ -96,13 +96,13 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, err
 	}
-	leaf, err := a.SignNode(r.Node, key, nil, time.Now(), joinLifetime)
+	leaf, err := a.SignNode(r.Node, key, nil, n.cfg.Env.Now(), joinLifetime)
 	return response{Chain: append([][]byte{leaf}, crossSigned(rows)...), Roots: rootsOf(rows)}, err
 }
 
 // checkToken returns the row of a usable token whose authority is not withdrawn.
-func checkToken(table *access.Table, token access.JoinToken) (*messages.AccessRow, error) {
-	row, err := table.JoinToken(token, time.Now())
+func (n *Node) checkToken(table *access.Table, token access.JoinToken) (*messages.AccessRow, error) {
+	row, err := table.JoinToken(token, n.cfg.Env.Now())
 	pinned := func(a *messages.AccessRow) bool { return pinOf(certificateOf(a)) == token.Pin }
 	if err == nil && !slices.ContainsFunc(authoritiesOf(table), pinned) {
 		err = model.Errorf(model.CodeUnauthenticated, "", "the authority of the join token was withdrawn")

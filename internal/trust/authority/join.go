@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/certs"
 )
 
@@ -74,7 +75,7 @@ func (n *Node) requestUntilDecided(ctx context.Context, pin access.Hash, r reque
 	for logged := (time.Time{}); ; {
 		addresses, problems := resolve(ctx, slices.Concat(n.cfg.Join, n.cfg.Identity.Peers))
 		for _, address := range addresses {
-			answer, err := exchange(ctx, address, pin, r)
+			answer, err := exchange(ctx, n.cfg.Env, address, pin, r)
 			switch {
 			case err != nil:
 			case answer.Error == "":
@@ -92,12 +93,12 @@ func (n *Node) requestUntilDecided(ctx context.Context, pin access.Hash, r reque
 		if !slices.ContainsFunc(problems, func(err error) bool { return !errors.Is(err, errPin) }) {
 			return response{}, problems[0]
 		}
-		if time.Since(logged) > logWaitEvery {
-			logged = time.Now()
+		if n.cfg.Env.Now().Sub(logged) > logWaitEvery {
+			logged = n.cfg.Env.Now()
 			n.cfg.Log.Warn("waiting for a certificate; --join must name the rpc port of a running node with --secure",
 				"error", errors.Join(problems...))
 		}
-		if !sleep(ctx, time.Second) {
+		if !n.cfg.Env.Sleep(ctx, time.Second) {
 			return response{}, ctx.Err()
 		}
 	}
@@ -119,8 +120,8 @@ func resolve(ctx context.Context, names []string) (addresses []string, problems 
 }
 
 // exchange sends r only after the server has proved to be a node of the pinned authority.
-func exchange(ctx context.Context, address string, pin access.Hash, r request) (answer response, err error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+func exchange(ctx context.Context, e env.Env, address string, pin access.Hash, r request) (answer response, err error) {
+	ctx, cancel := e.Timeout(ctx, exchangeTimeout)
 	defer cancel()
 	raw, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {

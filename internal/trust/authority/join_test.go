@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/internal/env"
 	"tiercel/internal/trust/certs"
 )
 
@@ -47,7 +48,8 @@ func TestExchange_TheTokenGoesOnlyToANodeOfThePinnedAuthority(t *testing.T) {
 			require.NoError(t, err)
 			defer listener.Close()
 			go func() {
-				_, _ = exchange(t.Context(), listener.Addr().String(), pinOf(ours.Cert), request{Token: "secret"})
+				_, _ = exchange(t.Context(), env.Live{}, listener.Addr().String(), pinOf(ours.Cert),
+					request{Token: "secret"})
 			}()
 			conn := must(listener.Accept())
 			defer conn.Close()

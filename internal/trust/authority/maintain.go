@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -60,22 +61,22 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 	if err := n.checkAlone(ctx); err != nil {
 		return err
 	}
-	for succeeded, pause := time.Now(), time.Duration(0); sleep(ctx, pause); {
+	for succeeded, pause := n.cfg.Env.Now(), time.Duration(0); n.cfg.Env.Sleep(ctx, pause); {
 		if pause = pollEvery; n.serving.Load() {
 			pause = maintainEvery
 		}
 		table := n.cluster.Rows.Last()
 		if table == nil {
-			if succeeded = time.Now(); n.provisional == nil {
+			if succeeded = n.cfg.Env.Now(); n.provisional == nil {
 				_ = n.resume(*n.state.Load()) // the wait for a quorum may outlast the certificate
 			}
 			continue
 		}
 		switch err := n.maintain(ctx, table); {
 		case err == nil:
-			succeeded = time.Now()
+			succeeded = n.cfg.Env.Now()
 			n.problem.Store(nil)
-		case time.Since(succeeded) < gracePeriod:
+		case n.cfg.Env.Now().Sub(succeeded) < gracePeriod:
 			continue
 		case n.provisional != nil:
 			return fmt.Errorf("this node cannot get a certificate: %s", reasonOf(err))
@@ -103,12 +104,8 @@ func (n *Node) checkAlone(ctx context.Context) error {
 	if n.provisional == nil || len(n.cfg.Identity.Peers) == 0 {
 		return nil
 	}
-	select {
-	case <-n.cluster.Ready:
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(gracePeriod):
-		return errNotAlone
+	if !n.cfg.Env.WaitFor(ctx, gracePeriod, n.cluster.Ready) {
+		return cmp.Or(ctx.Err(), errNotAlone)
 	}
 	status, err := n.cluster.Nodes.Cluster(ctx)
 	if err == nil && len(status.Workers)-len(services.Removed(status)) > 1 && len(n.authorities(ctx)) == 0 {
@@ -138,7 +135,7 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 		}
 	}
 	if token, err := access.ParseJoinToken(s.Offered); err == nil {
-		if _, err := checkToken(table, token); err != nil {
+		if _, err := n.checkToken(table, token); err != nil {
 			s.Offered = ""
 		}
 	}
@@ -204,7 +201,7 @@ func (n *Node) lastAuthority(s state) (*certs.Authority, error) {
 			return a, nil
 		}
 	}
-	return certs.NewAuthority(time.Now())
+	return certs.NewAuthority(n.cfg.Env.Now())
 }
 
 // offerToken adds the first join token to change. It stores the secret first, so that a crash does not lose it.
@@ -216,7 +213,7 @@ func (n *Node) offerToken(change *messages.ChangeAccess, a *certs.Authority) err
 			return err
 		}
 	}
-	row := token.Row(firstToken, time.Now().Add(access.JoinTokenLifetime))
+	row := token.Row(firstToken, n.cfg.Env.Now().Add(access.JoinTokenLifetime))
 	row.CreatedBy, s.Offered, change.Put = "node", token.Text(), append(change.Put, row)
 	n.state.Store(new(s))
 	s.Roots = nil // the next start must not rely on an authority that may not be committed
@@ -250,7 +247,7 @@ func (n *Node) Warnings() (out []*messages.Warning) {
 		out = append(out, warning.RenewalFailing.Newf("it cannot update its certificate, which is valid until %s: %v",
 			ends["node"].Format(time.RFC3339), *err))
 	}
-	if time.Until(ends["authority"]) < warnBefore {
+	if ends["authority"].Sub(n.cfg.Env.Now()) < warnBefore {
 		out = append(out, warning.RenewalFailing.Newf("its authority expires at %s; run 'tiercel access ca rotate'",
 			ends["authority"].Format(time.RFC3339)))
 	}
@@ -264,13 +261,4 @@ func (n *Node) status(ctx context.Context) (*messages.ClusterStatusReply, error)
 		return nil, model.Errorf(model.CodeUnavailable, "", "the cluster has no master; try again")
 	}
 	return status, err
-}
-
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -17,11 +17,11 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/sealing"
 	"tiercel/messages"
-	"tiercel/node/config"
 	"tiercel/store/datadir"
 )
 
@@ -32,7 +32,13 @@ const optionalJoinTimeout = 15 * time.Second
 
 // Config is what a node needs before it has a network.
 type Config struct {
-	config.Server
+	Env         env.Env
+	DataDir     string
+	CAFile      string   // gets the certificates of the authorities
+	Join        []string // rpc addresses
+	JoinToken   string
+	TLSLifetime time.Duration
+
 	Identity datadir.NodeFile
 	Names    []string // for its certificate
 	Keys     model.Keys
@@ -58,7 +64,7 @@ type Node struct {
 // Open returns a node with a valid certificate: the stored one, a renewed one, one for its join token, or a provisional
 // one. A node that must join waits until a member responds.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
-	n := &Node{cfg: cfg, Certs: certs.NewManaged(time.Now)}
+	n := &Node{cfg: cfg, Certs: certs.NewManaged(cfg.Env.Now)}
 	s, err := readState(cfg.DataDir)
 	if err != nil {
 		return nil, err
@@ -76,7 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	case unusable == nil:
 		if noToken == nil && (token.Rejoin || outside) && !bytes.Equal(token.Hash(), s.Redeemed) {
 			// The cluster may have withdrawn the authority of the stored certificate.
-			ctx, cancel := context.WithTimeout(ctx, optionalJoinTimeout)
+			ctx, cancel := n.cfg.Env.Timeout(ctx, optionalJoinTimeout)
 			defer cancel()
 			if err := n.join(ctx, token); err != nil {
 				cfg.Log.Warn("the join token was not used; the node keeps its certificate", "error", err)
@@ -123,7 +129,7 @@ func (n *Node) startProvisionally(s state) (err error) {
 			return err
 		}
 	}
-	if n.provisional, err = certs.NewAuthority(time.Now()); err != nil {
+	if n.provisional, err = certs.NewAuthority(n.cfg.Env.Now()); err != nil {
 		return err
 	}
 	if err := n.sign(&s, n.provisional); err != nil {
@@ -136,7 +142,7 @@ func (n *Node) startProvisionally(s state) (err error) {
 // renew replaces the certificate in s if it is of another authority, has other names, or is a third through its life.
 func (n *Node) renew(s *state, rows []*messages.AccessRow, unseal unsealer) error {
 	leaf, signer := s.leaf(), signerOf(rows)
-	if left := time.Until(leaf.NotAfter); left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime &&
+	if left := leaf.NotAfter.Sub(n.cfg.Env.Now()); left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime &&
 		slices.Equal(s.Names, n.cfg.Names) && bytes.Equal(leaf.RawIssuer, certificateOf(signer).RawSubject) {
 		return nil
 	}
@@ -161,7 +167,7 @@ func (n *Node) sign(s *state, a *certs.Authority) error {
 	if err != nil {
 		return err
 	}
-	leaf, err := a.SignNode(n.cfg.Identity.NodeID, key.Public(), n.cfg.Names, time.Now(), n.cfg.TLSLifetime)
+	leaf, err := a.SignNode(n.cfg.Identity.NodeID, key.Public(), n.cfg.Names, n.cfg.Env.Now(), n.cfg.TLSLifetime)
 	if err != nil {
 		return err
 	}
@@ -184,6 +190,6 @@ func (n *Node) use(s state) error {
 
 // record audits an action of the node itself.
 func (n *Node) record(a api.AuditRecord) {
-	a.At, a.Name, a.Outcome = time.Now().UTC(), "node", "done"
+	a.At, a.Name, a.Outcome = n.cfg.Env.Now().UTC(), "node", "done"
 	n.cfg.Records.Write(a)
 }

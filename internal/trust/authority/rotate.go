@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/render"
+	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/sealing"
@@ -75,7 +74,7 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 		return model.Errorf(model.CodeConflict, op, "%v. If it is lost, use force; clients then need the new CA at "+
 			"once, and stopped nodes need a rejoin token", err)
 	}
-	next, err := certs.NewAuthority(time.Now())
+	next, err := certs.NewAuthority(n.cfg.Env.Now())
 	if err != nil {
 		return err
 	}
@@ -106,7 +105,7 @@ func (n *Node) PlanWithdrawal(
 			change.Delete = append(change.Delete, token)
 		}
 	}
-	for deadline := time.Now().Add(switchTimeout); ; {
+	for deadline := n.cfg.Env.Now().Add(switchTimeout); ; {
 		shown, err := n.Describe(ctx, table)
 		if err != nil {
 			return err
@@ -120,7 +119,7 @@ func (n *Node) PlanWithdrawal(
 		if len(late) == 0 {
 			return nil
 		}
-		if time.Now().After(deadline) || !sleep(ctx, maintainEvery) {
+		if n.cfg.Env.Now().After(deadline) || !n.cfg.Env.Sleep(ctx, maintainEvery) {
 			return n.checkCutOff(ctx, late, rows[0].Name, force)
 		}
 	}
@@ -155,7 +154,7 @@ func (n *Node) Describe(ctx context.Context, table *access.Table) (shown api.Aut
 		c := certificateOf(row)
 		shown.Authorities = append(shown.Authorities, api.Authority{
 			Name: row.Name, Signs: row.GetAuthority().Signs, SHA256: pinOf(c).String(),
-			ExpiresAt: render.OptionalTimestamp(c.NotAfter.UnixMilli()), PEM: string(toPEM("CERTIFICATE", c.Raw)),
+			ExpiresAt: new(api.TimestampOf(c.NotAfter)), PEM: string(toPEM("CERTIFICATE", c.Raw)),
 		})
 	}
 	for i, w := range status.Workers {
@@ -163,28 +162,21 @@ func (n *Node) Describe(ctx context.Context, table *access.Table) (shown api.Aut
 			shown.Nodes = append(shown.Nodes, api.NodeCertificate{Node: status.WorkerNodes[i], Address: w.Address})
 		}
 	}
-	var calls sync.WaitGroup
-	slots := make(chan struct{}, maxCalls)
-	for i := range shown.Nodes {
-		slots <- struct{}{}
-		calls.Go(func() {
-			defer func() { <-slots }()
-			node := &shown.Nodes[i]
-			c := n.certificateAt(ctx, node.Node)
-			for _, row := range rows {
-				if c != nil && bytes.Equal(c.RawIssuer, certificateOf(row).RawSubject) {
-					node.Authority, node.ExpiresAt = row.Name, render.OptionalTimestamp(c.NotAfter.UnixMilli())
-				}
+	env.Each(n.cfg.Env, len(shown.Nodes), maxCalls, func(i int) {
+		node := &shown.Nodes[i]
+		c := n.certificateAt(ctx, node.Node)
+		for _, row := range rows {
+			if c != nil && bytes.Equal(c.RawIssuer, certificateOf(row).RawSubject) {
+				node.Authority, node.ExpiresAt = row.Name, new(api.TimestampOf(c.NotAfter))
 			}
-		})
-	}
-	calls.Wait()
+		}
+	})
 	return shown, nil
 }
 
 // certificateAt returns the certificate of a node, or nil if that does not respond.
 func (n *Node) certificateAt(ctx context.Context, node string) *x509.Certificate {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := n.cfg.Env.Timeout(ctx, callTimeout)
 	defer cancel()
 	der, err := n.cluster.Nodes.CallNode(ctx, model.NodeID(node), certificateService, nil)
 	if err != nil && model.CodeOf(err) != model.CodeOverloaded {

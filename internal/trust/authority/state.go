@@ -109,7 +109,7 @@ func (n *Node) save(s state) error {
 		return err
 	}
 	if len(s.Roots) > 0 {
-		err = update(n.cfg.ManagedCA(), toPEM("CERTIFICATE", s.Roots...), 0o644)
+		err = update(n.cfg.CAFile, toPEM("CERTIFICATE", s.Roots...), 0o644)
 	}
 	return errors.Join(err, update(n.path(StateFile), text, 0o600))
 }

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -23,7 +24,7 @@ type Cluster interface {
 type Config struct {
 	Cluster Cluster
 	File    func() *access.Table // the current token file; nil: there is none
-	Clock   Clock                // nil: the real one
+	Env     env.Env
 }
 
 // Bearer identifies another kind of bearer token. It returns nil and no error for a token that is not of its kind.
@@ -44,9 +45,6 @@ type Directory struct {
 
 // New returns a directory, which knows only the token file until Run has read the cluster's table.
 func New(cfg Config) *Directory {
-	if cfg.Clock == nil {
-		cfg.Clock = realClock{}
-	}
 	d := &Directory{cfg: cfg}
 	d.current.Store(&leased{changed: make(chan struct{})})
 	d.next.Store(newRound())

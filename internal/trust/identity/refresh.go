@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -26,27 +27,6 @@ const (
 	// maxPages ends a read that does not catch up. The next one continues it.
 	maxPages = 1024
 )
-
-// Clock provides monotonic time, so that the simulator can replace it.
-type Clock interface {
-	Now() time.Time
-	// Wait reports whether done was closed before d had passed or ctx had ended.
-	Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool
-}
-
-type realClock struct{}
-
-func (realClock) Now() time.Time { return time.Now() }
-
-func (realClock) Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return false
-}
 
 // leased is the result of a read.
 type leased struct {
@@ -88,22 +68,31 @@ func (p *pacer) delay(r *round, now time.Time) time.Duration {
 }
 
 // Run refreshes the table until ctx ends.
-func (d *Directory) Run(ctx context.Context) {
-	clock, follower := d.cfg.Clock, &access.Follower{Unseal: d.unseal}
+func (d *Directory) Run(ctx context.Context, e env.Env) error {
+	follower := &access.Follower{Unseal: d.unseal}
 	for ctx.Err() == nil {
-		r := d.next.Swap(newRound())
-		began, interval := clock.Now(), retryInterval
-		table, page, err := d.read(ctx, follower)
-		if r.err = err; err == nil {
-			d.publish(&leased{table: table, began: began, until: began.Add(access.Lease(page))})
-			interval = access.RefreshInterval(page)
-		}
-		close(r.done)
-		clock.Wait(ctx, d.next.Load().wanted, began.Add(interval).Sub(clock.Now()))
-		if pause := began.Add(minInterval).Sub(clock.Now()); pause > 0 {
-			clock.Wait(ctx, nil, pause)
+		began, interval := d.runRound(ctx, follower)
+		e.WaitFor(ctx, max(0, began.Add(interval).Sub(e.Now())), d.next.Load().wanted)
+		if pause := began.Add(minInterval).Sub(e.Now()); pause > 0 {
+			e.Sleep(ctx, pause)
 		}
 	}
+	return nil
+}
+
+// runRound reads and publishes the table. It returns when it began, and the interval from then to the next round.
+func (d *Directory) runRound(ctx context.Context, f *access.Follower) (began time.Time, interval time.Duration) {
+	r := d.next.Swap(newRound())
+	defer close(r.done)
+	r.err = context.Canceled // after a panic, the waiters must not take the old table for a fresh one
+	began, interval = d.cfg.Env.Now(), retryInterval
+	table, page, err := d.read(ctx, f)
+	if err == nil {
+		d.publish(&leased{table: table, began: began, until: began.Add(access.Lease(page))})
+		interval = access.RefreshInterval(page)
+	}
+	r.err = err
+	return began, interval
 }
 
 func (d *Directory) unseal(row *messages.AccessRow) ([]byte, error) {
@@ -147,7 +136,7 @@ func (d *Directory) Table(time.Time) (*access.Table, error) { return d.valid() }
 
 func (d *Directory) valid() (*access.Table, error) {
 	l := d.current.Load()
-	if l.table == nil || !d.cfg.Clock.Now().Before(l.until) {
+	if l.table == nil || !d.cfg.Env.Now().Before(l.until) {
 		return nil, unconfirmed(nil)
 	}
 	return l.table, nil
@@ -176,19 +165,19 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 		return nil, model.Errorf(model.CodeUnavailable, "authenticate",
 			"this node does not know the credential, and is checking too many other unknown ones; try again")
 	}
-	ctx, clock, r := context.Background(), d.cfg.Clock, d.next.Load()
+	ctx, clock, r := context.Background(), d.cfg.Env, d.next.Load()
 	left := func() time.Duration { return unknownTimeout - max(0, clock.Now().Sub(moment)) }
 	if delay := d.pacer.delay(r, clock.Now()); delay > left() {
 		return nil, unconfirmed(nil)
 	} else if delay > 0 {
-		clock.Wait(ctx, r.done, delay)
+		clock.WaitFor(ctx, delay, r.done)
 	}
 	return d.await(ctx, r, left())
 }
 
 func (d *Directory) await(ctx context.Context, r *round, timeout time.Duration) (*access.Table, error) {
 	r.want()
-	if !d.cfg.Clock.Wait(ctx, r.done, timeout) {
+	if !d.cfg.Env.WaitFor(ctx, max(0, timeout), r.done) {
 		return nil, unconfirmed(ctx.Err())
 	}
 	if r.err != nil {

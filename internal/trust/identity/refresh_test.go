@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -29,10 +30,10 @@ func (c *emptyCluster) ReadAccess(context.Context, uint64) (*messages.AccessPage
 func withDirectory(t *testing.T, test func(*testing.T, *Directory, *emptyCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &emptyCluster{}
-		d := New(Config{Cluster: c})
+		d := New(Config{Cluster: c, Env: env.Live{}})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { d.Run(ctx) })
+		running.Go(func() { _ = d.Run(ctx, env.Live{}) })
 		defer running.Wait()
 		defer stop()
 		<-time.After(time.Second / 2)

@@ -16,6 +16,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -50,7 +51,7 @@ func originOf(issuer *messages.IssuerRow) origin {
 type provider struct {
 	origin
 	client  *http.Client
-	stop    context.CancelFunc
+	env     env.Env
 	wanted  chan struct{} // requests an early fetch
 	waiters atomic.Int32
 	state   atomic.Pointer[fetched]
@@ -89,9 +90,8 @@ func newTransport(caPEM string) http.RoundTripper {
 	}
 }
 
-// startProvider returns a provider that fetches until ctx ends or it is stopped.
-func startProvider(ctx context.Context, o origin, transport http.RoundTripper) *provider {
-	p := &provider{origin: o, wanted: make(chan struct{}, 1)}
+func newProvider(e env.Env, o origin, transport http.RoundTripper) *provider {
+	p := &provider{origin: o, env: e, wanted: make(chan struct{}, 1)}
 	p.client = &http.Client{Transport: transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || !secureURL(r.URL.String(), o.url) {
 			return errors.New("too many redirects, or one without https")
@@ -100,32 +100,22 @@ func startProvider(ctx context.Context, o origin, transport http.RoundTripper) *
 	}}
 	static, _, _ := parseKeys([]byte(o.jwks)) // empty, or accepted by Check
 	p.state.Store(&fetched{keys: static, replaced: make(chan struct{})})
-	ctx, p.stop = context.WithCancel(ctx)
-	if o.discovers {
-		go p.run(ctx)
-	}
 	return p
 }
 
+// run fetches until ctx ends.
 func (p *provider) run(ctx context.Context) {
-	wait := func(d time.Duration, wake <-chan struct{}) {
-		select {
-		case <-time.After(d):
-		case <-wake:
-		case <-ctx.Done():
-		}
-	}
 	for ctx.Err() == nil {
 		last := p.state.Load()
 		next, interval := *last, refreshInterval
-		next.began, next.failures, next.replaced = time.Now(), 0, make(chan struct{})
+		next.began, next.failures, next.replaced = p.env.Now(), 0, make(chan struct{})
 		if next.err = p.fetch(ctx, &next); next.err != nil {
 			next.failures, interval = last.failures+1, retryInterval
 		}
 		p.state.Store(&next)
 		close(last.replaced)
-		wait(minInterval, nil)
-		wait(interval-minInterval, p.wanted)
+		p.env.Sleep(ctx, minInterval)
+		p.env.WaitFor(ctx, interval-minInterval, p.wanted)
 	}
 }
 
@@ -136,12 +126,10 @@ func (p *provider) next(last *fetched, moment time.Time) *fetched {
 	if p.waiters.Add(1) > maxWaiters {
 		return nil
 	}
-	select {
-	case <-last.replaced:
-		return p.state.Load()
-	case <-time.After(time.Until(moment.Add(waitTimeout))):
+	if !p.env.WaitFor(context.Background(), moment.Add(waitTimeout).Sub(p.env.Now()), last.replaced) {
 		return nil
 	}
+	return p.state.Load()
 }
 
 // awaitKey fetches the keys unless they have the key of a token that was presented at now. It returns errUnknownKey if
@@ -212,7 +200,7 @@ func (p *provider) discover(ctx context.Context, f *fetched) error {
 }
 
 func (p *provider) get(ctx context.Context, url string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := p.env.Timeout(ctx, fetchTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

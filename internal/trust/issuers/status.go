@@ -15,7 +15,7 @@ func (v *Verifier) SignIn() api.SignIn {
 	t, list := v.trusted(), []api.SignInIssuer{}
 	for _, row := range t.rows {
 		issuer := row.GetIssuer()
-		if issuer.ClientId == "" || access.Usable(row, time.Now()) != nil {
+		if issuer.ClientId == "" || access.Usable(row, v.env.Now()) != nil {
 			continue
 		}
 		endpoints := t.providerOf(row).state.Load().endpoints
@@ -49,7 +49,7 @@ func (v *Verifier) Problem(row *messages.AccessRow, now time.Time) string {
 
 // Warnings returns a warning for each active issuer from which two fetches in a row have failed. It never waits.
 func (v *Verifier) Warnings() (out []*messages.Warning) {
-	t, now := v.current.Load(), time.Now()
+	t, now := v.current.Load(), v.env.Now()
 	for _, row := range t.rows {
 		state := t.providerOf(row).state.Load()
 		if state.failures < 2 || access.Usable(row, now) != nil {

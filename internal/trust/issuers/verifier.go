@@ -13,6 +13,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -26,12 +27,13 @@ type Directory interface {
 
 // Verifier is safe for concurrent use.
 type Verifier struct {
-	ctx       context.Context
+	env       env.Env
 	directory Directory
 	transport func(caPEM string) http.RoundTripper
 
 	replacing sync.Mutex
 	current   atomic.Pointer[trusted]
+	replaced  chan struct{} // signals a change of current
 }
 
 // trusted is one version of all issuers, with the tokens that were verified against it.
@@ -45,21 +47,43 @@ func (t *trusted) providerOf(row *messages.AccessRow) *provider {
 	return t.providers[originOf(row.GetIssuer())]
 }
 
-// New returns a verifier that fetches keys until ctx ends.
-func New(ctx context.Context, directory Directory) *Verifier {
-	v := &Verifier{ctx: ctx, directory: directory, transport: newTransport}
+// New returns a verifier. It fetches keys only during Run.
+func New(e env.Env, directory Directory) *Verifier {
+	v := &Verifier{env: e, directory: directory, transport: newTransport, replaced: make(chan struct{}, 1)}
 	v.current.Store(&trusted{})
 	return v
 }
 
-// Run follows the table, so that the keys of an issuer are fetched before its first token arrives.
-func (v *Verifier) Run() {
-	for v.ctx.Err() == nil {
+// Run fetches keys until ctx ends. It follows the table, so that it has the keys of an issuer before its first token
+// arrives.
+func (v *Verifier) Run(ctx context.Context, e env.Env) error {
+	e.Go(func() { v.runProviders(ctx, e) })
+	for {
 		changed := v.directory.Changed()
 		v.trusted()
-		select {
-		case <-changed:
-		case <-v.ctx.Done():
+		if err := e.Wait(ctx, changed); err != nil {
+			return err
+		}
+	}
+}
+
+// runProviders runs the current providers until ctx ends.
+func (v *Verifier) runProviders(ctx context.Context, e env.Env) {
+	running := map[*provider]context.CancelFunc{}
+	for ok := true; ok; ok = e.Wait(ctx, v.replaced) == nil {
+		t := v.current.Load()
+		for p, stop := range running {
+			if t.providers[p.origin] != p {
+				stop()
+				delete(running, p)
+			}
+		}
+		for _, p := range t.providers {
+			if p.discovers && running[p] == nil {
+				ctx, stop := context.WithCancel(ctx)
+				running[p] = stop
+				e.Go(func() { p.run(ctx) })
+			}
 		}
 	}
 }
@@ -80,15 +104,14 @@ func (v *Verifier) trusted() *trusted {
 		if o := originOf(row.GetIssuer()); old.providers[o] != nil {
 			t.providers[o] = old.providers[o]
 		} else if t.providers[o] == nil {
-			t.providers[o] = startProvider(v.ctx, o, v.transport(o.caPEM))
-		}
-	}
-	for o, p := range old.providers {
-		if t.providers[o] == nil {
-			p.stop()
+			t.providers[o] = newProvider(v.env, o, v.transport(o.caPEM))
 		}
 	}
 	v.current.Store(t)
+	select {
+	case v.replaced <- struct{}{}:
+	default: // a signal is pending
+	}
 	return t
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -76,8 +77,9 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 		w := &world{t: t, table: access.TableOf(principalRow(1), issuerRow(2, "ann", "")), pages: map[string]string{
 			configURL: fmt.Sprintf(`{"issuer":%q,"jwks_uri":%q}`, issuerURL, keysURL), keysURL: jwks(public("a")),
 		}}
-		w.Verifier = New(t.Context(), w)
+		w.Verifier = New(env.Live{}, w)
 		w.transport = func(string) http.RoundTripper { return w }
+		go w.runProviders(t.Context(), env.Live{})
 		test(t, w)
 	})
 }

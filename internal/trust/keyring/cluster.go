@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -23,6 +24,7 @@ type Cluster interface {
 }
 
 const (
+	followEvery = time.Second
 	pollTimeout = 3 * time.Second // a node that does not answer within it counts as unreachable
 	maxPolls    = 256             // in flight
 	spreadTime  = 3 * time.Second // all nodes usually learn of an activation within it
@@ -41,8 +43,16 @@ func (v *view) has(versions []*messages.KeyVersion) bool {
 	return slices.EqualFunc(v.versions, versions, func(a, b *messages.KeyVersion) bool { return proto.Equal(a, b) })
 }
 
-// Follow learns of changed versions, and on the master's node activates new ones. Call it about once a second. It
-// contacts other nodes only if there is a change.
+// Run calls Follow until ctx ends.
+func (l *Live) Run(ctx context.Context, e env.Env) error {
+	for ok := true; ok; ok = e.Sleep(ctx, followEvery) {
+		_ = l.Follow(ctx) // it fails while there is no master
+	}
+	return nil
+}
+
+// Follow learns of changed versions, and on the master's node activates new ones. It contacts other nodes only if there
+// is a change.
 func (l *Live) Follow(ctx context.Context) error {
 	local, err := l.Cluster.ListKeys(ctx, "")
 	if err != nil {
@@ -74,12 +84,10 @@ func (r Ring) pending(versions []*messages.KeyVersion) (out []*messages.KeyVersi
 // refresh returns the result of a round that began after the call. Concurrent callers share a round.
 func (l *Live) refresh(ctx context.Context, activate bool) (*view, error) {
 	begun := l.rounds.Load()
-	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
+	if l.env.Wait(ctx, l.turn) != nil {
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "find key", "the active keys are not known yet")
 	}
+	defer func() { l.turn <- struct{}{} }()
 	if now := l.view.Load(); now.round > begun && (now.activating || !activate) {
 		return now, nil
 	}
@@ -94,7 +102,7 @@ func (l *Live) refresh(ctx context.Context, activate bool) (*view, error) {
 			return nil, err
 		}
 	}
-	next.versions, next.changedAt = status.Cluster.GetKeys(), time.Now()
+	next.versions, next.changedAt = status.Cluster.GetKeys(), l.env.Now()
 	if last := l.view.Load(); last.has(next.versions) {
 		next.changedAt = last.changedAt
 	}
@@ -134,21 +142,14 @@ func (l *Live) change(ctx context.Context, change *messages.ChangeKey) error {
 
 // poll returns the keys of each worker of a status, or nil for an unreachable one.
 func (l *Live) poll(ctx context.Context, status *messages.ClusterStatusReply) []*messages.ListKeysReply {
-	replies, slots := make([]*messages.ListKeysReply, len(status.Workers)), make(chan struct{}, maxPolls)
-	var polls sync.WaitGroup
-	for i, w := range status.Workers {
-		if w.State == messages.WorkerState_LEFT {
-			continue
-		}
-		slots <- struct{}{}
-		polls.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	replies := make([]*messages.ListKeysReply, len(status.Workers))
+	env.Each(l.env, len(replies), maxPolls, func(i int) {
+		if status.Workers[i].State != messages.WorkerState_LEFT {
+			ctx, cancel := l.env.Timeout(ctx, pollTimeout)
 			defer cancel()
 			replies[i], _ = l.Cluster.ListKeys(ctx, status.WorkerNodes[i])
-			<-slots
-		})
-	}
-	polls.Wait()
+		}
+	})
 	return replies
 }
 
@@ -165,10 +166,7 @@ func (l *Live) ActivateAll(ctx context.Context) error {
 	if now.waiting != "" {
 		return missing(now.waiting)
 	}
-	select {
-	case <-time.After(time.Until(now.changedAt.Add(spreadTime))):
-	case <-ctx.Done():
-	}
+	l.env.Sleep(ctx, max(0, now.changedAt.Add(spreadTime).Sub(l.env.Now())))
 	return ctx.Err()
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -95,7 +96,7 @@ func newSite(t *testing.T, a, b string) *site {
 
 func (s *site) start(node, text string) *Live {
 	s.texts[node] = text
-	l, err := Open(func() (Ring, error) {
+	l, err := Open(env.Live{}, func() (Ring, error) {
 		if text == "" {
 			return nil, nil
 		}

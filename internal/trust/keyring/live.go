@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -20,11 +21,12 @@ type Live struct {
 	// Cluster must be set before any method with a context is called.
 	Cluster Cluster
 
+	env       env.Env
 	read      func() (Ring, error)
 	reloading sync.Mutex
 	loaded    atomic.Pointer[loaded]
 
-	turn   chan struct{} // is full while a round runs
+	turn   chan struct{} // is empty while a round runs
 	rounds atomic.Uint64 // that have begun
 	view   atomic.Pointer[view]
 }
@@ -36,8 +38,9 @@ type loaded struct {
 }
 
 // Open reads a keyring. A node without one passes a function that returns no keys.
-func Open(read func() (Ring, error)) (*Live, error) {
-	l := &Live{read: read, turn: make(chan struct{}, 1)}
+func Open(e env.Env, read func() (Ring, error)) (*Live, error) {
+	l := &Live{env: e, read: read, turn: make(chan struct{}, 1)}
+	l.turn <- struct{}{}
 	l.loaded.Store(&loaded{})
 	l.view.Store(&view{})
 	_, err := l.Reload()

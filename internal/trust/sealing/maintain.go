@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -20,10 +21,26 @@ const (
 	// keepUnused is how long a key outlives its last use. It far exceeds the time from a Seal to the commit of its row.
 	keepUnused = 10 * time.Minute
 	resealRows = 64 // in one change
+
+	maintainEvery = 2 * time.Second
+	maintainRetry = 5 * time.Second
 )
 
+// Run calls Maintain until ctx ends.
+func (s *Sealer) Run(ctx context.Context, e env.Env) error {
+	s.unusedSince = nil // a key may have been in use since an earlier Run
+	for pause := time.Duration(0); e.Sleep(ctx, pause); {
+		pause = maintainEvery
+		if err := s.Maintain(ctx, e.Now(), s.cfg.Master()); err != nil {
+			s.cfg.Log.Debug("cannot update the sealing keys", "error", err)
+			pause = maintainRetry
+		}
+	}
+	return nil
+}
+
 // Maintain fetches missing keys, and removes those that the node no longer needs. On the master's node it also wraps
-// keys, finishes rotations and deletes unused keys. One goroutine calls it, every few seconds.
+// keys, finishes rotations and deletes unused keys. Calls must not overlap.
 func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error {
 	table, err := s.cfg.Rows.Table(now)
 	if err != nil {

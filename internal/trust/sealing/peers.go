@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/messages"
 )
@@ -75,7 +76,7 @@ func (s *Sealer) peers(ctx context.Context) (voters, others []string, err error)
 		return nil, nil, err
 	}
 	voters = services.Voters(status)
-	for _, i := range rand.Perm(len(status.Workers)) {
+	for _, i := range rand.New(rand.NewPCG(s.cfg.Env.Random(), 0)).Perm(len(status.Workers)) {
 		if node := status.WorkerNodes[i]; len(others) < maxOthers && !slices.Contains(voters, node) &&
 			status.Workers[i].State < messages.WorkerState_UNREACHABLE {
 			others = append(others, node)
@@ -90,19 +91,30 @@ func (s *Sealer) call(ctx context.Context, nodes []string, service string, id ui
 		node     string
 		response []byte
 		err      error
+		panicked *env.Panic
 	}
 	return func(yield func(string, []byte) bool) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := s.cfg.Env.Timeout(ctx, callTimeout)
 		defer cancel()
 		request, results := binary.BigEndian.AppendUint64(nil, id), make(chan result, len(nodes))
+		arrived := make(chan struct{}, len(nodes))
 		for _, node := range nodes {
-			go func() {
-				response, err := s.cfg.Cluster.CallNode(ctx, model.NodeID(node), service, request)
-				results <- result{node, response, err}
-			}()
+			s.cfg.Env.Go(func() {
+				r := result{node: node}
+				r.panicked = env.Catch(func() {
+					r.response, r.err = s.cfg.Cluster.CallNode(ctx, model.NodeID(node), service, request)
+				})
+				results <- r
+				arrived <- struct{}{}
+			})
 		}
 		for range nodes {
-			if r := <-results; r.err == nil && !yield(r.node, r.response) {
+			_ = s.cfg.Env.Wait(context.WithoutCancel(ctx), arrived) // each call ends with ctx
+			r := <-results
+			if r.panicked != nil {
+				panic(r.panicked)
+			}
+			if r.err == nil && !yield(r.node, r.response) {
 				return
 			}
 		}
@@ -152,7 +164,7 @@ func (s *Sealer) spread(ctx context.Context, row *messages.AccessRow) error {
 	if err != nil {
 		return err
 	}
-	recent, needed := time.Since(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor, len(voters)/2+1
+	recent, needed := s.cfg.Env.Now().Sub(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor, len(voters)/2+1
 	if wrapperOf(row) != 0 {
 		needed = 0
 	}

@@ -18,6 +18,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -50,7 +51,7 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) start(i int, dir string) {
 	require.NoError(r.t, os.MkdirAll(filepath.Join(dir, "tmp"), 0o700))
-	s, err := New(Config{DataDir: dir, Keyring: r, Rows: r, Cluster: &r.nodes[i]})
+	s, err := New(Config{DataDir: dir, Keyring: r, Rows: r, Cluster: &r.nodes[i], Env: env.Live{}})
 	require.NoError(r.t, err)
 	r.nodes[i].Store(s)
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -38,13 +40,16 @@ type Config struct {
 	Keyring model.Keys
 	Rows    Rows
 	Cluster Cluster
+	Env     env.Env
+	Log     *slog.Logger
+	Master  func() bool // reports whether this node is the master
 }
 
 // Sealer is safe for concurrent use.
 type Sealer struct {
 	cfg      Config
 	file     keyFile
-	turn     chan struct{} // is full while a key is created or spread
+	turn     chan struct{} // is empty while a key is created or spread
 	durable  atomic.Uint64 // id of the last key that was spread
 	warnings atomic.Pointer[[]*messages.Warning]
 
@@ -58,6 +63,7 @@ func New(cfg Config) (*Sealer, error) {
 		return nil, err
 	}
 	s := &Sealer{cfg: cfg, file: keyFile{dir: cfg.DataDir}, turn: make(chan struct{}, 1)}
+	s.turn <- struct{}{}
 	s.file.keys.Store(&keys)
 	s.warnings.Store(new([]*messages.Warning))
 	return s, nil
@@ -118,7 +124,7 @@ func (s *Sealer) held(row *messages.AccessRow) (key, error) {
 // there is none, or if the last one is lost.
 func (s *Sealer) Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error) {
 	// A stored value needs a fresh table: a replaced key may be deleted before the lease ends.
-	if table, err := s.cfg.Rows.Table(time.Now()); err == nil && !stored(purpose) {
+	if table, err := s.cfg.Rows.Table(s.cfg.Env.Now()); err == nil && !stored(purpose) {
 		if row := newest(table); row != nil && row.Id == s.durable.Load() {
 			if k, err := s.held(row); err == nil {
 				return k.seal(purpose, plain), nil
@@ -135,12 +141,10 @@ func (s *Sealer) Seal(ctx context.Context, purpose string, plain []byte) ([]byte
 // current returns the newest key, or a new one, once it is durable.
 func (s *Sealer) current(ctx context.Context, replace bool) (k key, err error) {
 	err = s.retry(ctx, func(*access.Table) (err error) {
-		select {
-		case s.turn <- struct{}{}:
-			defer func() { <-s.turn }()
-		case <-ctx.Done():
+		if s.cfg.Env.Wait(ctx, s.turn) != nil {
 			return model.Errorf(model.CodeDeadlineExceeded, "seal", "the sealing key is not ready yet")
 		}
+		defer func() { s.turn <- struct{}{} }()
 		table := s.cfg.Rows.Last() // the previous turn may have changed it
 		row := newest(table)
 		if row != nil && !replace {
@@ -187,7 +191,7 @@ func (s *Sealer) create(ctx context.Context, table *access.Table) (k key, row *m
 	}
 	row = &messages.AccessRow{
 		Name: namePrefix + strconv.Itoa(numberOf(newest(table))+1), Id: k.id(), Kind: k.row(wrapper),
-		CreatedUnixMs: time.Now().UnixMilli(),
+		CreatedUnixMs: s.cfg.Env.Now().UnixMilli(),
 	}
 	err = s.cfg.Rows.Change(ctx, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
 	if model.CodeOf(err) == model.CodeConflict {

@@ -10,6 +10,7 @@ import (
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
 )
 
@@ -20,7 +21,7 @@ func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string
 	if failed != nil {
 		outcome, detail = string(model.CodeOf(failed)), detail+"; "+failed.Error()
 	}
-	log := audit.Open(dir, string(node), slog.New(slog.DiscardHandler))
+	log := audit.Open(env.Live{}, dir, string(node), slog.New(slog.DiscardHandler))
 	log.Write(httpapi.Action{At: time.Now(), Route: subcommand, Outcome: outcome, Detail: detail})
 	for _, warning := range log.Warnings() {
 		c.Notef("warning: %s changed %s, but could not write its audit log: %s", subcommand, dir, warning)

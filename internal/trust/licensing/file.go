@@ -1,42 +1,44 @@
-package serve
+package licensing
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/internal/version"
 	"tiercel/messages"
 )
 
-// licence holds the text of --license and the trusted key.
-type licence struct {
-	keys signed.Keys
+// File holds the text of --license and the trusted key.
+type File struct {
+	Keys signed.Keys
 	text string // of --license, verified; empty: none
 }
 
-// readLicense reads and verifies --license before anything starts, so that an invalid file is reported immediately. An
+// Read reads and verifies --license before anything starts, so that an invalid file is reported immediately. An
 // expired licence is accepted, because the node must still serve its data.
-func readLicense(file string) (licence, error) {
+func Read(file string) (File, error) {
 	keys, err := signed.KeysOf(version.LicenseKey)
 	if err != nil || file == "" {
-		return licence{keys: keys}, err
+		return File{Keys: keys}, err
 	}
 	const op = "read the licence"
 	f, err := os.Open(file)
 	if err != nil {
-		return licence{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s cannot be read: %w", file, err)
+		return File{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s cannot be read: %w", file, err)
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	text, err := io.ReadAll(io.LimitReader(f, signed.MaxTextBytes+1))
 	if err != nil {
-		return licence{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s cannot be read: %w", file, err)
+		return File{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s cannot be read: %w", file, err)
 	}
 	if _, err := keys.Verify(string(text)); err != nil {
 		why := err.Error()
@@ -44,20 +46,20 @@ func readLicense(file string) (licence, error) {
 		if errors.As(err, &e) {
 			why = e.Message
 		}
-		return licence{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s: %s", file, why).
+		return File{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s: %s", file, why).
 			With(model.DetailReason, signed.Reason(err))
 	}
-	return licence{keys: keys, text: string(text)}, nil
+	return File{Keys: keys, text: string(text)}, nil
 }
 
-// explainRefusal extends a license_denied refusal to join: it says whether the node's own --license would help. A node
+// ExplainRefusal extends a license_denied refusal to join: it says whether the node's own --license would help. A node
 // cannot install its licence before it has joined, so the operator must.
-func (l licence) explainRefusal(refusal error, file string, now time.Time) error {
+func (l File) ExplainRefusal(refusal error, file string, now time.Time) error {
 	var e *model.Error
 	if l.text == "" || !errors.As(refusal, &e) || e.Code != model.CodeLicenseDenied {
 		return refusal
 	}
-	own, err := l.keys.Verify(l.text)
+	own, err := l.Keys.Verify(l.text)
 	if err != nil {
 		return refusal // it was verified at the start
 	}
@@ -79,14 +81,14 @@ func (l licence) explainRefusal(refusal error, file string, now time.Time) error
 	return &with
 }
 
-// initialLicense returns the command that installs --license in a new cluster, or nil if there is no valid licence.
-func (s *serving) initialLicense() *messages.SetLicense {
-	if s.licence.text == "" {
+// Initial returns the command that installs --license in a new cluster, or nil if there is no valid licence.
+func (l File) Initial(cluster model.ClusterID, now time.Time, log *slog.Logger) *messages.SetLicense {
+	if l.text == "" {
 		return nil
 	}
-	set, err := s.licence.keys.Set(s.licence.text, time.Now(), string(s.data.Dir.Identity().ClusterID), nil)
+	set, err := l.Keys.Set(l.text, now, string(cluster), nil)
 	if err != nil {
-		s.log.Warn("the licence given with --license is not used", "error", err)
+		log.Warn("the licence given with --license is not used", "error", err)
 		return nil
 	}
 	return set
@@ -98,30 +100,32 @@ const (
 	offerPause = 3 * time.Second
 )
 
-// offerLicense proposes the licence of --license, if it is newer than the cluster's.
-func (s *serving) offerLicense(ctx context.Context) {
-	if s.licence.text == "" {
-		return
-	}
+// Cluster installs a licence (internal/data/edge).
+type Cluster interface {
+	InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error)
+}
+
+// Offer proposes the licence of --license, if it is newer than the cluster's.
+func (l File) Offer(ctx context.Context, e env.Env, cluster Cluster, log *slog.Logger) {
 	for range offerTries {
-		info, kept, err := s.client.InstallLicense(ctx, s.licence.text, true)
+		info, kept, err := cluster.InstallLicense(ctx, l.text, true)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err == nil && kept:
 			return
 		case err == nil:
-			s.log.Info("the licence given with --license is installed", "license", info.GetLicense().GetId(),
+			log.Info("the licence given with --license is installed", "license", info.GetLicense().GetId(),
 				"level", info.GetLevel())
 			return
 		case signed.Reason(err) != "":
-			s.log.Warn("the licence given with --license was not installed", "error", err)
+			log.Warn("the licence given with --license was not installed", "error", err)
 			return
 		}
-		if !sleep(ctx, offerPause) {
+		if !e.Sleep(ctx, offerPause) {
 			return
 		}
 	}
-	s.log.Warn(
+	log.Warn(
 		"the licence given with --license could not be offered to a master; install it with 'tiercel license install'")
 }

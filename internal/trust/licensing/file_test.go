@@ -1,4 +1,4 @@
-package serve
+package licensing
 
 import (
 	"errors"
@@ -16,13 +16,13 @@ import (
 
 func TestLicense_ARefusedNewcomerHearsWhatItsOwnFileWouldDo(t *testing.T) {
 	now := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-	own := func(level license.Level, most uint64, ends time.Duration) licence {
+	own := func(level license.Level, most uint64, ends time.Duration) File {
 		text, err := signed.Issue(signed.Licence{
 			ID: "l-own", Customer: "c", Level: level, MaxWorkers: most, Issued: now.Add(-time.Hour),
 			Expires: now.Add(ends),
 		}, signed.DevelopmentKey())
 		require.NoError(t, err)
-		return licence{text: text}
+		return File{text: text}
 	}
 	at := func(level license.Level) license.Grant {
 		return license.Of(&messages.LicenseRow{Id: "l-1", Level: string(level)})
@@ -33,7 +33,7 @@ func TestLicense_ARefusedNewcomerHearsWhatItsOwnFileWouldDo(t *testing.T) {
 		"of the cluster, then start this node again"
 	for _, c := range []struct {
 		refusal error
-		own     licence
+		own     File
 		says    string
 	}{
 		{full, own(license.Professional, 0, time.Hour),
@@ -47,13 +47,13 @@ func TestLicense_ARefusedNewcomerHearsWhatItsOwnFileWouldDo(t *testing.T) {
 		{full, own(license.Enterprise, 0, -time.Minute),
 			"The licence of --license own.txt is no help: the licence l-own expired at 2026-03-04T05:05:07Z"},
 	} {
-		got := c.own.explainRefusal(c.refusal, "own.txt", now)
+		got := c.own.ExplainRefusal(c.refusal, "own.txt", now)
 		assert.Contains(t, got.Error(), c.says)
 		assert.Contains(t, got.Error(), c.refusal.(*model.Error).Message, "what the cluster said comes first")
 		assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(got))
-		assert.Equal(t, c.refusal, licence{}.explainRefusal(c.refusal, "", now),
+		assert.Equal(t, c.refusal, File{}.ExplainRefusal(c.refusal, "", now),
 			"without a licence file it uses the cluster's licence")
 	}
 	other := errors.New("something else")
-	assert.Equal(t, other, own(license.Enterprise, 0, time.Hour).explainRefusal(other, "own.txt", now))
+	assert.Equal(t, other, own(license.Enterprise, 0, time.Hour).ExplainRefusal(other, "own.txt", now))
 }

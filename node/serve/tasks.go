@@ -1,0 +1,50 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+
+	"tiercel/actors/task"
+	"tiercel/internal/env"
+)
+
+// tasks returns the background tasks of this node. docs/operations/monitor.md lists them.
+func (s *serving) tasks() []task.Task {
+	sec := &s.secrets
+	tasks := []task.Task{
+		{Name: "access-table", Run: s.identity.Run, After: s.ready},
+		{Name: "audit", Run: sec.audit.Run},
+		{Name: "download-pacing", Run: s.http.Pace},
+		{Name: "file-warnings", Run: s.watchFileWarnings},
+		{Name: "key-versions", Run: sec.keys.Run, After: s.printedReady},
+		{Name: "receive-windows", Run: s.windows.Run},
+		{Name: "replay", Run: s.replayer.Run, After: s.printedReady},
+		{Name: "revocations", Run: s.http.Recheck},
+		{Name: "sealing-keys", Run: s.sealer.Run, After: s.identity.Changed()},
+	}
+	addIf := func(needed bool, t task.Task) {
+		if needed {
+			tasks = append(tasks, t)
+		}
+	}
+	addIf(s.cfg.Audit.Collector != "", task.Task{Name: "audit-delivery", Run: s.deliverAudit})
+	addIf(sec.managed != nil, task.Task{Name: "certificate", Run: s.renewCertificate})
+	addIf(s.authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
+	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
+	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
+	addIf(s.mirror != nil, task.Task{Name: "mirror", Run: s.runMirror})
+	addIf(sec.certs.Nodes() != nil, task.Task{Name: "removed-nodes", Run: s.excludeRemoved})
+	return append(tasks, sec.reloads...)
+}
+
+func (s *serving) offerLicense(ctx context.Context, e env.Env) error {
+	s.licence.Offer(ctx, e, s.client, s.log)
+	return nil
+}
+
+func (s *serving) runMirror(ctx context.Context, _ env.Env) error { return s.mirror.Run(ctx) }
+
+// logPanic reports the panic of a goroutine that belongs to no task.
+func (s *serving) logPanic(p *env.Panic) {
+	s.log.Error("goroutine panicked", "reason", fmt.Sprint(p.Value), "stack", string(p.Stack))
+}
