@@ -1,7 +1,10 @@
 package actors
 
 import (
+	"context"
 	"path"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/master"
 	"tiercel/actors/master/archive"
@@ -13,7 +16,9 @@ import (
 	"tiercel/actors/master/quotas"
 	"tiercel/actors/master/repair"
 	"tiercel/actors/runtime"
+	"tiercel/actors/task"
 	"tiercel/cluster/tier"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -25,6 +30,9 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
 		jobs := repair.Config{Generation: generation, Term: term, ReconcileTick: t.opt.ReportEvery}
+		if t.opt.Mover != nil {
+			jobs.SpawnMover = t.spawnMover
+		}
 		children := []master.Child{
 			child(messages.PlacementPath, func() runtime.Actor { // first, so that no request to it is lost
 				return placement.New(placement.Config{CompareEvery: t.opt.ReportEvery})
@@ -48,6 +56,18 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		}
 		return master.New(children, repair.NewSupervisor(jobs))
 	}
+}
+
+// Mover returns the blocking work of a job.
+type Mover func(
+	job *messages.JobRow, from *messages.MoverReport, report func(*messages.MoverReport),
+) func(context.Context, env.Env) error
+
+// spawnMover implements repair.SpawnMover.
+func (t *tree) spawnMover(
+	parent *runtime.Context, job *messages.JobRow, from *messages.MoverReport, report func(*messages.MoverReport),
+) *actor.PID {
+	return t.opt.Runner.Spawn(parent, task.Task{Name: "mover", Run: t.opt.Mover(job, from, report)})
 }
 
 func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Producer {

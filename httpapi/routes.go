@@ -107,7 +107,7 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/rebalance", request.NeedManage, admin.StartRebalance, json},
 		{"GET", "/cluster/rebalance", request.NeedWatch, admin.ListRebalances, nil},
 		{"POST", "/cluster/scrub", request.NeedManage, admin.StartScrub, json},
-		{"POST", "/cluster/rewrite?cursor", request.NeedManage, admin.Rewrite, nil},
+		{"POST", "/cluster/rewrite", request.NeedManage, admin.StartRewrite, json},
 		{"POST", "/cluster/sealing-key", request.NeedManage, admin.RotateSealingKey, nil},
 		{"POST", "/cluster/join-tokens", request.NeedManage, credentials.CreateJoinToken, json},
 		{"GET", "/cluster/join-tokens", request.NeedManage, credentials.ListJoinTokens, nil},

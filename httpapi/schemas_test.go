@@ -29,7 +29,7 @@ var (
 		api.BatchItem{}, api.BatchEnded{},
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{},
 		api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
-		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{}, api.KeyAccount{}, api.RewriteStep{},
+		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{}, api.KeyAccount{},
 		api.SealingRotation{},
 		api.JoinTokenRequest{}, api.JoinToken{}, api.JoinTokenList{}, api.Authorities{}, api.Authority{},
 		api.NodeCertificate{}, api.AuthorityChange{},

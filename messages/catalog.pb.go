@@ -1369,10 +1369,11 @@ type ClusterStatusReply struct {
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
 	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
 	Expiry        *ExpiryRow             `protobuf:"bytes,62,opt,name=expiry,proto3" json:"expiry,omitempty"`
-	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"`  // some file may be evicted
-	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"` // the catalog is still searching for records that should have another scheme
-	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`           // added by the gateway; empty without a master
-	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`       // likewise
+	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"`                // some file may be evicted
+	MovesDue      bool                   `protobuf:"varint,221,opt,name=moves_due,json=movesDue,proto3" json:"moves_due,omitempty"` // a file may be due to change its tier
+	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"`               // the catalog is still searching for records that should have another scheme
+	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`                         // added by the gateway; empty without a master
+	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`                     // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1592,6 +1593,13 @@ func (x *ClusterStatusReply) GetExpiry() *ExpiryRow {
 func (x *ClusterStatusReply) GetEvictable() bool {
 	if x != nil {
 		return x.Evictable
+	}
+	return false
+}
+
+func (x *ClusterStatusReply) GetMovesDue() bool {
+	if x != nil {
+		return x.MovesDue
 	}
 	return false
 }
@@ -4984,7 +4992,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
 	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\x12\x19\n" +
-	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xcf\t\n" +
+	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xed\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -5016,7 +5024,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
 	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
-	"\tevictable\x18? \x01(\bR\tevictable\x12\x1d\n" +
+	"\tevictable\x18? \x01(\bR\tevictable\x12\x1c\n" +
+	"\tmoves_due\x18\xdd\x01 \x01(\bR\bmovesDue\x12\x1d\n" +
 	"\treviewing\x18\xdc\x01 \x01(\bR\treviewing\x12-\n" +
 	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
 	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\"X\n" +

@@ -4432,6 +4432,7 @@ type UpdateJob struct {
 	Blockers        []string               `protobuf:"bytes,8,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	Quarantined     []*JobQuarantine       `protobuf:"bytes,9,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
 	PartialBytes    uint64                 `protobuf:"varint,10,opt,name=partial_bytes,json=partialBytes,proto3" json:"partial_bytes,omitempty"`
+	Walk            *JobWalk               `protobuf:"bytes,11,opt,name=walk,proto3" json:"walk,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4534,6 +4535,13 @@ func (x *UpdateJob) GetPartialBytes() uint64 {
 		return x.PartialBytes
 	}
 	return 0
+}
+
+func (x *UpdateJob) GetWalk() *JobWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
 }
 
 // RUNNING <-> PAUSED; either -> DONE or CANCELLED, which end it. A DRAIN that is
@@ -6042,7 +6050,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"totalBytes\x12\x1f\n" +
 	"\vtotal_items\x18\x06 \x01(\x04R\n" +
 	"totalItems\x12(\n" +
-	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\"\xe3\x02\n" +
+	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\"\x8c\x03\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x10owner_generation\x18\x02 \x01(\x04R\x0fownerGeneration\x12\x1d\n" +
@@ -6059,7 +6067,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\bblockers\x18\b \x03(\tR\bblockers\x12;\n" +
 	"\vquarantined\x18\t \x03(\v2\x19.tiercel.v1.JobQuarantineR\vquarantined\x12#\n" +
 	"\rpartial_bytes\x18\n" +
-	" \x01(\x04R\fpartialBytes\"\\\n" +
+	" \x01(\x04R\fpartialBytes\x12'\n" +
+	"\x04walk\x18\v \x01(\v2\x13.tiercel.v1.JobWalkR\x04walk\"\\\n" +
 	"\x0eChangeJobState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12$\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x14.tiercel.v1.JobStateR\x02to\x12\x14\n" +
@@ -6254,8 +6263,9 @@ var file_messages_commands_proto_goTypes = []any{
 	(*StormBrake)(nil),          // 90: tiercel.v1.StormBrake
 	(JobKind)(0),                // 91: tiercel.v1.JobKind
 	(*JobQuarantine)(nil),       // 92: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 93: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 94: tiercel.v1.LicenseRow
+	(*JobWalk)(nil),             // 93: tiercel.v1.JobWalk
+	(JobState)(0),               // 94: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 95: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -6368,16 +6378,17 @@ var file_messages_commands_proto_depIdxs = []int32{
 	82,  // 107: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
 	91,  // 108: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
 	92,  // 109: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	93,  // 110: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	76,  // 111: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	75,  // 112: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	94,  // 113: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	39,  // 114: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	115, // [115:115] is the sub-list for method output_type
-	115, // [115:115] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	93,  // 110: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	94,  // 111: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	76,  // 112: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	75,  // 113: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	95,  // 114: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	39,  // 115: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	116, // [116:116] is the sub-list for method output_type
+	116, // [116:116] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

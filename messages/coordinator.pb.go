@@ -90,8 +90,9 @@ type BeginItem struct {
 	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Avoid         []uint64               `protobuf:"varint,5,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
-	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"` // compaction, which frees space: it may use half of the reserve
-	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`  // with reserved: it may also use the last part, because a drop waits for the journal
+	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"`            // compaction, which frees space: it may use half of the reserve
+	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`             // with reserved: it may also use the last part, because a drop waits for the journal
+	ForJob        bool                   `protobuf:"varint,17,opt,name=for_job,json=forJob,proto3" json:"for_job,omitempty"` // a tier move or a rewrite: it must leave the room that clients need
 	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
 	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                          // of the session: one put, or all parts of an upload
@@ -181,6 +182,13 @@ func (x *BeginItem) GetReserved() bool {
 func (x *BeginItem) GetArchive() bool {
 	if x != nil {
 		return x.Archive
+	}
+	return false
+}
+
+func (x *BeginItem) GetForJob() bool {
+	if x != nil {
+		return x.ForJob
 	}
 	return false
 }
@@ -1052,7 +1060,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xec\x03\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\x85\x04\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1060,7 +1068,8 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05avoid\x18\x05 \x03(\x04R\x05avoid\x12\x1a\n" +
 	"\breserved\x18\x06 \x01(\bR\breserved\x12\x18\n" +
-	"\aarchive\x18\r \x01(\bR\aarchive\x12\x12\n" +
+	"\aarchive\x18\r \x01(\bR\aarchive\x12\x17\n" +
+	"\afor_job\x18\x11 \x01(\bR\x06forJob\x12\x12\n" +
 	"\x04path\x18\a \x01(\tR\x04path\x12,\n" +
 	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x14\n" +
 	"\x05write\x18\b \x01(\x04R\x05write\x12\x1f\n" +

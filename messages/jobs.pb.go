@@ -238,6 +238,99 @@ func (x *ConversionReport) GetBlockers() []string {
 	return nil
 }
 
+// Mover -> job: the progress of a tier move or a rewrite.
+type MoverReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Walk          *JobWalk               `protobuf:"bytes,1,opt,name=walk,proto3" json:"walk,omitempty"`
+	TotalBytes    uint64                 `protobuf:"varint,2,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	DoneBytes     uint64                 `protobuf:"varint,3,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
+	TotalItems    uint64                 `protobuf:"varint,4,opt,name=total_items,json=totalItems,proto3" json:"total_items,omitempty"`
+	DoneItems     uint64                 `protobuf:"varint,5,opt,name=done_items,json=doneItems,proto3" json:"done_items,omitempty"`
+	Blockers      []string               `protobuf:"bytes,6,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoverReport) Reset() {
+	*x = MoverReport{}
+	mi := &file_messages_jobs_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoverReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoverReport) ProtoMessage() {}
+
+func (x *MoverReport) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_jobs_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoverReport.ProtoReflect.Descriptor instead.
+func (*MoverReport) Descriptor() ([]byte, []int) {
+	return file_messages_jobs_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MoverReport) GetWalk() *JobWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+func (x *MoverReport) GetTotalBytes() uint64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *MoverReport) GetDoneBytes() uint64 {
+	if x != nil {
+		return x.DoneBytes
+	}
+	return 0
+}
+
+func (x *MoverReport) GetTotalItems() uint64 {
+	if x != nil {
+		return x.TotalItems
+	}
+	return 0
+}
+
+func (x *MoverReport) GetDoneItems() uint64 {
+	if x != nil {
+		return x.DoneItems
+	}
+	return 0
+}
+
+func (x *MoverReport) GetBlockers() []string {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
+}
+
+func (x *MoverReport) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
 type JobStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`     // 0 for a change of members
@@ -254,7 +347,7 @@ type JobStep struct {
 
 func (x *JobStep) Reset() {
 	*x = JobStep{}
-	mi := &file_messages_jobs_proto_msgTypes[3]
+	mi := &file_messages_jobs_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +359,7 @@ func (x *JobStep) String() string {
 func (*JobStep) ProtoMessage() {}
 
 func (x *JobStep) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[3]
+	mi := &file_messages_jobs_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +372,7 @@ func (x *JobStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStep.ProtoReflect.Descriptor instead.
 func (*JobStep) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{3}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JobStep) GetId() uint64 {
@@ -349,7 +442,7 @@ type ScrubTarget struct {
 
 func (x *ScrubTarget) Reset() {
 	*x = ScrubTarget{}
-	mi := &file_messages_jobs_proto_msgTypes[4]
+	mi := &file_messages_jobs_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +454,7 @@ func (x *ScrubTarget) String() string {
 func (*ScrubTarget) ProtoMessage() {}
 
 func (x *ScrubTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[4]
+	mi := &file_messages_jobs_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +467,7 @@ func (x *ScrubTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubTarget.ProtoReflect.Descriptor instead.
 func (*ScrubTarget) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{4}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ScrubTarget) GetNode() string {
@@ -414,7 +507,7 @@ type StepReport struct {
 
 func (x *StepReport) Reset() {
 	*x = StepReport{}
-	mi := &file_messages_jobs_proto_msgTypes[5]
+	mi := &file_messages_jobs_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +519,7 @@ func (x *StepReport) String() string {
 func (*StepReport) ProtoMessage() {}
 
 func (x *StepReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[5]
+	mi := &file_messages_jobs_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +532,7 @@ func (x *StepReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepReport.ProtoReflect.Descriptor instead.
 func (*StepReport) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{5}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StepReport) GetVolume() uint64 {
@@ -502,7 +595,7 @@ type JobCrashed struct {
 
 func (x *JobCrashed) Reset() {
 	*x = JobCrashed{}
-	mi := &file_messages_jobs_proto_msgTypes[6]
+	mi := &file_messages_jobs_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +607,7 @@ func (x *JobCrashed) String() string {
 func (*JobCrashed) ProtoMessage() {}
 
 func (x *JobCrashed) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[6]
+	mi := &file_messages_jobs_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +620,7 @@ func (x *JobCrashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCrashed.ProtoReflect.Descriptor instead.
 func (*JobCrashed) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{6}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JobCrashed) GetJob() uint64 {
@@ -566,7 +659,19 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x10ConversionReport\x12'\n" +
 	"\x0fremaining_bytes\x18\x01 \x01(\x04R\x0eremainingBytes\x12+\n" +
 	"\x11remaining_volumes\x18\x02 \x01(\x04R\x10remainingVolumes\x12\x1a\n" +
-	"\bblockers\x18\x03 \x03(\tR\bblockers\"\xdd\x01\n" +
+	"\bblockers\x18\x03 \x03(\tR\bblockers\"\xe6\x01\n" +
+	"\vMoverReport\x12'\n" +
+	"\x04walk\x18\x01 \x01(\v2\x13.tiercel.v1.JobWalkR\x04walk\x12\x1f\n" +
+	"\vtotal_bytes\x18\x02 \x01(\x04R\n" +
+	"totalBytes\x12\x1d\n" +
+	"\n" +
+	"done_bytes\x18\x03 \x01(\x04R\tdoneBytes\x12\x1f\n" +
+	"\vtotal_items\x18\x04 \x01(\x04R\n" +
+	"totalItems\x12\x1d\n" +
+	"\n" +
+	"done_items\x18\x05 \x01(\x04R\tdoneItems\x12\x1a\n" +
+	"\bblockers\x18\x06 \x03(\tR\bblockers\x12\x12\n" +
+	"\x04done\x18\a \x01(\bR\x04done\"\xdd\x01\n" +
 	"\aJobStep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
@@ -607,35 +712,38 @@ func file_messages_jobs_proto_rawDescGZIP() []byte {
 	return file_messages_jobs_proto_rawDescData
 }
 
-var file_messages_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_messages_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_messages_jobs_proto_goTypes = []any{
 	(*RunJobs)(nil),          // 0: tiercel.v1.RunJobs
 	(*JobWork)(nil),          // 1: tiercel.v1.JobWork
 	(*ConversionReport)(nil), // 2: tiercel.v1.ConversionReport
-	(*JobStep)(nil),          // 3: tiercel.v1.JobStep
-	(*ScrubTarget)(nil),      // 4: tiercel.v1.ScrubTarget
-	(*StepReport)(nil),       // 5: tiercel.v1.StepReport
-	(*JobCrashed)(nil),       // 6: tiercel.v1.JobCrashed
-	(*JobRow)(nil),           // 7: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 8: tiercel.v1.JobQuarantine
-	(*VolumeRow)(nil),        // 9: tiercel.v1.VolumeRow
-	(WorkerState)(0),         // 10: tiercel.v1.WorkerState
-	(*Error)(nil),            // 11: tiercel.v1.Error
+	(*MoverReport)(nil),      // 3: tiercel.v1.MoverReport
+	(*JobStep)(nil),          // 4: tiercel.v1.JobStep
+	(*ScrubTarget)(nil),      // 5: tiercel.v1.ScrubTarget
+	(*StepReport)(nil),       // 6: tiercel.v1.StepReport
+	(*JobCrashed)(nil),       // 7: tiercel.v1.JobCrashed
+	(*JobRow)(nil),           // 8: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 9: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),          // 10: tiercel.v1.JobWalk
+	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
+	(WorkerState)(0),         // 12: tiercel.v1.WorkerState
+	(*Error)(nil),            // 13: tiercel.v1.Error
 }
 var file_messages_jobs_proto_depIdxs = []int32{
 	1,  // 0: tiercel.v1.RunJobs.jobs:type_name -> tiercel.v1.JobWork
-	7,  // 1: tiercel.v1.JobWork.job:type_name -> tiercel.v1.JobRow
-	3,  // 2: tiercel.v1.JobWork.steps:type_name -> tiercel.v1.JobStep
-	8,  // 3: tiercel.v1.JobWork.quarantined:type_name -> tiercel.v1.JobQuarantine
-	4,  // 4: tiercel.v1.JobWork.targets:type_name -> tiercel.v1.ScrubTarget
-	9,  // 5: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
-	10, // 6: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
-	11, // 7: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	8,  // 1: tiercel.v1.JobWork.job:type_name -> tiercel.v1.JobRow
+	4,  // 2: tiercel.v1.JobWork.steps:type_name -> tiercel.v1.JobStep
+	9,  // 3: tiercel.v1.JobWork.quarantined:type_name -> tiercel.v1.JobQuarantine
+	5,  // 4: tiercel.v1.JobWork.targets:type_name -> tiercel.v1.ScrubTarget
+	10, // 5: tiercel.v1.MoverReport.walk:type_name -> tiercel.v1.JobWalk
+	11, // 6: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
+	12, // 7: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
+	13, // 8: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_messages_jobs_proto_init() }
@@ -651,7 +759,7 @@ func file_messages_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_jobs_proto_rawDesc), len(file_messages_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

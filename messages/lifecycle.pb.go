@@ -418,6 +418,7 @@ type DueMove struct {
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,6 +474,13 @@ func (x *DueMove) GetTier() uint32 {
 	return 0
 }
 
+func (x *DueMove) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
 var File_messages_lifecycle_proto protoreflect.FileDescriptor
 
 const file_messages_lifecycle_proto_rawDesc = "" +
@@ -511,11 +519,13 @@ const file_messages_lifecycle_proto_rawDesc = "" +
 	"\aexpired\x18\x01 \x01(\v2\x15.tiercel.v1.FileCountR\aexpired\x12/\n" +
 	"\aevicted\x18\x02 \x01(\v2\x15.tiercel.v1.FileCountR\aevicted\x121\n" +
 	"\bversions\x18\x03 \x01(\v2\x15.tiercel.v1.FileCountR\bversions\x12\x18\n" +
-	"\auploads\x18\x04 \x01(\x04R\auploads\"I\n" +
+	"\auploads\x18\x04 \x01(\x04R\auploads\"h\n" +
 	"\aDueMove\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
-	"\x04tier\x18\x03 \x01(\rR\x04tierB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x04tier\x18\x03 \x01(\rR\x04tier\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x04 \x01(\x04R\tsizeBytesB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_lifecycle_proto_rawDescOnce sync.Once

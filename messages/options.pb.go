@@ -189,7 +189,6 @@ type QueryTraits struct {
 	Small         bool                   `protobuf:"varint,1,opt,name=small,proto3" json:"small,omitempty"`                                   // its result shares a message with those of other reads
 	AllTenants    bool                   `protobuf:"varint,2,opt,name=all_tenants,json=allTenants,proto3" json:"all_tenants,omitempty"`       // it has no tenant, and a view cannot answer it
 	NeedsWorkers  bool                   `protobuf:"varint,3,opt,name=needs_workers,json=needsWorkers,proto3" json:"needs_workers,omitempty"` // it depends on the state of workers, so a view cannot answer it
-	MasterOnly    bool                   `protobuf:"varint,4,opt,name=master_only,json=masterOnly,proto3" json:"master_only,omitempty"`       // rejected immediately (no_master) unless this node is the master
 	Urgent        bool                   `protobuf:"varint,5,opt,name=urgent,proto3" json:"urgent,omitempty"`                                 // it is never shed, and overtakes other reads; a node may send only one at a time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,13 +241,6 @@ func (x *QueryTraits) GetAllTenants() bool {
 func (x *QueryTraits) GetNeedsWorkers() bool {
 	if x != nil {
 		return x.NeedsWorkers
-	}
-	return false
-}
-
-func (x *QueryTraits) GetMasterOnly() bool {
-	if x != nil {
-		return x.MasterOnly
 	}
 	return false
 }
@@ -526,14 +518,12 @@ var File_messages_options_proto protoreflect.FileDescriptor
 const file_messages_options_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/options.proto\x12\n" +
-	"tiercel.v1\x1a google/protobuf/descriptor.proto\"\xa2\x01\n" +
+	"tiercel.v1\x1a google/protobuf/descriptor.proto\"\x81\x01\n" +
 	"\vQueryTraits\x12\x14\n" +
 	"\x05small\x18\x01 \x01(\bR\x05small\x12\x1f\n" +
 	"\vall_tenants\x18\x02 \x01(\bR\n" +
 	"allTenants\x12#\n" +
-	"\rneeds_workers\x18\x03 \x01(\bR\fneedsWorkers\x12\x1f\n" +
-	"\vmaster_only\x18\x04 \x01(\bR\n" +
-	"masterOnly\x12\x16\n" +
+	"\rneeds_workers\x18\x03 \x01(\bR\fneedsWorkers\x12\x16\n" +
 	"\x06urgent\x18\x05 \x01(\bR\x06urgent\"\x8f\x01\n" +
 	"\x0eClusterSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

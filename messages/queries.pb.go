@@ -2434,7 +2434,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\x99\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\x97\n" +
 	"\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
@@ -2444,8 +2444,8 @@ const file_messages_queries_proto_rawDesc = "" +
 	" \x01(\v2\x1b.tiercel.v1.VersioningQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\n" +
 	"versioning\x12:\n" +
 	"\tlifecycle\x18\v \x01(\v2\x1a.tiercel.v1.LifecycleQueryH\x00R\tlifecycle\x121\n" +
-	"\x06effect\x18\f \x01(\v2\x17.tiercel.v1.EffectQueryH\x00R\x06effect\x12B\n" +
-	"\tdue_moves\x18\r \x01(\v2\x19.tiercel.v1.DueMovesQueryB\b\xf2\xf4\x18\x04\x10\x01 \x01H\x00R\bdueMoves\x127\n" +
+	"\x06effect\x18\f \x01(\v2\x17.tiercel.v1.EffectQueryH\x00R\x06effect\x12@\n" +
+	"\tdue_moves\x18\r \x01(\v2\x19.tiercel.v1.DueMovesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\bdueMoves\x127\n" +
 	"\bencoding\x18\x0e \x01(\v2\x19.tiercel.v1.EncodingQueryH\x00R\bencoding\x12U\n" +
 	"\x10encoding_preview\x18\x0f \x01(\v2 .tiercel.v1.EncodingPreviewQueryB\x06\xf2\xf4\x18\x02\x18\x01H\x00R\x0fencodingPreview\x12<\n" +
 	"\arecords\x18\x10 \x01(\v2\x18.tiercel.v1.RecordsQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\arecords\x12;\n" +

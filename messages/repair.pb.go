@@ -23,16 +23,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Worker -> repair, on the master's node: requests bandwidth for a job. The answer comes when the cluster's limit and
-// the job's allow it; a paused or cancelled job is refused.
+// Worker, compactor or mover -> repair, on the master's node: requests bandwidth for a job. The answer comes when the
+// limits of the cluster, the job and the receiving nodes allow it; a paused or cancelled job is refused.
 type AskBandwidth struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Job           uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Volume        uint64                 `protobuf:"varint,4,opt,name=volume,proto3" json:"volume,omitempty"`
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
-	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume this worker has
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Header      *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Job         uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
+	Bytes       uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Volume      uint64                 `protobuf:"varint,4,opt,name=volume,proto3" json:"volume,omitempty"`
+	Node        string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                                                                                                             // the worker that receives the bytes, if it is one
+	CopiedBytes uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`                                                                           // how much of the volume this worker has
+	MemberBytes map[string]uint64      `protobuf:"bytes,7,rep,name=member_bytes,json=memberBytes,proto3" json:"member_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // what the members of a volume receive of bytes that were granted earlier
+	// The receivers are chosen later, so the bytes count for every node. At most one piece is granted.
+	AnyNode       bool `protobuf:"varint,8,opt,name=any_node,json=anyNode,proto3" json:"any_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +110,20 @@ func (x *AskBandwidth) GetCopiedBytes() uint64 {
 		return x.CopiedBytes
 	}
 	return 0
+}
+
+func (x *AskBandwidth) GetMemberBytes() map[string]uint64 {
+	if x != nil {
+		return x.MemberBytes
+	}
+	return nil
+}
+
+func (x *AskBandwidth) GetAnyNode() bool {
+	if x != nil {
+		return x.AnyNode
+	}
+	return false
 }
 
 type BandwidthGranted struct {
@@ -903,6 +920,58 @@ func (x *StartScrub) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+type StartRewrite struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	BytesPerSecond uint64                 `protobuf:"varint,2,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *StartRewrite) Reset() {
+	*x = StartRewrite{}
+	mi := &file_messages_repair_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartRewrite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartRewrite) ProtoMessage() {}
+
+func (x *StartRewrite) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartRewrite.ProtoReflect.Descriptor instead.
+func (*StartRewrite) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *StartRewrite) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *StartRewrite) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
 type ListJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -914,7 +983,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_repair_proto_msgTypes[12]
+	mi := &file_messages_repair_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +995,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[12]
+	mi := &file_messages_repair_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1008,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{12}
+	return file_messages_repair_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -974,7 +1043,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_repair_proto_msgTypes[13]
+	mi := &file_messages_repair_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1055,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[13]
+	mi := &file_messages_repair_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1068,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{13}
+	return file_messages_repair_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -1035,7 +1104,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_repair_proto_msgTypes[14]
+	mi := &file_messages_repair_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1116,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[14]
+	mi := &file_messages_repair_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1129,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{14}
+	return file_messages_repair_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -1102,7 +1171,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_repair_proto_msgTypes[15]
+	mi := &file_messages_repair_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1183,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[15]
+	mi := &file_messages_repair_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1196,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{15}
+	return file_messages_repair_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -1160,7 +1229,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_repair_proto_msgTypes[16]
+	mi := &file_messages_repair_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1241,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[16]
+	mi := &file_messages_repair_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1254,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{16}
+	return file_messages_repair_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -1207,7 +1276,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_repair_proto_msgTypes[17]
+	mi := &file_messages_repair_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1288,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[17]
+	mi := &file_messages_repair_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1301,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{17}
+	return file_messages_repair_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -1281,7 +1350,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_repair_proto_msgTypes[18]
+	mi := &file_messages_repair_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1362,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[18]
+	mi := &file_messages_repair_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1375,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{18}
+	return file_messages_repair_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -1384,14 +1453,19 @@ var File_messages_repair_proto protoreflect.FileDescriptor
 const file_messages_repair_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/repair.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xb1\x01\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xda\x02\n" +
 	"\fAskBandwidth\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06volume\x18\x04 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12!\n" +
-	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\"\xa7\x01\n" +
+	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12L\n" +
+	"\fmember_bytes\x18\a \x03(\v2).tiercel.v1.AskBandwidth.MemberBytesEntryR\vmemberBytes\x12\x19\n" +
+	"\bany_node\x18\b \x01(\bR\aanyNode\x1a>\n" +
+	"\x10MemberBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa7\x01\n" +
 	"\x10BandwidthGranted\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
@@ -1457,7 +1531,10 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\n" +
 	"StartScrub\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12(\n" +
-	"\x10bytes_per_second\x18\x02 \x01(\x04R\x0ebytesPerSecond:&\x92\xf4\x18\"\b\x01\x12\rStartJobReply\x1a\rstart a scrub \x01\"\x93\x01\n" +
+	"\x10bytes_per_second\x18\x02 \x01(\x04R\x0ebytesPerSecond:&\x92\xf4\x18\"\b\x01\x12\rStartJobReply\x1a\rstart a scrub \x01\"\x8e\x01\n" +
+	"\fStartRewrite\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12(\n" +
+	"\x10bytes_per_second\x18\x02 \x01(\x04R\x0ebytesPerSecond:(\x92\xf4\x18$\b\x01\x12\rStartJobReply\x1a\x0fstart a rewrite \x01\"\x93\x01\n" +
 	"\bListJobs\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12'\n" +
@@ -1509,7 +1586,7 @@ func file_messages_repair_proto_rawDescGZIP() []byte {
 	return file_messages_repair_proto_rawDescData
 }
 
-var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_messages_repair_proto_goTypes = []any{
 	(*AskBandwidth)(nil),             // 0: tiercel.v1.AskBandwidth
 	(*BandwidthGranted)(nil),         // 1: tiercel.v1.BandwidthGranted
@@ -1523,57 +1600,61 @@ var file_messages_repair_proto_goTypes = []any{
 	(*MaintenanceReply)(nil),         // 9: tiercel.v1.MaintenanceReply
 	(*HostMaintenance)(nil),          // 10: tiercel.v1.HostMaintenance
 	(*StartScrub)(nil),               // 11: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 12: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 13: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 14: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 15: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 16: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 17: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 18: tiercel.v1.TierReplication
-	(*Header)(nil),                   // 19: tiercel.v1.Header
-	(*Error)(nil),                    // 20: tiercel.v1.Error
-	(JobKind)(0),                     // 21: tiercel.v1.JobKind
-	(*JobRow)(nil),                   // 22: tiercel.v1.JobRow
-	(JobState)(0),                    // 23: tiercel.v1.JobState
-	(*FollowerLag)(nil),              // 24: tiercel.v1.FollowerLag
+	(*StartRewrite)(nil),             // 12: tiercel.v1.StartRewrite
+	(*ListJobs)(nil),                 // 13: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 14: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 15: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 16: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 17: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 18: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 19: tiercel.v1.TierReplication
+	nil,                              // 20: tiercel.v1.AskBandwidth.MemberBytesEntry
+	(*Header)(nil),                   // 21: tiercel.v1.Header
+	(*Error)(nil),                    // 22: tiercel.v1.Error
+	(JobKind)(0),                     // 23: tiercel.v1.JobKind
+	(*JobRow)(nil),                   // 24: tiercel.v1.JobRow
+	(JobState)(0),                    // 25: tiercel.v1.JobState
+	(*FollowerLag)(nil),              // 26: tiercel.v1.FollowerLag
 }
 var file_messages_repair_proto_depIdxs = []int32{
-	19, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	19, // 1: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	20, // 2: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	19, // 3: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	19, // 4: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	20, // 5: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	14, // 6: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	4,  // 7: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	14, // 8: tiercel.v1.StartJobReply.jobs:type_name -> tiercel.v1.JobInfo
-	19, // 9: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	19, // 10: tiercel.v1.DrainHost.header:type_name -> tiercel.v1.Header
-	19, // 11: tiercel.v1.ChangeMaintenance.header:type_name -> tiercel.v1.Header
-	19, // 12: tiercel.v1.ListMaintenance.header:type_name -> tiercel.v1.Header
-	19, // 13: tiercel.v1.MaintenanceReply.header:type_name -> tiercel.v1.Header
-	20, // 14: tiercel.v1.MaintenanceReply.error:type_name -> tiercel.v1.Error
-	10, // 15: tiercel.v1.MaintenanceReply.hosts:type_name -> tiercel.v1.HostMaintenance
-	19, // 16: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	19, // 17: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	21, // 18: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	19, // 19: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	20, // 20: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	14, // 21: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	22, // 22: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	4,  // 23: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	19, // 24: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	23, // 25: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	19, // 26: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	19, // 27: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	20, // 28: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	18, // 29: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	24, // 30: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	21, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	20, // 1: tiercel.v1.AskBandwidth.member_bytes:type_name -> tiercel.v1.AskBandwidth.MemberBytesEntry
+	21, // 2: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	22, // 3: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	21, // 4: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	21, // 5: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	22, // 6: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	15, // 7: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	4,  // 8: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	15, // 9: tiercel.v1.StartJobReply.jobs:type_name -> tiercel.v1.JobInfo
+	21, // 10: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	21, // 11: tiercel.v1.DrainHost.header:type_name -> tiercel.v1.Header
+	21, // 12: tiercel.v1.ChangeMaintenance.header:type_name -> tiercel.v1.Header
+	21, // 13: tiercel.v1.ListMaintenance.header:type_name -> tiercel.v1.Header
+	21, // 14: tiercel.v1.MaintenanceReply.header:type_name -> tiercel.v1.Header
+	22, // 15: tiercel.v1.MaintenanceReply.error:type_name -> tiercel.v1.Error
+	10, // 16: tiercel.v1.MaintenanceReply.hosts:type_name -> tiercel.v1.HostMaintenance
+	21, // 17: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	21, // 18: tiercel.v1.StartRewrite.header:type_name -> tiercel.v1.Header
+	21, // 19: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	23, // 20: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	21, // 21: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	22, // 22: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	15, // 23: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	24, // 24: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	4,  // 25: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	21, // 26: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	25, // 27: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	21, // 28: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	21, // 29: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	22, // 30: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	19, // 31: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	26, // 32: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_messages_repair_proto_init() }
@@ -1591,7 +1672,7 @@ func file_messages_repair_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_repair_proto_rawDesc), len(file_messages_repair_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -194,22 +194,26 @@ const (
 	JobKind_REBALANCE            JobKind = 4
 	JobKind_COMPACTION           JobKind = 5
 	JobKind_SCRUB                JobKind = 6
-	JobKind_ADAPT                JobKind = 7 // the copies that a tier wants have changed
-	JobKind_CONVERSION           JobKind = 8 // records are not stored in the erasure scheme of their rule
+	JobKind_ADAPT                JobKind = 7  // the copies that a tier wants have changed
+	JobKind_CONVERSION           JobKind = 8  // records are not stored in the erasure scheme of their rule
+	JobKind_TIER_MOVE            JobKind = 9  // lifecycle rules ask for files in another tier
+	JobKind_REWRITE              JobKind = 10 // records get the active keys, and the encryption and compression of their rule
 )
 
 // Enum value maps for JobKind.
 var (
 	JobKind_name = map[int32]string{
-		0: "JOB_KIND_UNSPECIFIED",
-		1: "REPAIR",
-		2: "EVACUATION",
-		3: "DRAIN",
-		4: "REBALANCE",
-		5: "COMPACTION",
-		6: "SCRUB",
-		7: "ADAPT",
-		8: "CONVERSION",
+		0:  "JOB_KIND_UNSPECIFIED",
+		1:  "REPAIR",
+		2:  "EVACUATION",
+		3:  "DRAIN",
+		4:  "REBALANCE",
+		5:  "COMPACTION",
+		6:  "SCRUB",
+		7:  "ADAPT",
+		8:  "CONVERSION",
+		9:  "TIER_MOVE",
+		10: "REWRITE",
 	}
 	JobKind_value = map[string]int32{
 		"JOB_KIND_UNSPECIFIED": 0,
@@ -221,6 +225,8 @@ var (
 		"SCRUB":                6,
 		"ADAPT":                7,
 		"CONVERSION":           8,
+		"TIER_MOVE":            9,
+		"REWRITE":              10,
 	}
 )
 
@@ -355,7 +361,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{46, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47, 0}
 }
 
 type ActivationRow_Pass int32
@@ -425,7 +431,7 @@ func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Pass.Descriptor instead.
 func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type ActivationRow_Kind int32
@@ -477,7 +483,7 @@ func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Kind.Descriptor instead.
 func (ActivationRow_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47, 1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48, 1}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -4428,6 +4434,8 @@ type JobRow struct {
 	Blockers        []string               `protobuf:"bytes,16,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	Quarantined     []*JobQuarantine       `protobuf:"bytes,17,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
 	BytesPerSecond  uint64                 `protobuf:"varint,18,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // the job's own limit, in addition to the cluster's; 0: none
+	Walk            *JobWalk               `protobuf:"bytes,20,opt,name=walk,proto3" json:"walk,omitempty"`                                              // TIER_MOVE and REWRITE
+	Restarts        uint64                 `protobuf:"varint,21,opt,name=restarts,proto3" json:"restarts,omitempty"`                                     // how often a REWRITE was requested again, so that its walk must start over
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4595,6 +4603,105 @@ func (x *JobRow) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+func (x *JobRow) GetWalk() *JobWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+func (x *JobRow) GetRestarts() uint64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+// The position of a job that walks through rows of the catalog. A new master continues there.
+type JobWalk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Restarts      uint64                 `protobuf:"varint,1,opt,name=restarts,proto3" json:"restarts,omitempty"`                             // of the row, when this walk began
+	Pass          uint32                 `protobuf:"varint,2,opt,name=pass,proto3" json:"pass,omitempty"`                                     // from 0
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                                  // of the next page
+	SkippedFiles  uint64                 `protobuf:"varint,4,opt,name=skipped_files,json=skippedFiles,proto3" json:"skipped_files,omitempty"` // in this pass
+	Skipped       []string               `protobuf:"bytes,5,rep,name=skipped,proto3" json:"skipped,omitempty"`                                // the first of them, each with the reason
+	AwaitsSpace   bool                   `protobuf:"varint,6,opt,name=awaits_space,json=awaitsSpace,proto3" json:"awaits_space,omitempty"`    // so compaction frees dead space sooner
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobWalk) Reset() {
+	*x = JobWalk{}
+	mi := &file_messages_rows_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobWalk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobWalk) ProtoMessage() {}
+
+func (x *JobWalk) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobWalk.ProtoReflect.Descriptor instead.
+func (*JobWalk) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *JobWalk) GetRestarts() uint64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *JobWalk) GetPass() uint32 {
+	if x != nil {
+		return x.Pass
+	}
+	return 0
+}
+
+func (x *JobWalk) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *JobWalk) GetSkippedFiles() uint64 {
+	if x != nil {
+		return x.SkippedFiles
+	}
+	return 0
+}
+
+func (x *JobWalk) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *JobWalk) GetAwaitsSpace() bool {
+	if x != nil {
+		return x.AwaitsSpace
+	}
+	return false
+}
+
 // An item that could not be processed. The job continues without it.
 type JobQuarantine struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4607,7 +4714,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4726,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4739,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{42}
+	return file_messages_rows_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -4669,7 +4776,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4681,7 +4788,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4694,7 +4801,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43}
+	return file_messages_rows_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -4740,7 +4847,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4752,7 +4859,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4765,7 +4872,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{44}
+	return file_messages_rows_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -4841,7 +4948,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4853,7 +4960,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4866,7 +4973,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{45}
+	return file_messages_rows_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -4986,7 +5093,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5105,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5118,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{46}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -5055,7 +5162,7 @@ type ActivationRow struct {
 
 func (x *ActivationRow) Reset() {
 	*x = ActivationRow{}
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5174,7 @@ func (x *ActivationRow) String() string {
 func (*ActivationRow) ProtoMessage() {}
 
 func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5187,7 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ActivationRow) GetRequest() *ChangeRelease {
@@ -5219,7 +5326,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[49]
+	mi := &file_messages_rows_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5231,7 +5338,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[49]
+	mi := &file_messages_rows_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5272,7 +5379,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5391,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5442,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5454,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +5976,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x11erasure_min_bytes\x18] \x01(\x04B|\xe2\xf4\x18x\n" +
 	"\x18erasure.min_record_bytes\x12TRecords that are smaller than this stay replicated under a rule with erasure coding.\x1a\x06262144R\x0ferasureMinBytes\x12\x92\x02\n" +
 	"\x14access_lease_seconds\x18\x84\x02 \x01(\x04B\xde\x01\xe2\xf4\x18\xd9\x01\n" +
-	"\x14access.lease_seconds\x12\xbc\x01How long a node that cannot reach a quorum still accepts the credentials of the cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those above 604800 as 604800.\x1a\x0260R\x12accessLeaseSeconds\"\x97\x05\n" +
+	"\x14access.lease_seconds\x12\xbc\x01How long a node that cannot reach a quorum still accepts the credentials of the cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those above 604800 as 604800.\x1a\x0260R\x12accessLeaseSeconds\"\xdc\x05\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
@@ -5895,7 +6002,16 @@ const file_messages_rows_proto_rawDesc = "" +
 	"done_items\x18\x0f \x01(\x04R\tdoneItems\x12\x1a\n" +
 	"\bblockers\x18\x10 \x03(\tR\bblockers\x12;\n" +
 	"\vquarantined\x18\x11 \x03(\v2\x19.tiercel.v1.JobQuarantineR\vquarantined\x12(\n" +
-	"\x10bytes_per_second\x18\x12 \x01(\x04R\x0ebytesPerSecond\"c\n" +
+	"\x10bytes_per_second\x18\x12 \x01(\x04R\x0ebytesPerSecond\x12'\n" +
+	"\x04walk\x18\x14 \x01(\v2\x13.tiercel.v1.JobWalkR\x04walk\x12\x1a\n" +
+	"\brestarts\x18\x15 \x01(\x04R\brestarts\"\xb3\x01\n" +
+	"\aJobWalk\x12\x1a\n" +
+	"\brestarts\x18\x01 \x01(\x04R\brestarts\x12\x12\n" +
+	"\x04pass\x18\x02 \x01(\rR\x04pass\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12#\n" +
+	"\rskipped_files\x18\x04 \x01(\x04R\fskippedFiles\x12\x18\n" +
+	"\askipped\x18\x05 \x03(\tR\askipped\x12!\n" +
+	"\fawaits_space\x18\x06 \x01(\bR\vawaitsSpace\"c\n" +
 	"\rJobQuarantine\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\"\n" +
@@ -6004,7 +6120,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bDEGRADED\x10\x02\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x03\x12\x12\n" +
 	"\x0eDECOMMISSIONED\x10\x04\x12\b\n" +
-	"\x04LEFT\x10\x05*\x8f\x01\n" +
+	"\x04LEFT\x10\x05*\xab\x01\n" +
 	"\aJobKind\x12\x18\n" +
 	"\x14JOB_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -6018,7 +6134,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05SCRUB\x10\x06\x12\t\n" +
 	"\x05ADAPT\x10\a\x12\x0e\n" +
 	"\n" +
-	"CONVERSION\x10\b*c\n" +
+	"CONVERSION\x10\b\x12\r\n" +
+	"\tTIER_MOVE\x10\t\x12\v\n" +
+	"\aREWRITE\x10\n" +
+	"*c\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -6042,7 +6161,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -6094,27 +6213,28 @@ var file_messages_rows_proto_goTypes = []any{
 	(*VolumeRange)(nil),          // 47: tiercel.v1.VolumeRange
 	(*Settings)(nil),             // 48: tiercel.v1.Settings
 	(*JobRow)(nil),               // 49: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 50: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 51: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 52: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 53: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 54: tiercel.v1.StagingRow
-	(*ActivationRow)(nil),        // 55: tiercel.v1.ActivationRow
-	nil,                          // 56: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 57: tiercel.v1.LinkStamp.Seen
-	nil,                          // 58: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 59: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 60: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 61: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 62: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 63: tiercel.v1.Encryption
-	(*Release)(nil),              // 64: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 65: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 66: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 67: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 68: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 69: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 70: tiercel.v1.ChangeRelease
+	(*JobWalk)(nil),              // 50: tiercel.v1.JobWalk
+	(*JobQuarantine)(nil),        // 51: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 52: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 53: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 54: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 55: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),        // 56: tiercel.v1.ActivationRow
+	nil,                          // 57: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 58: tiercel.v1.LinkStamp.Seen
+	nil,                          // 59: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 60: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 61: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 62: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 63: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 64: tiercel.v1.Encryption
+	(*Release)(nil),              // 65: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 66: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 67: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 68: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),           // 69: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 70: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 71: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -6122,73 +6242,74 @@ var file_messages_rows_proto_depIdxs = []int32{
 	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	62, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	63, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
 	17, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	56, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	57, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	20, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	23, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	21, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	63, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	64, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
 	18, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	57, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	58, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	23, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	64, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	65, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
 	23, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	24, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	65, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	66, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
 	17, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	27, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	28, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	66, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	67, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
 	47, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
 	47, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	58, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	59, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
 	32, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	31, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
 	33, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
 	22, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	59, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	60, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	33, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	67, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	67, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	68, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	68, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	38, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	53, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	60, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	54, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	61, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	2,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
 	42, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	2,  // 41: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
 	2,  // 42: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	52, // 43: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	51, // 44: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	53, // 43: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	52, // 44: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
 	48, // 45: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
 	46, // 46: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
 	47, // 47: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	45, // 48: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	47, // 49: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	68, // 50: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	69, // 51: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	69, // 50: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	70, // 51: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
 	44, // 52: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	3,  // 53: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	4,  // 54: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	50, // 55: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	61, // 56: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	64, // 57: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 58: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	70, // 59: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	64, // 60: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 61: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 62: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	23, // 63: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	23, // 64: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	23, // 65: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	64, // 66: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	51, // 55: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	50, // 56: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
+	62, // 57: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	65, // 58: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 59: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	71, // 60: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	65, // 61: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 62: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 63: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	23, // 64: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	23, // 65: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	23, // 66: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	65, // 67: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6209,7 +6330,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,14 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 	return scheme
 }
 
+// forJob reports whether o is a write of a rewrite or of a tier move.
+func (o *op) forJob() bool {
+	if o.upload != nil {
+		return o.upload.file.Conditions.GetByRule()
+	}
+	return o.replaces != nil || o.file.Conditions.GetByRule()
+}
+
 // missedScheme returns the scheme that o asked for if its content went to replicas, or else 0.
 func (o *op) missedScheme() uint32 {
 	if o.scheme.Coded() {

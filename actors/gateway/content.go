@@ -106,7 +106,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
 			Part: o.file.Part,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
-			ReserveOnly: o.opening, Erasure: uint32(o.wanted),
+			ReserveOnly: o.opening, Erasure: uint32(o.wanted), ForJob: o.forJob(),
 		}
 		if o.appends == 0 { // later, a volume may still be reading the body, so it cannot be encoded again
 			item.RulesVersion = o.file.RulesVersion

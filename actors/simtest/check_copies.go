@@ -23,6 +23,8 @@ type copiesWatch struct {
 	coded    map[uint64]*messages.VolumeRow // the sealed coded volumes
 	grants   []grantSeen                    // copy traffic of the last second
 	seen     map[uint64]bool                // every volume that ever existed
+	// traffic, if not nil, is told of the content that jobs move.
+	traffic func(what string, bytes uint64)
 }
 
 type grantSeen struct {

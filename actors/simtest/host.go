@@ -30,6 +30,7 @@ type host struct {
 	// The blocking code of the process, which story.booted sets.
 	runner    *task.Runner
 	tasks     []task.Task
+	mover     actors.Mover
 	driveLink func(ctx context.Context, name string)
 
 	story   *story
@@ -94,7 +95,7 @@ func (h *host) boot(rt runtime.Runtime) error {
 	}
 	h.data = data
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
-	h.runner, h.tasks, h.driveLink = nil, nil, nil
+	h.runner, h.tasks, h.driveLink, h.mover = nil, nil, nil, nil
 	if h.story.booted != nil {
 		if err := h.story.booted(h, rt); err != nil {
 			return err
@@ -121,7 +122,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.History {
 		opt.Traffic = func() []*messages.RequestCounts { return []*messages.RequestCounts{{Durations: []uint64{1}}} }
 	}
-	opt.Runner, opt.Tasks, opt.DriveLink = h.runner, h.tasks, h.driveLink
+	opt.Runner, opt.Tasks, opt.DriveLink, opt.Mover = h.runner, h.tasks, h.driveLink, h.mover
 	if h.story.params.StoredIndex && h.number%2 == 1 {
 		opt.Indexes = h.index.boot()
 	}

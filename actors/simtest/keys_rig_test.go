@@ -70,27 +70,53 @@ func (n *siteNode) rotateKey() error {
 	return err
 }
 
-// rewriteAll does what `tiercel keyring rewrite` does, and notes each version that may then leave the keyring.
-func (n *siteNode) rewriteAll() (failed error) {
-	s, k := n.site, n.site.keys()
-	for cursor, more := "", true; more; more = cursor != "" {
-		step, err := n.edge.Rewrite(n.ctx, cursor)
-		s.fired["record rewritten"] += int(step.Records)
-		if err != nil {
-			s.count("rewrite interrupted")
-			failed = err
-			break // the cluster must reject a premature retirement
-		}
-		for _, f := range step.Unreadable {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", f.Path, f.Err))
-			if !s.troubled {
-				s.violate("a rewrite cannot read %s: %v", f.Path, f.Err)
-			}
-		}
-		cursor = step.Next
+// awaitRewrite starts a rewrite, and waits for its end or for a few seconds.
+func (n *siteNode) awaitRewrite() error {
+	started, err := n.edge.Ask(n.ctx, &messages.StartRewrite{})
+	if err != nil {
+		return err
 	}
+	job := started.(*messages.StartJobReply).Job.GetRow()
+	for polls := 0; job.Active(); polls++ {
+		if polls == 20 {
+			return fmt.Errorf("the rewrite has not ended: %v", job)
+		}
+		n.Sleep(n.ctx, time.Second)
+		list, err := n.edge.Ask(n.ctx, &messages.ListJobs{Id: job.Id})
+		if err != nil {
+			return err
+		}
+		job = list.(*messages.ListJobsReply).Jobs[0].Row
+	}
+	n.site.fired["record rewritten"] += int(job.DoneItems)
+	if job.Walk.GetSkippedFiles() > 0 && !n.site.troubled {
+		n.site.violate("a rewrite cannot read files: %v", job.Blockers)
+	}
+	if len(job.Blockers) > 0 {
+		return fmt.Errorf("the rewrite has left work: %v", job)
+	}
+	return nil
+}
+
+// retireKeys tries to retire all replaced versions. The cluster must reject those that are in use.
+func (n *siteNode) retireKeys(ctx context.Context) error {
+	k := n.site.keys()
 	for old := range k.rotations {
-		failed = errors.Join(failed, n.edge.ChangeKey(n.ctx, &messages.ChangeKey{Retire: uint64(k.id(old))}))
+		err := n.edge.ChangeKey(ctx, &messages.ChangeKey{Retire: uint64(k.id(old))})
+		if err != nil && model.CodeOf(err) != model.CodeConflict {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewriteAll does what `tiercel keyring rewrite` does, and notes each version that may then leave the keyring.
+func (n *siteNode) rewriteAll() error {
+	s, k := n.site, n.site.keys()
+	failed := n.awaitRewrite()
+	if failed != nil {
+		s.count("rewrite interrupted")
+		failed = errors.Join(failed, n.retireKeys(n.ctx)) // prematurely
 	}
 	status, err := n.edge.Cluster(n.ctx)
 	for _, u := range keys.AccountOf(status).Versions {

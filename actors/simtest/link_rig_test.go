@@ -16,6 +16,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
+	"tiercel/internal/data/mover"
 	"tiercel/internal/data/recovery"
 	"tiercel/messages"
 )
@@ -137,6 +138,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },
 	})
 	s.nodes[h] = n
+	h.mover = mover.Config{Edge: n.edge, Asker: c, Repair: rt.Local(messages.RepairPath), RetireKeys: n.retireKeys}.Job
 	h.runner, h.driveLink = task.NewRunner(n.ctx, c), n.links.Drive
 	return n, nil
 }

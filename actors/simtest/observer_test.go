@@ -23,6 +23,7 @@ type observer struct {
 	floors  map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
 	logged  [2]uint64           // term and index of the last confirmation that was checked
 	pins    pinsWatch
+	traffic trafficWatch
 
 	reads      readMeter
 	mustRead   map[uint64]uint64 // by replica generation; see noteVerify
@@ -62,6 +63,7 @@ func newObserver(h *host, disk vfs.FS) *observer {
 	return &observer{
 		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
 		pins: newPinsWatch(), reads: readMeter{disk, map[string]uint64{}}, mustRead: map[uint64]uint64{},
+		traffic: trafficWatch{copies: map[uint64]bool{}},
 	}
 }
 
@@ -69,6 +71,9 @@ func isVolume(pid *actor.PID) bool { return path.Dir(pid.Id) == messages.WorkerP
 
 // Receiving implements runtime.Tracer.
 func (o *observer) Receiving(self, from *actor.PID, msg any) {
+	if count := o.story.watch.copies.traffic; count != nil {
+		o.traffic.receiving(msg, count)
+	}
 	if m, ok := msg.(messages.Headed); ok && self.Id == messages.WorkerPath {
 		o.noteOrder(exchangeOf(self, from, m), m)
 		o.repeatOrder(self, from, m)

@@ -50,6 +50,7 @@ type spaceParams struct {
 	link       bool          // linkedDir is linked to a second cluster, which has one node and a large disk
 	upgrade    bool          // the nodes begin with an older program
 	backupKeep time.Duration // the setting backup.keep_seconds
+	jobLimit   uint64        // the setting background_bytes_per_second
 
 	knobs       *regexp.Regexp // see Params.Knobs
 	mix         encodingMix
@@ -98,6 +99,9 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		s.booted = func(h *host, rt runtime.Runtime) error { return w.boot(s, h, rt) }
 	}
 	w.a.logKnobs(t)
+	if p.jobLimit != 0 {
+		w.a.checkTraffic(float64(p.jobLimit))
+	}
 	for i := range p.nodes {
 		w.addHost(w.a, vfs.NewMemFS(p.seed<<8+uint64(i)), p.disk, p.upgrade)
 	}
@@ -138,6 +142,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings = settings.Defaults()
 		opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare = disk.fullShare, disk.fullShare
 		opt.Settings.MergeBelowBytes, opt.Settings.ScrubBytesPerSecond = 8<<10, 0
+		opt.Settings.BackgroundBytesPerSecond = w.jobLimit
 		opt.Settings.ErasureMinBytes = erasureMinBytes
 		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
@@ -156,14 +161,7 @@ func (w *spaceWorld) boot(s *site, h *host, rt runtime.Runtime) error {
 			w.endCall(c, errNodeDied)
 		}
 	}
-	n, err := s.newNode(h, rt, spaceStepTimeout)
-	if err == nil && s == w.a && slices.ContainsFunc(w.dirs, func(d *directory) bool { return d.moveTo != 0 }) {
-		n.Go(func() {
-			for n.Sleep(n.ctx, 2*time.Second) {
-				_ = n.edge.MoveDueFiles(n.ctx, func(*messages.DueMove, error) {}) // the next round tries again
-			}
-		})
-	}
+	_, err := s.newNode(h, rt, spaceStepTimeout)
 	return err
 }
 

@@ -75,6 +75,9 @@ func drawCombination(seed uint64) combination {
 		c.dirs = append(c.dirs, c.filler)
 	}
 	c.mix.toggles = c.mix.on && !c.mix.encrypt && oneIn(2)
+	if !small { // on full disks, slow compaction would reject writes
+		c.jobLimit = 128 << 10
+	}
 	return c
 }
 
@@ -165,6 +168,7 @@ func TestSpaceSeeds(t *testing.T) {
 		"linked file", "backup of an emptied volume", "restore", "download from an emptied volume", "file expired",
 		"version expired", "file moved by a rule", "file evicted", "tier 1 rejected", "tier 3 rejected", "upgrade",
 		"volume dropped", "outcome unknown", "large file", "record rewritten", "key retired",
+		"limited tier move", "limited rewrite", "limited compaction",
 	}
 	for _, fault := range spaceFaults {
 		features = append(features, fault.name)

@@ -48,6 +48,10 @@ func (w *Worker) onBandwidthSilent(ctx *runtime.Context, s *settling) {
 
 // onGranted continues with the piece, or ends the settling if the master refused the bandwidth.
 func (w *Worker) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
+	if c := w.scrub.now; c != nil && c.grant.request != 0 && c.grant.request == m.Header.GetRequest() {
+		w.onScrubGranted(ctx, c, m)
+		return
+	}
 	s := w.settling[m.Volume]
 	if s == nil || s.awaits != awaitGrant || s.requestID != m.Header.GetRequest() {
 		return
@@ -62,7 +66,8 @@ func (w *Worker) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 	w.takeTurn(ctx, s)
 }
 
-// takeTurn fetches the piece as soon as this node's bandwidth limit allows.
+// takeTurn fetches the piece as soon as the load of this node allows. The master has applied the node's full limit to
+// all jobs together, but does not know what share of it clients leave.
 func (w *Worker) takeTurn(ctx *runtime.Context, s *settling) {
 	wait := w.incoming.take(ctx.Now(), w.settings.GetNodeBackgroundBytesPerSecond(), s.bytes, w.load.foreground)
 	if wait == 0 {
@@ -71,4 +76,47 @@ func (w *Worker) takeTurn(ctx *runtime.Context, s *settling) {
 	}
 	s.awaits, s.requestID = awaitTurn, ctx.Rand()
 	ctx.After(wait, settleDue{s.req.Volume, s.requestID})
+}
+
+// scrubGrant is a request for the bandwidth of a scrub job. It is also the message of its timeout.
+type scrubGrant struct {
+	request uint64 // 0: none is pending
+	tries   int
+}
+
+// sharedRate returns the limit of the cluster if it applies to a check, or 0.
+func (w *Worker) sharedRate(c *check) uint64 {
+	if c.by != byJob {
+		return 0
+	}
+	return w.settings.GetBackgroundBytesPerSecond()
+}
+
+// requestScrubGrant names no job, because each worker applies the limit of a scrub itself.
+func (w *Worker) requestScrubGrant(ctx *runtime.Context, c *check) {
+	c.grant.tries++
+	ctx.Request(ctx.Runtime().PeerAt(c.job.master, w.cfg.RepairPath),
+		&messages.AskBandwidth{Header: &messages.Header{Request: c.grant.request}, Bytes: c.paid})
+	ctx.After(grantTimeout.Get(ctx), c.grant)
+}
+
+// onScrubGranted continues a check. After a refusal, the timeout repeats the request.
+func (w *Worker) onScrubGranted(ctx *runtime.Context, c *check, m *messages.BandwidthGranted) {
+	if m.Error == nil {
+		c.grant = scrubGrant{}
+		c.job.credit += int64(m.Bytes)
+		w.nextStep(ctx, c)
+	}
+}
+
+// onScrubGrantSilent asks again. In the end it pauses the job until the next order, so that other checks can run.
+func (w *Worker) onScrubGrantSilent(ctx *runtime.Context, m scrubGrant) {
+	switch c := w.scrub.now; {
+	case c == nil || c.grant != m:
+	case m.tries < maxSilent && !c.job.paused:
+		w.requestScrubGrant(ctx, c)
+	default:
+		c.grant, c.job.paused = scrubGrant{}, true
+		w.onCheckStepped(ctx, &checkStepped{check: c})
+	}
 }

@@ -42,7 +42,8 @@ type check struct {
 	job    *scrubJob      // byJob
 	req    *verifyRequest // byOrder
 	copy   *volume.Check
-	paid   uint64 // bytes of the step in progress
+	paid   uint64     // bytes of the step in progress
+	grant  scrubGrant // byJob
 
 	abandoned bool // its job was paused
 }
@@ -63,6 +64,8 @@ type scrubJob struct {
 	total, done        uint64
 	checked, damaged   uint64
 	paused             bool
+	credit             int64  // bytes that the master has granted, less those read
+	master             string // address of the newest order
 }
 
 type checkOpened struct {
@@ -131,7 +134,7 @@ func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Sc
 		}
 	}
 	j := s.job
-	j.bytesPerSecond, j.paused = m.BytesPerSecond, m.Pause
+	j.bytesPerSecond, j.paused, j.master = m.BytesPerSecond, m.Pause, to.GetAddress()
 	w.continueScrub(ctx)
 	running := s.now != nil && s.now.job == j
 	ctx.Send(to, &messages.ScrubCopiesReply{
@@ -230,7 +233,12 @@ func (w *Worker) turnsOf(c *check) *turns {
 
 func (w *Worker) nextStep(ctx *runtime.Context, c *check) {
 	rate := w.scrubRate(c)
-	c.paid = min(pace.Piece(rate), c.copy.TotalBytes())
+	c.paid = min(pace.Piece(rate, w.sharedRate(c)), c.copy.TotalBytes())
+	if w.sharedRate(c) != 0 && c.job.credit < int64(c.paid) {
+		c.grant = scrubGrant{request: ctx.Rand() | 1}
+		w.requestScrubGrant(ctx, c)
+		return
+	}
 	if wait := w.turnsOf(c).take(ctx.Now(), rate, c.paid, w.load.foreground); wait > 0 {
 		ctx.After(wait, checkDueNow{c})
 		return
@@ -239,7 +247,7 @@ func (w *Worker) nextStep(ctx *runtime.Context, c *check) {
 }
 
 func (w *Worker) step(ctx *runtime.Context, c *check) {
-	most := int(pace.Piece(w.scrubRate(c)))
+	most := int(pace.Piece(w.scrubRate(c), w.sharedRate(c)))
 	ctx.Offload(func() any {
 		read, done, err := c.copy.Step(most)
 		return &checkStepped{check: c, read: read, done: done, err: err}
@@ -253,6 +261,9 @@ func (w *Worker) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 	}
 	if c.by == byJob {
 		c.job.done += m.read
+	}
+	if w.sharedRate(c) != 0 {
+		c.job.credit -= int64(m.read)
 	}
 	resting := c.by == byJob && c.job.paused && !m.done
 	if resting { // if the job resumes, it starts this copy again

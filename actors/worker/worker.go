@@ -199,6 +199,8 @@ func (w *Worker) onCheck(ctx *runtime.Context, msg any) {
 		w.onCheckCopy(ctx, m)
 	case *checkOpened:
 		w.onCheckOpened(ctx, m)
+	case scrubGrant:
+		w.onScrubGrantSilent(ctx, m)
 	case checkDueNow:
 		w.step(ctx, m.check)
 	case *checkStepped:

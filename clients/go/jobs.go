@@ -47,11 +47,11 @@ func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
 	})
 }
 
-// Rewrite does one step of applying new keys and encoding rules to existing content. Begin with an empty cursor, and
-// repeat it with NextCursor until that is empty.
-func (c *Client) Rewrite(ctx context.Context, cursor string) (api.RewriteStep, error) {
-	return doJSON[api.RewriteStep](ctx, c, order{
-		op: "rewrite", method: http.MethodPost, path: "/cluster/rewrite", query: given("cursor", cursor),
+// Rewrite starts the job that applies new keys and encoding rules to existing content. A running one starts over. limit
+// is in bytes a second; 0: only the cluster's applies.
+func (c *Client) Rewrite(ctx context.Context, limit int64) (api.Job, error) {
+	return doJSON[api.Job](ctx, c, order{
+		op: "rewrite", method: http.MethodPost, path: "/cluster/rewrite", body: api.JobRequest{Limit: limit},
 		repeatable: true, longer: time.Minute,
 	})
 }

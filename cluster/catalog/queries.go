@@ -135,6 +135,7 @@ type Queries interface {
 
 	// package expiry
 	Evictable() bool
+	MovesDue() bool
 	ExpireAfter() time.Duration
 }
 

@@ -29,6 +29,8 @@ type Space struct {
 	// missing copies.
 	Awaited   map[string]bool
 	Repairing bool
+	// JobWaits is true while a job AwaitsSpace.
+	JobWaits bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Workers map[string]*messages.WorkerView // by node
@@ -39,8 +41,17 @@ func (s *Space) shortfall(node string, freeing int64) uint64 {
 	return placement.Shortfall(s.Workers[node].GetReport(), s.Settings.GetFullUsedShare(), freeing)
 }
 
-// Short reports whether the disk of a worker is short of space.
-func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 }
+// Short reports whether the disk of a worker is short of space, for clients or for a job.
+func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 || s.BlocksJob(node) }
+
+// BlocksJob reports whether a job may be waiting for room on the disk of a worker. That disk is Squeezed, or the job
+// could wait forever for the records that it has replaced itself. No file is evicted for a job.
+func (s *Space) BlocksJob(node string) bool { return s.JobWaits && s.crowded(node) }
+
+// AwaitsSpace reports whether a tier move or a rewrite waits for space.
+func AwaitsSpace(j *messages.JobRow) bool {
+	return j.State == messages.JobState_RUNNING && j.Walk.GetAwaitsSpace()
+}
 
 // Movable returns the rows that Plan should look at. It leaves out stranded volumes, the emptied ones that pins hold,
 // and most sealed volumes that a backup holds: to compact them takes more space until the backup expires.

@@ -19,11 +19,14 @@ func Oldest(newest uint64) uint64 {
 	return newest - Kept + 1
 }
 
-// Routine reports whether an event is the start or end of a compaction or a conversion, of which a busy cluster has too
-// many to keep.
+// Routine reports whether an event is the start or end of a compaction, a conversion or a tier move, of which a busy
+// cluster has too many to keep.
 func Routine(e *messages.EventRow) bool {
-	return (e.JobKind == messages.JobKind_COMPACTION || e.JobKind == messages.JobKind_CONVERSION) &&
-		(e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE)
+	switch e.JobKind {
+	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION, messages.JobKind_TIER_MOVE:
+		return e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE
+	}
+	return false
 }
 
 // Repeats reports whether next is the same failure as the last event, in one more volume, or one more change of the

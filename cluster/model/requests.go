@@ -70,7 +70,6 @@ type RetierRequest struct {
 	Tenant, Path, Prefix string
 	After                string // with Prefix: only after this path
 	Tier                 Tier
-	ByRule               bool // as in PutRequest
 }
 
 // RetierResult counts what a retier did. If the request ended early, Next is the After for the next request.

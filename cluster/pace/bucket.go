@@ -45,14 +45,6 @@ func (b *Bucket) Take(now time.Time, bytes uint64) (wait time.Duration) {
 	return time.Duration(math.Ceil(seconds * float64(time.Second)))
 }
 
-// Return gives back bytes that were taken but not used.
-func (b *Bucket) Return(now time.Time, bytes uint64) {
-	if b.rate != 0 {
-		b.fill(now)
-		b.bytes = min(b.bytes+float64(bytes), b.burst())
-	}
-}
-
 // fill adds the bytes earned since the last update. A clock that went back adds nothing.
 func (b *Bucket) fill(now time.Time) {
 	if passed := now.Sub(b.at); !b.at.IsZero() && passed > 0 {

@@ -54,12 +54,18 @@ func TestBucket_SaysHowLongToWait(t *testing.T) {
 	}
 }
 
-func TestBucket_WhatIsReturnedServesTheNext(t *testing.T) {
-	var b Bucket
-	b.SetRate(start, 1*mib)
-	assert.Equal(t, time.Second, b.Take(start, 1*mib))
-	b.Return(start, 1*mib)
-	assert.Equal(t, time.Second, b.Take(start, 1*mib))
+func TestBudget_AllJobsShareTheLimitOfANode(t *testing.T) {
+	var b Budget
+	take := func(job uint64, node string, bytes uint64) time.Duration {
+		wait, ok := b.Take(start, Rates{Node: mib}, job, 0, map[string]uint64{node: bytes})
+		assert.Equal(t, wait <= MaxWait, ok)
+		return wait
+	}
+	assert.Zero(t, take(1, "a", 8*mib))
+	assert.Zero(t, take(2, "b", 8*mib))
+	assert.Equal(t, 8*time.Second, take(2, "a", 32*mib))
+	assert.Equal(t, 40*time.Second, take(3, "a", mib))
+	assert.Equal(t, 40*time.Second, take(3, "a", mib), "a refusal charges nothing")
 }
 
 // TestBucket_StaysWithinItsRateInEveryWindow: takers wait as told, at random times.

@@ -43,15 +43,16 @@ func Shortfall(r *messages.CapacityReport, fullShare float64, freeing int64) uin
 	if r.GetTotalBytes() == 0 || r.Failing != "" {
 		return 0
 	}
-	missing := -untilShort(r, fullShare) - freeing
+	missing := -JobRoom(r, fullShare) - freeing
 	if missing <= 0 {
 		return 0
 	}
 	return uint64(missing + usable(r, Room(r, fullShare, model.TierCritical))/20)
 }
 
-// untilShort returns how many more bytes a disk takes before it is short of space.
-func untilShort(r *messages.CapacityReport, fullShare float64) int64 {
+// JobRoom returns how many more bytes a disk takes before it is short of space. Jobs that neither free space nor
+// restore a lost copy stop there, so that they cause no eviction and no rejected write.
+func JobRoom(r *messages.CapacityReport, fullShare float64) int64 {
 	space := usable(r, Room(r, fullShare, model.TierCritical))
 	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Worker.Crowded needs
 	return Room(r, fullShare, model.TierRebuildable) - least
@@ -63,7 +64,7 @@ func Spare(r *messages.CapacityReport, fullShare float64) int64 {
 	if r.GetTotalBytes() == 0 || r.Failing != "" {
 		return 0
 	}
-	return untilShort(r, fullShare) - int64(Plenty(r.TotalBytes))
+	return JobRoom(r, fullShare) - int64(Plenty(r.TotalBytes))
 }
 
 // Plenty returns the room that a disk must have for volumes to give up a copy on a fuller one. With less, they would

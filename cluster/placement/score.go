@@ -23,6 +23,8 @@ type Worker struct {
 	SlowLink bool
 	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.
 	Watermark string
+	// KeptForClients: the copy of a job would exceed JobRoom.
+	KeptForClients bool
 	// ReadOnlyShare is the configured used share at which it stops taking writes; 0: none.
 	ReadOnlyShare float64
 	Reached       bool // it answered the newest round of reports
@@ -83,6 +85,7 @@ const (
 	AboveWatermark Refusal = "above_watermark"
 	Full           Refusal = "full"
 	TooSmall       Refusal = "too_small"
+	KeptForClients Refusal = "space_kept_for_clients"
 	InMaintenance  Refusal = "maintenance"
 	SlowLink       Refusal = "slow_link"
 	SlowDisk       Refusal = "slow_disk"
@@ -117,6 +120,8 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", w.Writable)
 	case w.Writable < bytes:
 		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", w.Writable, bytes)
+	case w.KeptForClients:
+		return KeptForClients, "its remaining space is kept for clients"
 	case w.Maintenance: // the last three, because Pick may lift them
 		return InMaintenance, "its host is in maintenance"
 	case w.SlowLink:

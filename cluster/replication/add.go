@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -100,8 +102,11 @@ func (p *planner) add(v *volume) {
 		if p.in.Total > 0 && p.total >= p.in.Total {
 			return // no worker can start another copy now
 		}
-		node, decision, blocked := p.choose(v, nodesOf(v.good, v.pending), nil)
+		node, decision, blocked := p.choose(v, r.key.Kind, nodesOf(v.good, v.pending), nil)
 		p.block(r.key, blocked)
+		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
+			continue // the volume may also lack a copy that can use more space
+		}
 		if node == "" {
 			return
 		}
@@ -120,17 +125,19 @@ func (p *planner) add(v *volume) {
 // choose picks a worker for a copy in addition to those on holders. allowed, if not nil, limits the workers. decision
 // has the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for
 // it is better than a worse place.
-func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool) (node, decision, blocked string) {
+func (p *planner) choose(
+	v *volume, job messages.JobKind, holders []string, allowed func(*Worker) bool,
+) (node, decision, blocked string) {
 	if blocked = p.noHostFor(v); blocked != "" {
 		return "", "", blocked
 	}
-	all, lacks := p.candidates(v, allowed), len(holders) < v.wanted
+	all, lacks := p.candidates(v, p.yieldsSpace(v, job), allowed), len(holders) < v.wanted
 	holders = v.withOthers(holders)
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
 	if len(best) == 0 && allowed == nil && lacks {
-		// A missing copy comes before the writes of clients, so it may use the space that they must leave free,
-		// and a host in maintenance.
+		// A missing copy may use a host in maintenance. A lost one comes before the writes of clients, so it may also
+		// use the space that they must leave free.
 		req.Least = 1
 		for i := range all {
 			all[i].Watermark = ""
@@ -158,8 +165,18 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 	return next[0], placement.Decision(others, 1), ""
 }
 
+// yieldsSpace reports whether a job's copy of a volume must leave the space that clients need, because it replaces no
+// lost copy.
+func (p *planner) yieldsSpace(v *volume, job messages.JobKind) bool {
+	if job == messages.JobKind_ADAPT { // the tier wants more copies than when the volume was written
+		return !v.coded() && tier.Row(p.in.Tiers, v.tier).GetChangedUnixMs() > v.row.SealedUnixMs &&
+			(len(v.good) > 1 || v.tier == model.TierRebuildable)
+	}
+	return job == messages.JobKind_REBALANCE || job == messages.JobKind_DRAIN
+}
+
 // candidates returns the workers as they will be when all planned steps are done.
-func (p *planner) candidates(v *volume, allowed func(*Worker) bool) []placement.Worker {
+func (p *planner) candidates(v *volume, yields bool, allowed func(*Worker) bool) []placement.Worker {
 	out := make([]placement.Worker, 0, len(p.nodes))
 	for _, node := range p.nodes {
 		w := p.workers[node]
@@ -169,6 +186,7 @@ func (p *planner) candidates(v *volume, allowed func(*Worker) bool) []placement.
 		c.Free = uint64(max(0, p.free[node]))
 		c.Planned = float64(w.Free) - float64(min(c.Free, c.Total))
 		c.Open += p.incoming[node] // copies that no report counts yet
+		c.KeptForClients = yields && int64(c.Free)-int64(v.row.SealedEnd) < w.ClientBytes
 		if allowed != nil && !allowed(w) {
 			c.Suspect = "a copy there would not help"
 		}

@@ -356,3 +356,17 @@ func TestPlan_JobsThatWereCancelledStayCancelledUntilSomethingChanges(t *testing
 			jobs: jobsOf(running(7, messages.JobKind_SCRUB, ""), running(8, messages.JobKind_COMPACTION, ""))},
 	})
 }
+
+func TestPlan_OnlyALostCopyTakesTheSpaceOfClients(t *testing.T) {
+	nearlyFull := func(w *replication.Worker) { w.ClientBytes = int64(w.Free) - 1 }
+	plan := func(k kind, leaves func(*replication.Worker)) replication.Output {
+		i := input(workers(worker("a"), worker("b"), worker("c", leaves), worker("d", nearlyFull)),
+			volume(1, "a b c", tierOf(1)))
+		i.Jobs = []*messages.JobRow{running(9, k, "c")}
+		return replication.Plan(ranked(i))
+	}
+	assert.Len(t, plan(messages.JobKind_REPAIR, in(unreachable)).Steps, 1)
+	waits := plan(drain, drained)
+	assert.Empty(t, waits.Steps)
+	assert.Regexp(t, "kept for clients", waits.Jobs[0].Blockers)
+}

@@ -207,7 +207,7 @@ func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 	}
 	members := nodesOf(v.good)
 	rest := without(members, from)
-	to, _, _ := p.choose(v, rest, func(w *Worker) bool { return helpful[w.Node] })
+	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, func(w *Worker) bool { return helpful[w.Node] })
 	if to == "" || slices.Contains(members, to) ||
 		p.spread(v.withOthers(append(rest, to))).compare(p.spread(v.withOthers(members))) < 0 {
 		return ""

@@ -20,6 +20,8 @@ type Worker struct {
 	Unswept bool
 	// Spare is the result of placement.Spare for its disk.
 	Spare int64
+	// ClientBytes is the part of its free space beyond placement.JobRoom.
+	ClientBytes int64
 }
 
 // Copy names one member of one volume.

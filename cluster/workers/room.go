@@ -83,6 +83,19 @@ func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 	return n >= tier.MinCopies(nil, t, len(v.Nodes))
 }
 
+// JobFits reports whether the disks together have room for a job to store a file in a tier.
+func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
+	each, members := int64(scheme.MemberBytes(bytes)), scheme.Fragments()
+	if !scheme.Coded() {
+		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
+	}
+	var room int64
+	for _, s := range v.Space { // a sum: the order does not matter
+		room += min(each, max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
+	}
+	return room >= each*int64(min(members, len(v.Space)))
+}
+
 // MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers
 // for the archive. So one full disk of three rejects no write, unless another node is offline.
 func (v *View) MetadataRoom(logMembers []uint64, now time.Time) int64 {

@@ -1,9 +1,6 @@
 package admin
 
 import (
-	"encoding/base64"
-	"unicode/utf8"
-
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -32,21 +29,17 @@ func KeysOf(r *messages.ClusterStatusReply) *api.KeyAccount {
 	return out
 }
 
-// Rewrite answers POST /cluster/rewrite.
-func Rewrite(c *request.Call) error {
+// StartRewrite answers POST /cluster/rewrite {"bandwidth_limit_bytes_per_second"?}: 202 with the job.
+func StartRewrite(c *request.Call) error {
 	if c.Env.Config.Node == nil {
 		return request.NoRoute(c)
 	}
-	cursor, err := base64.RawURLEncoding.DecodeString(c.Params["cursor"])
-	if err != nil || !utf8.Valid(cursor) {
-		return parse.BadTarget("the cursor is not one of a rewrite; send next_cursor unchanged, or none to begin")
+	f := c.ReadOptionalObject(parse.BandwidthField)
+	order := &messages.StartRewrite{BytesPerSecond: f.Count(parse.BandwidthField)}
+	if f.Err != nil {
+		return f.Err
 	}
-	step, err := c.Env.Config.Node.Rewrite(c.Context(), string(cursor))
-	if err != nil {
-		return err
-	}
-	step.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(step.NextCursor))
-	return c.AnswerValue(step)
+	return startJob(c, order, false, c.Env.Config.Node.ActivateKeys(c.Context()))
 }
 
 // RotateSealingKey answers POST /cluster/sealing-key.

@@ -86,6 +86,6 @@ type RebalanceRequest struct {
 
 // JobRequest starts a job that takes nothing but a limit.
 type JobRequest struct {
-	// Limit caps the job's bandwidth on each worker. The cluster's own limit always applies.
+	// Limit caps the job's bandwidth; that of a scrub on each worker. The cluster's own limit always applies.
 	Limit int64 `json:"bandwidth_limit_bytes_per_second,omitempty"`
 }

@@ -67,19 +67,3 @@ type SealingRotation struct {
 	Sealed     int    `json:"sealed"`
 	Unreadable int    `json:"unreadable"`
 }
-
-// RewriteStep is the result of one step of a rewrite.
-type RewriteStep struct {
-	Records      int64         `json:"records"`
-	ContentBytes int64         `json:"content_bytes"` // of these records
-	ReadBytes    int64         `json:"read_bytes"`
-	Skipped      []SkippedFile `json:"skipped"`
-	NextCursor   string        `json:"next_cursor,omitempty"` // absent after the last step
-}
-
-// SkippedFile is a file that a rewrite could not read.
-type SkippedFile struct {
-	Tenant string `json:"tenant"`
-	Path   string `json:"path"`
-	Reason string `json:"reason"`
-}

@@ -58,9 +58,8 @@ type Node interface {
 	Started(ctx context.Context) (ok bool, reason string)
 	// Init bootstraps a cluster from the nodes in --join, unless a cluster exists.
 	Init(ctx context.Context) (api.InitResult, error)
-	// Rewrite does one step of re-encoding existing content. The first step activates new keys, and the last one
-	// retires unused ones.
-	Rewrite(ctx context.Context, cursor string) (api.RewriteStep, error)
+	// ActivateKeys reloads the keyring, and returns unavailable unless its newest versions are then active.
+	ActivateKeys(ctx context.Context) error
 	// RotateSealingKey replaces the sealing key, and reseals the secrets of all rows.
 	RotateSealingKey(ctx context.Context) (api.SealingRotation, error)
 }

@@ -5,9 +5,10 @@ import (
 	"context"
 	"time"
 
-	"tiercel/httpapi/api"
+	"tiercel/internal/data/mover"
 	"tiercel/internal/env"
 	"tiercel/internal/trust/keyring"
+	"tiercel/messages"
 	"tiercel/node/config"
 	"tiercel/node/watch"
 )
@@ -43,23 +44,15 @@ func (s *serving) repeatKeyCommand(ctx context.Context, e env.Env) error {
 	return nil
 }
 
-// Rewrite implements httpapi.Node.
-func (s *serving) Rewrite(ctx context.Context, cursor string) (step api.RewriteStep, err error) {
-	if cursor == "" {
-		if err := s.secrets.keys.ActivateAll(ctx); err != nil {
-			return step, err
-		}
+// ActivateKeys implements httpapi.Node.
+func (s *serving) ActivateKeys(ctx context.Context) error { return s.secrets.keys.ActivateAll(ctx) }
+
+// mover returns what tier moves and rewrites need of this node.
+func (s *serving) mover() mover.Config {
+	return mover.Config{
+		Edge: s.client, Asker: s.node.Edge(), Repair: s.node.Local(messages.RepairPath),
+		RetireKeys: func(ctx context.Context) error {
+			return cmp.Or(s.sealer.Rewrap(ctx), s.secrets.keys.RetireUnused(ctx))
+		},
 	}
-	done, err := s.client.Rewrite(ctx, cursor)
-	step = api.RewriteStep{
-		Records: done.Records, ContentBytes: done.ContentBytes, ReadBytes: done.ReadBytes, NextCursor: done.Next,
-		Skipped: []api.SkippedFile{},
-	}
-	for _, f := range done.Unreadable {
-		step.Skipped = append(step.Skipped, api.SkippedFile{Tenant: f.Tenant, Path: f.Path, Reason: f.Err.Error()})
-	}
-	if err == nil && done.Next == "" {
-		err = cmp.Or(s.sealer.Rewrap(ctx), s.secrets.keys.RetireUnused(ctx))
-	}
-	return step, err
 }

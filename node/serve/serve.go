@@ -87,7 +87,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		s.printJoinCommand(stdout)
 		close(s.printedReady)
-		go s.moveDueFiles(ctx)
 	case err := <-s.halted:
 		return &haltedError{s.licence.ExplainRefusal(err, s.cfg.License, s.env.Now()), s.samePorts()}
 	case err := <-s.failed:
@@ -270,6 +269,7 @@ func (s *serving) peerBytes() (sent uint64) {
 func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
 	opt.Runner, opt.Tasks, opt.DriveLink, opt.Indexes = s.runner, s.tasks(), s.links.Drive, s.indexes.Attach
+	opt.Mover = s.mover().Job
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))

@@ -84,6 +84,7 @@ var layers = []layer{
 	},
 	{dir: "internal/data/recovery", may: []string{"cluster", "messages", "store", "internal/data/multipart"},
 		outside: anyModule},
+	{dir: "internal/data/mover", may: []string{"cluster", "messages", "internal/data/edge"}, outside: anyModule},
 	{dir: "internal/data/links", may: []string{"cluster", "messages", "internal/data/multipart"}, outside: anyModule},
 	{
 		dir: "actors/*", may: []string{"cluster", "messages", "store", "actors/runtime/."},

@@ -6,7 +6,6 @@ import (
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -26,6 +25,10 @@ func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 // onBandwidth continues with an extent whose bandwidth was granted. A refusal means that the job is paused or has
 // ended; the next pass finds out which.
 func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGranted) {
+	if m := c.moveOf(b.Header.GetRequest(), moveDelayed); m != nil {
+		c.onMembersReady(ctx, m, b)
+		return
+	}
 	m := c.moveOf(b.Header.GetRequest(), moveWaiting)
 	switch {
 	case m == nil:
@@ -38,43 +41,34 @@ func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGrant
 	}
 }
 
-// maxDelay limits how long a move with a granted volume waits for its members.
-const maxDelay = 30 * time.Second
-
-// copyDue ends that delay.
-type copyDue struct{ grant *messages.BeginGrant }
-
-// awaitMembers orders a copy as soon as the bandwidth limit of each member of its target allows. A move waits only for
-// the earlier ones, so that a record of any size can move.
+// awaitMembers orders a copy as soon as the bandwidth limit of each member of its target allows.
 func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.BeginGrant) {
-	var wait time.Duration
-	charged := make([]pace.Bucket, len(g.Members))
-	for i, node := range g.Members {
-		bytes := m.named.Extent.BodyBytes
-		if node != g.Primary {
-			bytes = model.Scheme(g.Erasure).MemberBytes(bytes)
-		}
-		charged[i] = c.incoming[node]
-		charged[i].SetRate(ctx.Now(), c.space.Settings.GetNodeBackgroundBytesPerSecond())
-		wait = max(wait, charged[i].Take(ctx.Now(), 0))
-		charged[i].Take(ctx.Now(), bytes)
+	m.target = g
+	if c.space.Settings.GetNodeBackgroundBytesPerSecond() == 0 {
+		c.orderCopy(ctx, m)
+		return
 	}
-	if wait > maxDelay {
+	bytes := make(map[string]uint64, len(g.Members))
+	for _, node := range g.Members {
+		bytes[node] = model.Scheme(g.Erasure).MemberBytes(m.named.Extent.BodyBytes)
+	}
+	bytes[g.Primary] = m.named.Extent.BodyBytes
+	c.to(ctx, m, moveDelayed)
+	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
+		Header: &messages.Header{Request: m.id}, Job: m.pass.job.GetId(), MemberBytes: bytes,
+	})
+}
+
+func (c *Compactor) onMembersReady(ctx *runtime.Context, m *move, b *messages.BandwidthGranted) {
+	if b.Error != nil {
 		m.pass.stop()
 		c.end(ctx, m)
 		return
 	}
-	for i, node := range g.Members {
-		c.incoming[node] = charged[i]
-	}
-	m.target = g.Volume
-	c.to(ctx, m, moveDelayed)
-	if wait > 0 {
+	if ctx.Now().Sub(m.since) >= compactBusy {
 		m.pass.window = rules.Window{} // further moves would only wait longer
-		ctx.After(wait, copyDue{g})
-		return
 	}
-	c.orderCopy(ctx, g)
+	c.orderCopy(ctx, m)
 }
 
 // measure adapts the pace to the duration of a copy, once.

@@ -12,7 +12,6 @@ import (
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
-	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -41,8 +40,7 @@ type Compactor struct {
 	advancing              bool    // advance is running
 	window                 uint64  // bytes that all passes may have in flight
 	yield                  rules.Yield
-	urgent                 bool                   // a due volume is Urgent, so compaction does not yield
-	incoming               map[string]pace.Bucket // by node, under its bandwidth limit
+	urgent                 bool // a due volume is Urgent, so compaction does not yield
 	compaction, conversion work
 	loggedUnreadable       map[uint64]bool // versions of the unreadable files already logged
 	space                  rules.Space     // as of the newest rows
@@ -62,7 +60,7 @@ type due struct{}
 func New(cfg Config) *Compactor {
 	view := inventory.NewView()
 	return &Compactor{
-		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(), incoming: make(map[string]pace.Bucket),
+		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
 		readers: readers{nodes: make(map[string]*pinsOf)}, conversion: work{backoffs: make(map[uint64]backoff)},
 	}
@@ -91,8 +89,6 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onBegun(ctx, m)
 	case beginAgain:
 		c.onBeginAgain(ctx, m)
-	case copyDue:
-		c.orderCopy(ctx, m.grant)
 	case *messages.VolumesInUse:
 		c.yield.SlowWrites(ctx.Now())
 	case *messages.Progress:
@@ -167,6 +163,11 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.space.Squeezed[need.Node] = true
 		}
 	}
+	for _, node := range c.nodes {
+		if c.space.BlocksJob(node) {
+			c.space.Squeezed[node] = true
+		}
+	}
 	c.window = c.windowBytes()
 	movable := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
 	converting := c.planConversion(ctx, s.Reviewing)
@@ -199,6 +200,7 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
+	space.JobWaits = slices.ContainsFunc(s.Jobs, rules.AwaitsSpace)
 	space.SetWorkers(c.cluster, c.nodes, c.workers)
 	if !space.Rest.Fits(space) {
 		space.Rest = rules.NewRest(space)

@@ -13,6 +13,7 @@ import (
 	"tiercel/actors/master/mastertest"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -23,6 +24,7 @@ type dump struct {
 	*mastertest.Rig
 	cfg       Config
 	left      []*messages.NamedExtent
+	budget    pace.Budget
 	asked     []*messages.AskBandwidth
 	grant     bool     // grant bandwidth immediately
 	reads     []uint64 // positions, in order
@@ -127,11 +129,18 @@ func (d *dump) rows(ctx *runtime.Context, msg any) {
 }
 
 func (d *dump) repair(ctx *runtime.Context, msg any) {
-	if m, ok := msg.(*messages.AskBandwidth); ok {
+	switch m := msg.(type) {
+	case func(*runtime.Context):
+		m(ctx)
+	case *messages.AskBandwidth:
 		d.asked = append(d.asked, m)
-		if d.grant {
-			ctx.Reply(&messages.BandwidthGranted{
-				Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume,
+		rates := pace.Rates{Node: d.Status.Cluster.Settings.GetNodeBackgroundBytesPerSecond()}
+		wait, _ := d.budget.Take(ctx.Now(), rates, m.Job, m.Bytes, m.MemberBytes)
+		if to := ctx.Sender(); d.grant {
+			ctx.After(wait, func(ctx *runtime.Context) {
+				ctx.Send(to, &messages.BandwidthGranted{
+					Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume,
+				})
 			})
 		}
 	}

@@ -33,11 +33,10 @@ type move struct {
 	since    time.Time           // of the step
 	row      *messages.VolumeRow // of the volume that it leaves
 	form     rules.Target
-	tried    []string          // sources, in order; the last is that of the current order
-	target   uint64            // volume that was granted for it
-	replicas []string          // that must hold it
-	proven   []string          // members that have fsynced it
-	behind   map[string]uint64 // the watermarks of the other members
+	tried    []string             // sources, in order; the last is that of the current order
+	target   *messages.BeginGrant // nil before the first grant
+	proven   []string             // members that have fsynced it
+	behind   map[string]uint64    // the watermarks of the other members
 	extent   *messages.Extent
 	proposal uint64
 }
@@ -179,14 +178,11 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 }
 
 // orderCopy orders the primary of the granted volume to copy the record.
-func (c *Compactor) orderCopy(ctx *runtime.Context, g *messages.BeginGrant) {
-	m := c.moveOf(g.Item, moveDelayed)
-	if m == nil {
-		return
-	}
+func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
+	g := m.target
 	m.began, m.ordered = ctx.Now(), ctx.Now()
 	source := c.sourcesOf(m, g.Primary)[0]
-	m.replicas, m.tried = g.Members, append(m.tried, source)
+	m.tried = append(m.tried, source)
 	c.to(ctx, m, moveCopying)
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
 		Header: &messages.Header{
@@ -222,11 +218,12 @@ func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) 
 			})
 		}
 		c.tryNext(ctx, m)
-	case r.Error != nil || r.Extent.GetVolume() != m.target || r.Extent.GetBodyBytes() != m.named.Extent.BodyBytes:
+	case r.Error != nil || r.Extent.GetVolume() != m.target.Volume ||
+		r.Extent.GetBodyBytes() != m.named.Extent.BodyBytes:
 		c.end(ctx, m)
 	default:
 		m.extent, m.proven = r.Extent, r.DurableOn
-		if len(m.replicas) == 1 { // the transfer has ended, and tier 3 syncs late
+		if len(m.target.Members) == 1 { // the transfer has ended, and tier 3 syncs late
 			c.measure(ctx, m)
 		}
 		c.proceed(ctx, m)
@@ -236,7 +233,7 @@ func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) 
 // proceed commits once every member has fsynced the new record, even if the tier requires less of a write: the old
 // copies, which will be dropped, were complete and durable.
 func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
-	if slices.ContainsFunc(m.replicas, func(node string) bool { return !slices.Contains(m.proven, node) }) {
+	if slices.ContainsFunc(m.target.Members, func(node string) bool { return !slices.Contains(m.proven, node) }) {
 		c.prove(ctx, m)
 		return
 	}
@@ -260,7 +257,7 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 // prove requests the watermarks of the members that have not confirmed the record.
 func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveProving)
-	for _, node := range m.replicas {
+	for _, node := range m.target.Members {
 		if !slices.Contains(m.proven, node) {
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.ReportVolumes{
 				Header: &messages.Header{
@@ -285,7 +282,7 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 	}
 	switch {
 	case v.GetGeneration() == m.extent.Generation && v.GetWatermark() >= m.extent.Offset+m.extent.RecordBytes:
-		if m.proven = append(slices.Clone(m.proven), r.Node); len(m.proven) >= len(m.replicas) {
+		if m.proven = append(slices.Clone(m.proven), r.Node); len(m.proven) >= len(m.target.Members) {
 			c.proceed(ctx, m)
 		}
 	case v == nil || v.Fenced || v.Stopped && v.End < m.extent.Offset+m.extent.RecordBytes: // else it is being synced

@@ -159,7 +159,7 @@ func (c *Compactor) nextToMove(ctx *runtime.Context) int {
 // writesTo reports whether a move to a volume is in progress. Its record looks dead until the move is committed, and
 // could not be committed once the volume retires.
 func (c *Compactor) writesTo(volume uint64) bool {
-	return slices.ContainsFunc(c.moves, func(m *move) bool { return m.target == volume })
+	return slices.ContainsFunc(c.moves, func(m *move) bool { return m.target.GetVolume() == volume })
 }
 
 func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.FindExtentsReply) {
@@ -211,7 +211,7 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 			if age >= compactProof.Get(ctx) {
 				c.prove(ctx, m)
 			}
-		case m.step == moveCopying && age >= sealedLimit && !c.takesWrites(m.target):
+		case m.step == moveCopying && age >= sealedLimit && !c.takesWrites(m.target.Volume):
 			c.end(ctx, m)
 		case m.step != moveProving && age < stepLimit.Get(ctx):
 		default:

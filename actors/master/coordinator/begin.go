@@ -241,7 +241,9 @@ func (c *Coordinator) room(
 	if item.ReserveOnly {
 		c.requestRoute(ctx, item, model.Scheme(item.Erasure)) // the volume is opened while the first part arrives
 		g := &messages.BeginGrant{Item: item.Item, SingleNode: len(c.Nodes) == 1}
-		if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
+		if item.ForJob && !c.JobFits(item.WriteBytes, model.Tier(item.Tier), model.Scheme(item.Erasure)) {
+			g.Error = messages.FromError(c.noRoomForJob())
+		} else if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
 			g.Error = messages.FromError(c.noRoom(c.withPins(fmt.Sprintf(
 				"the file has %d bytes, and all disks together can take %d; delete files or add space",
 				item.WriteBytes, free+c.space.GetFreeableBytes())), false))

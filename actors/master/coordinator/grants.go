@@ -56,6 +56,8 @@ func (c *Coordinator) grant(
 		gr := c.grants[open[i].Volume]
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
 		g.Erasure = uint32(gr.scheme)
+	case full && item.ForJob:
+		g.Error = messages.FromError(c.noRoomForJob())
 	case full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
 		c.volumes.Reconcile(ctx)
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",

@@ -35,7 +35,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 // hasRoom reports whether every member of a volume has room for an item in the item's space class.
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 	g, fullShare := c.grants[volume], c.Cluster.GetSettings().GetFullUsedShare()
-	if g.headroom {
+	if g.headroom && !item.ForJob {
 		fullShare = 0
 	}
 	for _, node := range g.replicas {
@@ -44,6 +44,9 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 			continue
 		}
 		room := placement.Room(s.Report, fullShare, model.Tier(item.Tier))
+		if item.ForJob {
+			room = placement.JobRoom(s.Report, fullShare)
+		}
 		if item.Reserved {
 			room = int64(placement.CompactionRoom(s.Report))
 			if !item.Archive {
@@ -68,6 +71,12 @@ func (c *Coordinator) noRoom(text string, freeing bool) error {
 		return err.With(model.DetailReason, model.ReasonReclaiming)
 	}
 	return err
+}
+
+// noRoomForJob is noRoom for a write of a job, which shows the text while it waits.
+func (c *Coordinator) noRoomForJob() error {
+	return model.Errorf(model.CodeClusterFull, "", "%s",
+		c.withPins("the remaining space is kept for clients; delete files or add space"))
 }
 
 // writeClass groups the writes of one tier and of similar size. Small writes may still fit where large ones do not.

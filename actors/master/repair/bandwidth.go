@@ -7,15 +7,17 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
 // grantDue fires when a delayed grant of bandwidth is due.
 type grantDue struct {
-	to  *actor.PID
-	m   *messages.AskBandwidth
-	key bandwidthKey
+	to    *actor.PID
+	m     *messages.AskBandwidth
+	key   bandwidthKey
+	bytes uint64
 }
 
 // bandwidthKey identifies a request for bandwidth. A worker that waits long repeats it under the same number.
@@ -24,11 +26,8 @@ type bandwidthKey struct {
 	request        uint64
 }
 
-// maxGrantWait bounds how far ahead bytes are promised. A worker that would wait longer is refused and asks again.
-const maxGrantWait = 30 * time.Second
-
-// onAskBandwidth grants bytes to a job as soon as the cluster's limit and the job's own allow it. It refuses a job
-// that is paused or aborted. A finished job may still have a late copy, which continues.
+// onAskBandwidth grants bytes to a job as soon as the limits of the cluster, the job and the receiving nodes allow it.
+// It refuses a job that is paused or aborted. A finished job may still have a late copy, which continues.
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
 	if a := r.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]; a != nil {
 		a.copied = m.CopiedBytes
@@ -48,28 +47,47 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	if r.waiting[key] {
 		return // a duplicate; the grant is already scheduled
 	}
-	now := ctx.Now()
-	r.budget.SetRate(now, r.cluster().GetSettings().GetBackgroundBytesPerSecond())
-	own := r.budgets[m.Job]
-	own.SetRate(now, j.GetBytesPerSecond())
-	wait := max(r.budget.Take(now, m.Bytes), own.Take(now, m.Bytes))
-	if wait > maxGrantWait {
-		r.budget.Return(now, m.Bytes) // own is a copy that is not kept
+	settings, bytes := r.cluster().GetSettings(), m.Bytes
+	rates := pace.Rates{
+		Cluster: settings.GetBackgroundBytesPerSecond(), Job: j.GetBytesPerSecond(),
+		Node: settings.GetNodeBackgroundBytesPerSecond(),
+	}
+	if m.AnyNode {
+		bytes = min(bytes, pace.Piece(rates.Cluster, rates.Job, rates.Node))
+	}
+	var received map[string]uint64
+	if rates.Node != 0 {
+		received = r.receivers(m, bytes)
+	}
+	wait, ok := r.budget.Take(ctx.Now(), rates, m.Job, bytes, received)
+	if !ok {
 		r.refuseBandwidth(ctx, m,
 			model.Errorf(model.CodeOverloaded, "ask for bandwidth", "the limit is used up for %v",
 				wait.Round(time.Second)))
 		return
 	}
-	if j.Active() {
-		r.budgets[m.Job] = own
-	}
-	due := grantDue{to: ctx.Sender(), m: m, key: key}
+	due := grantDue{to: ctx.Sender(), m: m, key: key, bytes: bytes}
 	if wait > 0 {
 		r.waiting[key] = true
 		ctx.After(wait, due)
 		return
 	}
 	r.onGrantDue(ctx, due)
+}
+
+// receivers returns how many bytes each node may receive under a grant.
+func (r *Repair) receivers(m *messages.AskBandwidth, bytes uint64) map[string]uint64 {
+	switch {
+	case m.Node != "":
+		return map[string]uint64{m.Node: bytes}
+	case !m.AnyNode:
+		return m.MemberBytes
+	}
+	all := make(map[string]uint64, len(r.status.WorkerNodes))
+	for _, node := range r.status.WorkerNodes {
+		all[node] = bytes
+	}
+	return all
 }
 
 func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth, err error) {
@@ -81,10 +99,10 @@ func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth,
 func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
 	delete(r.waiting, d.key)
 	if r.job(d.m.Job).Active() {
-		r.granted[d.m.Job] = append(r.recentGrants(ctx.Now(), d.m.Job), grant{ctx.Now(), d.m.Bytes})
+		r.granted[d.m.Job] = append(r.recentGrants(ctx.Now(), d.m.Job), grant{ctx.Now(), d.bytes})
 	}
 	ctx.Send(d.to, &messages.BandwidthGranted{
-		Header: messages.ReplyHeader(d.m.Header), Job: d.m.Job, Volume: d.m.Volume, Bytes: d.m.Bytes,
+		Header: messages.ReplyHeader(d.m.Header), Job: d.m.Job, Volume: d.m.Volume, Bytes: d.bytes,
 	})
 }
 

@@ -1,6 +1,7 @@
 // Package repair keeps every sealed volume in as many intact copies as it should have, on the workers where they
 // belong. Its jobs make, move, check or delete copies: repair of lost and damaged copies, evacuation, drain, rebalance,
-// a tier's new settings, scrub.
+// a tier's new settings, scrub. It also keeps the jobs that move records: compaction and conversion, which
+// actors/master/compaction executes, and tier moves and rewrites, whose actors supervise a mover (mover.go).
 //
 // The planner (Repair) reads the catalog about once a second, lets cluster/replication compare it with the workers'
 // reports, creates jobs and assigns steps to them. It also grants their bandwidth, answers operators, and logs changes

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/replication"
@@ -18,6 +19,8 @@ type job struct {
 	work     *messages.JobWork // the newest; nil before the first
 	copies   map[replication.Copy]*copying
 	scrubbed map[string]*messages.ScrubCopiesReply // the newest of each worker
+	mover    *actor.PID                            // until it has terminated; nil: none
+	moved    *messages.MoverReport                 // the newest; nil for a job without a mover
 
 	// The progress, which is newer than the row.
 	doneBytes, doneItems   uint64
@@ -47,6 +50,10 @@ func (j *job) Receive(ctx *runtime.Context, msg any) {
 		j.onDropped(ctx, m)
 	case *messages.ScrubCopiesReply:
 		j.onScrubbed(m)
+	case moved:
+		j.onMoved(m)
+	case *actor.Terminated:
+		j.mover = nil
 	}
 }
 
@@ -69,6 +76,8 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return // steps of no job have no row to report to
 	case messages.JobKind_SCRUB:
 		blockers, done = j.scrub(ctx)
+	case messages.JobKind_TIER_MOVE, messages.JobKind_REWRITE:
+		blockers, done = j.superviseMover(ctx)
 	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION: // the compactor works; a decrease counts as done
 		j.totalBytes, j.totalItems = max(j.totalBytes, w.RemainingBytes), max(j.totalItems, w.RemainingItems)
 		j.doneBytes, j.doneItems = j.totalBytes-w.RemainingBytes, j.totalItems-w.RemainingItems
@@ -92,12 +101,12 @@ func (j *job) partialBytes() (bytes uint64) {
 func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 	row, now, partial := j.work.Job, ctx.Now(), j.partialBytes()
 	update := &messages.UpdateJob{
-		Id: row.Id, OwnerGeneration: j.cfg.Generation, OwnerTerm: j.cfg.Term,
+		Id: row.Id, OwnerGeneration: j.cfg.Generation, OwnerTerm: j.cfg.Term, Walk: j.moved.GetWalk(),
 		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16), PartialBytes: partial,
 		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes + partial, TotalItems: j.totalItems, DoneItems: j.doneItems,
 	}
 	same := row.TotalBytes == j.totalBytes && row.DoneBytes == update.DoneBytes && row.TotalItems == j.totalItems &&
-		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) &&
+		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) && proto.Equal(row.Walk, update.Walk) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
 	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || !done && (same || now.Sub(j.reported) < reportJobEvery) {
 		return

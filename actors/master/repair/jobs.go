@@ -62,6 +62,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		}
 	}
 	r.startRebalance(ctx)
+	r.searchDueMoves(ctx)
 	r.assignSteps(ctx.Now(), work)
 	ctx.Request(ctx.Runtime().Local(messages.MasterPath), run)
 }

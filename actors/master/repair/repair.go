@@ -21,6 +21,7 @@ import (
 type Config struct {
 	Generation, Term uint64        // epoch of this master
 	ReconcileTick    time.Duration // between two reads of the catalog
+	SpawnMover       SpawnMover    // nil: tier moves and rewrites make no progress
 }
 
 // Repair is the planner: the actor that decides which jobs exist and which steps they take.
@@ -56,10 +57,10 @@ type Repair struct {
 	unread           map[uint64][]unreadFile    // by volume
 	idleUntil        time.Time                  // earliest next plan while the cluster is idle
 	uneven           time.Time                  // next check for an automatic rebalance
+	search           moveSearch
 
-	waiting map[bandwidthKey]bool  // for bandwidth
-	budget  pace.Bucket            // of all jobs together
-	budgets map[uint64]pace.Bucket // of each job that has its own limit
+	waiting map[bandwidthKey]bool // for bandwidth
+	budget  pace.Budget
 }
 
 // failure is a copy that could not be made or read. It is not tried again before until.
@@ -94,7 +95,7 @@ func New(cfg Config) *Repair {
 		copies: make(map[replication.Copy]*assignment), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), creating: make(map[replication.JobKey]time.Time),
 		sweeps: make(map[string]*sweep), scans: make(map[uint64]*scan),
-		granted: make(map[uint64][]grant), budgets: make(map[uint64]pace.Bucket),
+		granted: make(map[uint64][]grant),
 		waiting: make(map[bandwidthKey]bool), unread: make(map[uint64][]unreadFile),
 	}
 }
@@ -188,6 +189,10 @@ func (r *Repair) readCatalog(ctx *runtime.Context) {
 // onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries
 // of an earlier master, and a plan could undo them.
 func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
+	if m.Header.GetRequest() == r.search.request && len(m.Answers) == 1 {
+		r.onDueMoves(ctx, m.Answers[0])
+		return
+	}
 	if m.Header.GetRequest() != r.lookup || len(m.Answers) != 1 || m.Answers[0].GetStatus() == nil {
 		return
 	}
@@ -226,7 +231,7 @@ func (r *Repair) forget(ctx *runtime.Context) {
 		return m == nil || m.ReplicaGen != a.replicaGen || a.JobID != 0 && !r.job(a.JobID).Active()
 	})
 	maps.DeleteFunc(r.granted, func(id uint64, _ []grant) bool { return !r.job(id).Active() })
-	maps.DeleteFunc(r.budgets, func(id uint64, _ pace.Bucket) bool { return !r.job(id).Active() })
+	r.budget.Forget(func(id uint64) bool { return !r.job(id).Active() })
 	maps.DeleteFunc(r.failed, func(key replication.Copy, x *failure) bool {
 		m := r.rows[key.Volume].MemberOn(key.Node)
 		return m == nil || m.Verified && !x.check || now.After(x.until.Add(failureKept))
@@ -268,6 +273,9 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		w := replication.Worker{Worker: placement.WorkerOf(node, row, r.scores.GetWorkers()[node], r.cluster())}
 		_, w.Outdated = r.behind[node]
 		w.Spare = placement.Spare(r.scores.GetWorkers()[node].GetReport(), in.Settings.GetFullUsedShare())
+		if disk := r.scores.GetWorkers()[node].GetReport(); disk != nil {
+			w.ClientBytes = int64(disk.FreeBytes) - placement.JobRoom(disk, in.Settings.GetFullUsedShare())
+		}
 		w.Unswept = !r.swept(node, now)
 		if t := row.Transitions; len(t) > 0 {
 			w.ChangedAt = t[len(t)-1].Index

@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/master/placement"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -356,7 +357,7 @@ func TestRepair_BandwidthThatWasRefusedIsThereForOthers(t *testing.T) {
 	ask(200, 5, 60<<20) // 60 s at the cluster's
 	require.Len(t, y.grants, 51)
 	for _, g := range y.grants {
-		require.Equal(t, "overloaded", g.err, "nobody waits longer than %v", maxGrantWait)
+		require.Equal(t, "overloaded", g.err, "nobody waits longer than %v", pace.MaxWait)
 	}
 	ask(300, 5, 128<<10)
 	ask(301, 6, 4<<10)

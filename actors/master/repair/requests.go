@@ -35,6 +35,8 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 		later(r, ctx, m, r.onStartRebalance)
 	case *messages.StartScrub:
 		later(r, ctx, m, r.onStartScrub)
+	case *messages.StartRewrite:
+		later(r, ctx, m, r.onStartRewrite)
 	case *messages.DrainWorker:
 		later(r, ctx, m, r.onDrain)
 	case *messages.DrainHost:
@@ -174,6 +176,11 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 
 func (r *Repair) onStartScrub(ctx *runtime.Context, to *actor.PID, m *messages.StartScrub) {
 	job := &messages.CreateJob{Kind: messages.JobKind_SCRUB, BytesPerSecond: m.BytesPerSecond}
+	r.logJob(ctx, to, m.Header, job, nil)
+}
+
+func (r *Repair) onStartRewrite(ctx *runtime.Context, to *actor.PID, m *messages.StartRewrite) {
+	job := &messages.CreateJob{Kind: messages.JobKind_REWRITE, BytesPerSecond: m.BytesPerSecond}
 	r.logJob(ctx, to, m.Header, job, nil)
 }
 

@@ -112,11 +112,18 @@ func (c *State) DueMovesPage(m *messages.DueMovesQuery) *messages.DueMovesPage {
 		// A query has no date. The commit checks that of a retention.
 		row, now := c.FileAt(owner), lock.Now{UnixMs: model.MaxRetainUntilUnixMs, RunningMs: c.Clock.RunningMs}
 		if p := c.Plan(tenant, path, row); c.Due(p.MoveAt) && !c.WeakensLocked(row, p.Tier, now) {
-			moves = append(moves, &messages.DueMove{Tenant: tenant, Path: path, Tier: p.Tier})
+			moves = append(moves, &messages.DueMove{Tenant: tenant, Path: path, Tier: p.Tier, SizeBytes: row.SizeBytes})
 		}
 		next = key + "\x00"
 	}
 	return &messages.DueMovesPage{Moves: moves, Next: next}
+}
+
+// MovesDue reports whether a deadline for a change of tier has passed. Its file may have to wait for a lock.
+func (c *State) MovesDue() bool {
+	key, _ := c.First(dueMove)
+	at, _, ok := parseDeadline(key, dueMove)
+	return ok && c.Due(at)
 }
 
 // CheckDueMove refuses a change of tier by a rule if no rule asks for it now.

@@ -54,7 +54,7 @@ func (c *State) extentsFrom(row *messages.FileRow, first uint64) []*messages.Ext
 	return row.Extents[min(first, uint64(len(row.Extents))):]
 }
 
-// Limits of a page of records. One request rewrites a page.
+// Limits of a page of records. A rewrite works on one page at a time.
 const (
 	recordsPageRows    = 2048 // that it reads
 	recordsPageExtents = 256

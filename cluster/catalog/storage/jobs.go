@@ -22,6 +22,8 @@ const (
 	MaxEndedJobs = 64
 	// MaxJobNotes bounds the blockers, and the quarantined items, of one job.
 	MaxJobNotes = 64
+	// maxWalkBytes leaves room for the key of a row and for the skipped files that a walk lists.
+	maxWalkBytes = 32 << 10
 )
 
 // Jobs returns all jobs by id. Rows are shared and never change.
@@ -35,7 +37,7 @@ func (c *State) setJob(row *messages.JobRow) {
 }
 
 // CreateJob creates a job, or returns the active job that does the same. If the command has a bandwidth limit, that job
-// gets it.
+// gets it. A rewrite starts over, because keys or rules may have changed for the rows that it has passed.
 func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.CommandResult {
 	if refused := c.checkJob(create); refused != nil {
 		return refused
@@ -46,9 +48,13 @@ func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.Co
 			continue
 		}
 		if j.Kind == create.Kind && j.Subject == create.Subject && j.Tier == create.Tier {
-			if create.BytesPerSecond > 0 && create.BytesPerSecond != j.BytesPerSecond {
-				row := proto.CloneOf(j)
-				row.BytesPerSecond, row.ChangedUnixMs = create.BytesPerSecond, e.Cmd.ProposedUnixMs
+			row := proto.CloneOf(j)
+			row.BytesPerSecond = cmp.Or(create.BytesPerSecond, j.BytesPerSecond)
+			if j.Kind == messages.JobKind_REWRITE {
+				row.Restarts++
+			}
+			if !table.SameRow(row, j) {
+				row.ChangedUnixMs = e.Cmd.ProposedUnixMs
 				c.setJob(row)
 			}
 			return &messages.CommandResult{Id: j.Id}
@@ -113,6 +119,8 @@ func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.Co
 			return !core.ValidText(q.Reason, core.MaxDecisionBytes)
 		}):
 		return refusal.BadField("quarantined")
+	case proto.Size(update.Walk) > maxWalkBytes:
+		return refusal.BadField("walk")
 	}
 	row := proto.CloneOf(old)
 	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs =
@@ -120,7 +128,7 @@ func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.Co
 	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems =
 		update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
 	row.PartialBytes = min(update.PartialBytes, update.DoneBytes)
-	row.Blockers, row.Quarantined = update.Blockers, update.Quarantined
+	row.Blockers, row.Quarantined, row.Walk = update.Blockers, update.Quarantined, update.Walk
 	c.setJob(row)
 	return &messages.CommandResult{Id: row.Id}
 }
@@ -144,6 +152,8 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 		return &messages.CommandResult{Id: old.Id}
 	case !old.Active():
 		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
+	case change.To == messages.JobState_DONE && old.Walk.GetRestarts() != old.Restarts:
+		return refusal.New("job_restarted", "job", refusal.Decimal(old.Id))
 	}
 	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
 		c.drain(old.Subject, false)
@@ -152,7 +162,7 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 	return &messages.CommandResult{Id: old.Id}
 }
 
-// endJob changes the state of a job, and removes the oldest ended jobs if there are too many.
+// endJob changes the state of a job, and removes the jobs that ended first if there are too many.
 func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState) {
 	row := proto.CloneOf(old)
 	row.State, row.ChangedUnixMs = to, e.Cmd.ProposedUnixMs
@@ -167,15 +177,11 @@ func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState)
 	c.RecordEvent(e, messages.EventRow_JOB_CHANGED, &core.Event{
 		Number: row.Id, JobKind: row.Kind, JobState: to, Worker: row.Subject, Cause: cause,
 	})
-	var ended []uint64
-	for _, j := range c.Jobs() {
-		if !j.Active() {
-			ended = append(ended, j.Id)
-		}
-	}
-	for _, id := range ended[:max(0, len(ended)-MaxEndedJobs)] {
-		delete(c.JobByID, id)
-		c.Remove(table.IDKey(table.PrefixJob, id))
+	ended := slices.DeleteFunc(c.Jobs(), (*messages.JobRow).Active)
+	slices.SortStableFunc(ended, func(a, b *messages.JobRow) int { return cmp.Compare(a.EndedUnixMs, b.EndedUnixMs) })
+	for _, j := range ended[:max(0, len(ended)-MaxEndedJobs)] {
+		delete(c.JobByID, j.Id)
+		c.Remove(table.IDKey(table.PrefixJob, j.Id))
 	}
 }
 

@@ -317,14 +317,3 @@ func TestCustomerKey_IsNotCompressedAndItsRecordsCanBeStoredAgainWithoutIt(t *te
 	require.NoError(t, err)
 	r.expect(model.ReadingWith(t.Context(), secret), "/r/b", content, model.CustomerKeyID)
 }
-
-func TestRewrite_StartsNoFurtherWriteAfterOneHasFailed(t *testing.T) {
-	r := &rewriting{client: newRecordRig(t).Client}
-	var tried []model.Code
-	for _, code := range []model.Code{model.CodeConflict, model.CodeUnavailable, model.CodeInternal} {
-		r.start(func() error { tried = append(tried, code); return model.Errorf(code, "write", "no") })
-		r.await(0)
-	}
-	assert.Equal(t, []model.Code{model.CodeConflict, model.CodeUnavailable}, tried)
-	assert.Equal(t, model.CodeUnavailable, model.CodeOf(r.err))
-}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 
@@ -47,24 +48,39 @@ func (c *Client) checkMoves(ctx context.Context, set *messages.SetLifecycle) err
 	return nil
 }
 
-// MoveDueFiles changes the tier of the files that lifecycle rules ask for, one file at a time, and calls failed for
-// each that stays. It does nothing unless this node is the master. The catalog checks rule and version again when a
-// change is committed.
-func (c *Client) MoveDueFiles(ctx context.Context, failed func(*messages.DueMove, error)) error {
-	return messages.AskPages(ctx, c, "", &messages.DueMovesQuery{}, func(page *messages.DueMovesPage) {
-		for _, m := range page.Moves {
-			s, err := c.statChecked(ctx, m.Tenant, m.Path)
-			if err == nil {
-				req := &model.RetierRequest{Tenant: m.Tenant, Tier: model.Tier(m.Tier), ByRule: true}
-				err = c.retierOne(ctx, req, m.Path, s.Row, &model.RetierResult{})
-			}
-			switch model.CodeOf(err) {
-			case model.CodeNotFound, model.CodeConflict, model.CodePreconditionFailed: // it has changed meanwhile
-			default:
-				if err != nil && ctx.Err() == nil {
-					failed(m, err)
-				}
-			}
+// MoveByRule changes the tier of a file that is due. The catalog checks rule and version again at the commit. grant
+// blocks until up to that many bytes may be read, and returns how many.
+func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func(bytes uint64) (uint64, error)) error {
+	s, err := c.statChecked(ctx, m.Tenant, m.Path)
+	if err != nil || s.Row.Tier == m.Tier {
+		return err
+	}
+	content, err := c.reader(ctx, m.Tenant, m.Path, s.Row, 0, 0)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	content.pins = false // a slow job must not keep volumes from being dropped
+	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
+	req.ByRule, req.MemoryOwner, req.Body = true, model.SystemTenant, &pacedReader{content, s.Row.SizeBytes, grant}
+	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(req.Size)))
+	return err
+}
+
+// pacedReader reads a file in granted ranges. It does not read ahead beyond them.
+type pacedReader struct {
+	content *extentReader
+	size    uint64
+	grant   func(bytes uint64) (uint64, error)
+}
+
+// Read implements io.Reader.
+func (r *pacedReader) Read(p []byte) (n int, err error) {
+	if c := r.content; c.left == 0 && c.at < r.size {
+		c.closeContent()
+		if c.left, err = r.grant(r.size - c.at); err != nil {
+			return 0, err
 		}
-	})
+	}
+	return r.content.Read(p)
 }

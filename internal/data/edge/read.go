@@ -120,6 +120,14 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 	}
 }
 
+// tierChange returns the request that replaces a version by the same content in another tier.
+func tierChange(tenant, path string, row *messages.FileRow, tier model.Tier) *model.PutRequest {
+	req := rewrite(tenant, path, row, tier)
+	req.IfMatch, req.Versions = true, []uint64{row.Version}
+	req.SameContent, req.Encryption = true, row.Encryption.Request()
+	return req
+}
+
 // putFrom stores req with the content of an existing version.
 func (c *Client) putFrom(
 	ctx context.Context, tenant, from string, row *messages.FileRow, req *model.PutRequest, modified int64,
@@ -190,9 +198,7 @@ func (c *Client) retierOne(
 		out.Unchanged++
 		return nil
 	}
-	put := rewrite(req.Tenant, path, row, req.Tier)
-	put.IfMatch, put.Versions = true, []uint64{row.Version}
-	put.SameContent, put.ByRule, put.Encryption = true, req.ByRule, row.Encryption.Request()
+	put := tierChange(req.Tenant, path, row, req.Tier)
 	if _, err := c.putFrom(ctx, req.Tenant, path, row, put, row.ModifiedUnixMs); err != nil {
 		return err
 	}

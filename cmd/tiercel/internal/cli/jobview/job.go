@@ -189,8 +189,8 @@ func (j *Job) Leaves() string {
 	return ""
 }
 
-// outcome returns an error if a watched job was cancelled or left work undone.
-func (j *Job) outcome() error {
+// Outcome returns an error if a watched job was cancelled or left work undone.
+func (j *Job) Outcome() error {
 	switch {
 	case j.State == "cancelled":
 		return model.Errorf(model.CodeConflict, j.About(), "it was cancelled: %s", j.Cause)

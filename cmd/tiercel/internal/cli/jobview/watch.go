@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
 )
 
 // Watch holds the flags of a command that can follow jobs to their end.
@@ -42,6 +43,24 @@ func Follow(c *cli.Call, w *Watch, id string) error {
 		return errors.New("watch: interrupted; the server continues the operation")
 	}
 	return err
+}
+
+// Await returns a job when it has ended. It notes the progress on standard error, for a command with another result.
+func Await(c *cli.Call, job api.Job) (_ api.Job, err error) {
+	id := job.JobID
+	for polls := 1; !(*Job)(&job).Ended(); polls++ {
+		if polls%10 == 0 {
+			c.Note((*Job)(&job).line())
+		}
+		if err = cli.Sleep(c.Context(), time.Second); err == nil {
+			job, err = c.Conn.Job(c.Context(), id)
+		}
+		if err != nil {
+			c.Notef("the job continues; 'tiercel jobs %s --watch' shows its progress", id)
+			break
+		}
+	}
+	return job, err
 }
 
 func followJobs(c *cli.Call, w *Watch, id string) error {
@@ -77,7 +96,7 @@ func followJobs(c *cli.Call, w *Watch, id string) error {
 		if len(open) == 0 && len(shown.lastPrinted) > 0 {
 			shown.finish()
 			for i := range ended {
-				if err := ended[i].outcome(); err != nil {
+				if err := ended[i].Outcome(); err != nil {
 					return err
 				}
 				if next := ended[i].next(); next != "" && !c.JSON {

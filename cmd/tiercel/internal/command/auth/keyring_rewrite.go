@@ -1,35 +1,19 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"time"
 
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/cli/jobview"
 	"tiercel/httpapi/api"
 	"tiercel/node/config"
 )
 
-const (
-	maxRewritePasses = 3 // a pass misses files that are renamed or completed behind its cursor
-	progressEvery    = 10 * time.Second
-)
-
-// rewriteRun is the state and the result of 'tiercel keyring rewrite'.
-type rewriteRun struct {
-	Records      int64 `json:"records"`
-	ContentBytes int64 `json:"content_bytes"`
-	SkippedFiles int   `json:"skipped_files"`
-	*api.KeyAccount
-
-	cursor string
-	rate   int64
-}
-
 func rewriteCommand() *cli.Command {
-	var r rewriteRun
+	var rate int64
 	var limit string
 	cmd := cli.Writes(cli.Client(&cli.Command{
 		Use: "rewrite", Short: "Apply new keys and encoding rules to existing content, and retire unused keys",
@@ -39,7 +23,10 @@ releases and the parts of uploads. Files keep their versions, ETags and times. I
 decrypts a file, and skips those with a customer's key (SSE-C).
 
 At the end it retires the versions that nothing uses, and says which are safe to remove from
-the keyring. It can be interrupted and run again; finished content is not rewritten.
+the keyring.
+
+It starts a job and follows it. The job continues if this command is interrupted;
+'tiercel jobs' shows, pauses and cancels it. It waits if clients need the remaining space.
 
 The old records stay on disk until compaction. To remove them all, run
 'tiercel config set compaction.purge=true' afterwards, and watch 'tiercel status'.
@@ -48,76 +35,41 @@ Exit status: 1 if a file was skipped, or a replaced version is still in use.`,
 		Example: "  tiercel keyring rewrite\n  tiercel keyring rewrite --limit 100MiB",
 	}, func(c *cli.Call) (err error) {
 		if limit != "" {
-			if r.rate, err = config.ParseRate(limit); err != nil {
+			if rate, err = config.ParseRate(limit); err != nil {
 				return cli.Usagef("--limit: %w", err)
 			}
 		}
-		return r.run(c)
+		return rewrite(c, rate)
 	}))
-	cmd.Flags().StringVar(&limit, "limit", "", "read at most this `RATE` of bytes per second (default: no limit)")
-	cmd.Flags().StringVar(&r.cursor, "cursor", "", "continue at the `CURSOR` that an interrupted run has printed")
+	cmd.Flags().StringVar(&limit, "limit", "", "at most this `RATE`, below the cluster's own limit")
 	return cmd
 }
 
-func (r *rewriteRun) run(c *cli.Call) (err error) {
-	inUse := true
-	for pass := 0; pass < maxRewritePasses && inUse && r.SkippedFiles == 0; pass++ {
-		if err := r.pass(c); err != nil {
-			if r.cursor != "" {
-				c.Notef("to continue here, add --cursor %s", r.cursor)
-			}
-			return err
-		}
-		if r.KeyAccount, err = keyAccount(c); err != nil {
-			return err
-		}
-		inUse = slices.ContainsFunc(r.Keys,
-			func(v api.KeyVersion) bool { return keys.State(v.State) == keys.StateReplaced })
+func rewrite(c *cli.Call, rate int64) error {
+	job, err := c.Conn.Rewrite(c.Context(), rate)
+	if err != nil {
+		return err
 	}
-	err = c.Show(r, nil, func() {
-		fmt.Fprintf(c, "rewrote %s, %s\n", cli.Count(r.Records, "record"), cli.Bytes(r.ContentBytes))
-		printKeyAccount(c, r.KeyAccount)
-		if r.Records > 0 {
+	if job, err = jobview.Await(c, job); err != nil {
+		return err
+	}
+	account, err := keyAccount(c)
+	if err != nil {
+		return err
+	}
+	result := struct {
+		Job api.Job `json:"job"`
+		*api.KeyAccount
+	}{job, account}
+	err = c.Show(result, nil, func() {
+		done := job.Progress
+		fmt.Fprintf(c, "read %s, and rewrote %s\n", cli.Bytes(done.DoneBytes), cli.Count(done.DoneItems, "record"))
+		printKeyAccount(c, account)
+		if done.DoneItems > 0 {
 			fmt.Fprintln(c, "To remove the old records from the disks: tiercel config set compaction.purge=true")
 		}
 	})
-	switch {
-	case r.SkippedFiles > 0:
-		return model.Errorf(model.CodeUnavailable, "", "%s could not be read; restore access or delete them, and "+
-			"run this again", cli.Count(r.SkippedFiles, "file"))
-	case inUse:
-		return model.Errorf(model.CodeConflict, "", "a replaced version is still in use, perhaps by a write in "+
-			"flight; run this again later")
-	}
-	return err
-}
-
-func (r *rewriteRun) pass(c *cli.Call) error {
-	for noted := time.Now(); ; {
-		began := time.Now()
-		step, err := c.Conn.Rewrite(c.Context(), r.cursor)
-		if err != nil {
-			return err
-		}
-		r.Records, r.ContentBytes, r.cursor = r.Records+step.Records, r.ContentBytes+step.ContentBytes, step.NextCursor
-		for _, f := range step.Skipped {
-			r.SkippedFiles++
-			c.Notef("skipped %s of tenant %s: %s", f.Path, f.Tenant, f.Reason)
-		}
-		if r.cursor == "" {
-			return nil
-		}
-		if time.Since(noted) >= progressEvery {
-			noted = time.Now()
-			c.Notef("rewrote %s so far", cli.Bytes(r.ContentBytes))
-		}
-		if r.rate > 0 {
-			due := began.Add(time.Duration(step.ReadBytes * int64(time.Second) / r.rate))
-			if err := cli.Sleep(c.Context(), time.Until(due)); err != nil {
-				return err
-			}
-		}
-	}
+	return cmp.Or((*jobview.Job)(&job).Outcome(), err)
 }
 
 // keyAccount rejects a stale answer, because an operator may destroy a key on the strength of it.
