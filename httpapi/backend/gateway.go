@@ -44,6 +44,7 @@ type Gateway interface {
 	Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error)
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
+	SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
 	// PartExtents is Extents for a part of an upload.
 	PartExtents(
 		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/hub/card"
@@ -87,25 +86,18 @@ func (c call) mustCommit() bool {
 // OID, so the index must let LFS and Xet recognize an unchanged one. After an error of the index, it is sent again.
 func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	index := xet.IndexOf(repo.Pending)
-	var added atomic.Int64
-	err := commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
+	return commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
 		old, err := repo.Stat(ctx, f.Path)
 		if err != nil {
 			return err
 		}
 		f.compare(ctx, repo, old)
 		if f.Size >= minLargeBytes {
-			if stored, _ := index.Note(ctx, f.Path, old, f.Sample); stored {
-				added.Add(1)
-			}
+			_ = index.Note(ctx, f.Path, old, f.Sample)
 		}
 		f.Sample = nil
 		return nil
 	})
-	if n := added.Load(); n > 0 {
-		_ = index.Prune(c.Context(), int(n)) // the next push tries again
-	}
-	return err
 }
 
 // compare sets the fields that depend on the current file.

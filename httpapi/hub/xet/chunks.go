@@ -76,7 +76,7 @@ func (s *Session) offer(ctx context.Context, b base, reserve func(int64) error) 
 	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false)); err != nil {
 		return nil, err
 	}
-	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.area.Area+b.name, s.path(listsDir+name))); err != nil {
+	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.lists.Area+b.name, s.path(listsDir+name))); err != nil {
 		return nil, err
 	}
 	list, err := openSource(ctx, s.scratch, s.path(listsDir+name))
@@ -124,7 +124,7 @@ func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]p
 		return err
 	}
 	id := pending.OID(f.SHA256)
-	return j.index.save(ctx, &entry{name: j.index.nameOf(first[0].Hash, id.String()), id: id}, r)
+	return j.index.saveWithList(ctx, &entry{name: j.index.nameOf(first[0].Hash, id.String()), id: id}, r)
 }
 
 // listReader produces the chunk list of a file, with a run for each term.

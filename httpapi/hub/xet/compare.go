@@ -14,13 +14,14 @@ import (
 	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
+	"tiercel/messages"
 )
 
 const (
 	// parallelScans is the number of files that one request reads at a time.
 	parallelScans = 4
-	// A comparison looks at up to maxComparedPages pages of the index, and keeps up to maxCandidates entries.
-	maxComparedPages, maxCandidates = 100, 10_000
+	// maxCandidates limits the entries that a comparison keeps.
+	maxCandidates = 10_000
 )
 
 // Comparison looks for the objects of an LFS push among files whose rows have no SHA-256, such as those that were
@@ -42,16 +43,17 @@ func (x Index) Compare(ctx context.Context, repo commit.Repo, objects map[pendin
 	for _, size := range objects {
 		m.sizes[size]++
 	}
-	after, more := "", len(objects) > 0 && repo.Readable
-	for pages := 0; more && pages < maxComparedPages; pages++ {
-		page, _ := list(ctx, x.area, x.area.Area+x.owner, after)
-		for _, f := range page.GetFiles() {
-			if e := x.parse(f); m.mayMatch(e) && len(m.candidates) < maxCandidates {
+	if len(objects) == 0 || !repo.Readable {
+		return nil
+	}
+	own := &messages.XetEntriesQuery{NamePrefix: x.owner}
+	_ = messages.AskPages(ctx, x.objects.Gateway, x.objects.Tenant, own, func(page *messages.XetEntriesPage) {
+		for _, listed := range page.GetEntries() {
+			if e := entryOf(listed); m.mayMatch(e) && len(m.candidates) < maxCandidates {
 				m.candidates = append(m.candidates, e)
 			}
 		}
-		after, more = page.GetNext(), page.GetNext() != ""
-	}
+	})
 	if len(m.candidates) == 0 {
 		return nil
 	}

@@ -55,7 +55,7 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 	}
 	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
 	saved := commit.Each(ctx, 0, shard.Files, save)
-	return errors.Join(saved, j.endIfDone(ctx, v), j.index.Prune(ctx, len(shard.Files)))
+	return errors.Join(saved, j.endIfDone(ctx, v))
 }
 
 // endIfDone ends the session if its last shard has arrived, and finished shards describe all xorbs. The protocol has no

@@ -2,16 +2,12 @@ package xet
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/hub/commit"
@@ -24,32 +20,29 @@ import (
 const (
 	// minListedBytes is the size below which a file costs less to send again than to look up.
 	minListedBytes = 1 << 20
-	entryLifetime  = 7 * 24 * time.Hour
 	// maxTwins limits the files with one first chunk that a response describes. They are chosen among
 	// maxLocated entries, which include those of earlier pushes.
 	maxTwins, maxLocated = 64, 256
 	// NoteBytes is the memory that Index.Note needs.
 	NoteBytes = 2 * wire.MaxChunkBytes
 
-	metaSHA256  = model.MetaHidden + "base"
-	metaPath    = model.MetaHidden + "path"
-	metaContent = model.MetaHidden + "content"
-	metaUnknown = model.MetaHidden + "unhashed-bytes"
+	// metaSHA256 names the base of a chunk list.
+	metaSHA256 = model.MetaHidden + "base"
 )
 
 // Index finds the files that a principal need not send to a repository again, by their first chunk. It is a cache: a
 // missing entry costs only a transfer. Clients state chunk hashes that nobody verifies, so principals share no entries.
 type Index struct {
 	objects pending.Objects // of the principal
-	area    pending.Objects // all repositories of a kind share one, because areas are limited
+	lists   pending.Objects // the chunk lists; all repositories of a kind share one area, because areas are limited
 	owner   string          // begins the names of the entries
 }
 
 // IndexOf returns the index of the principal and the repository to which objects belong.
 func IndexOf(objects pending.Objects) Index {
-	x := Index{objects: objects, area: objects, owner: fmt.Sprintf("%.16x", sha256.Sum256([]byte(objects.Area)))}
+	x := Index{objects: objects, lists: objects, owner: fmt.Sprintf("%.16x", sha256.Sum256([]byte(objects.Area)))}
 	kind, _, _ := strings.Cut(objects.Area[1:], "/")
-	x.area.Area = model.PrivateStaging("/"+kind+"/", 0)
+	x.lists.Area = model.PrivateStaging("/"+kind+"/", 0)
 	return x
 }
 
@@ -63,7 +56,7 @@ func (x Index) nameOf(firstChunk wire.Hash, key string) string {
 	return fmt.Sprintf("%s%.12x", x.prefixOf(firstChunk), sha256.Sum256([]byte(key)))
 }
 
-// entry describes a file, its base. It is stored as a file whose content is the chunk list, or empty.
+// entry describes a file, its base. It is a row of the catalog, which removes the chunk list together with it.
 type entry struct {
 	name   string
 	listed bool        // it has the chunk list
@@ -74,49 +67,66 @@ type entry struct {
 	unhashedBytes int64 // the size of a base whose row has no SHA-256; otherwise 0
 }
 
-func (x Index) parse(f *messages.ListedFile) *entry {
-	meta := f.Row.Meta
+func entryOf(x *messages.ListedXetEntry) *entry {
 	e := &entry{
-		name: strings.TrimPrefix(f.Path, x.area.Area), listed: f.Row.SizeBytes > 0,
-		path: meta[metaPath], content: meta[metaContent],
+		name: x.Name, listed: x.HasList, path: x.Row.Path, content: x.Row.Content,
+		unhashedBytes: int64(x.Row.UnhashedBytes),
 	}
-	// Both stay zero if they are missing.
-	e.id, _ = pending.ParseOID(meta[metaSHA256])
-	e.unhashedBytes, _ = strconv.ParseInt(meta[metaUnknown], 10, 64)
+	copy(e.id[:], x.Row.Sha256)
 	return e
 }
 
-// save stores an entry with a chunk list, which may be empty.
-func (x Index) save(ctx context.Context, e *entry, list io.Reader) error {
-	meta := map[string]string{metaSHA256: e.id.String()}
-	if e.path != "" {
-		meta[metaPath], meta[metaContent], meta[metaUnknown] = e.path, e.content, strconv.FormatInt(e.unhashedBytes, 10)
+// set stores the row of an entry, or deletes the entry if row is nil.
+func (x Index) set(ctx context.Context, name string, row *messages.XetEntryRow) error {
+	return x.objects.Gateway.SetXetEntry(ctx, &messages.SetXetEntry{Tenant: x.objects.Tenant, Name: name, Row: row})
+}
+
+// save stores an entry. It keeps an earlier chunk list.
+func (x Index) save(ctx context.Context, e *entry) error {
+	row := &messages.XetEntryRow{
+		Path: e.path, Content: e.content, UnhashedBytes: uint64(e.unhashedBytes), ListArea: x.lists.Area,
 	}
-	return x.area.PutFile(ctx, e.name, &model.PutRequest{Size: -1, Body: list, Meta: meta})
+	if id := e.id; id != (pending.OID{}) {
+		row.Sha256 = id[:]
+	}
+	return x.set(ctx, e.name, row)
+}
+
+// saveWithList stores an entry and its chunk list. Only the row makes the list expire, so the row is stored first, and
+// again afterwards in case another request has deleted it.
+func (x Index) saveWithList(ctx context.Context, e *entry, list io.Reader) error {
+	if err := x.save(ctx, e); err != nil {
+		return err
+	}
+	req := &model.PutRequest{Size: -1, Body: list, Meta: map[string]string{metaSHA256: e.id.String()}}
+	if err := x.lists.PutFile(ctx, e.name, req); err != nil {
+		return err
+	}
+	return x.save(ctx, e)
 }
 
 // find returns one page of the entries whose names begin with prefix.
 func (x Index) find(ctx context.Context, prefix string) (found []*entry, _ error) {
-	page, err := list(ctx, x.area, x.area.Area+prefix, "")
-	for _, f := range page.GetFiles() {
-		found = append(found, x.parse(f))
+	page, err := messages.Ask(ctx, x.objects.Gateway, x.objects.Tenant, &messages.XetEntriesQuery{NamePrefix: prefix})
+	for _, listed := range page.GetEntries() {
+		found = append(found, entryOf(listed))
 	}
 	return found, err
 }
 
 // Note adds the file that the current release has at a relative path, because the client is about to push a file there
-// that begins with sample. It reads only the first chunk, and reports whether it has stored an entry.
-func (x Index) Note(ctx context.Context, path string, old commit.File, sample []byte) (bool, error) {
+// that begins with sample. It reads only the first chunk.
+func (x Index) Note(ctx context.Context, path string, old commit.File, sample []byte) error {
 	if old.Row.GetSizeBytes() < minListedBytes {
-		return false, nil
+		return nil
 	}
 	stored, err := sourceOf(ctx, x.objects, old.Path, old.Row)
 	if err != nil {
-		return false, err
+		return err
 	}
 	head, err := stored.readAt(ctx, 0, wire.MaxChunkBytes)
 	if err != nil || !bytes.HasPrefix(head, sample) {
-		return false, err
+		return err
 	}
 	_, chunk, _ := wire.SplitChunks(head, false)
 	e := &entry{path: path, content: releases.ContentID(old.Row)}
@@ -128,9 +138,9 @@ func (x Index) Note(ctx context.Context, path string, old commit.File, sample []
 	}
 	e.name = x.nameOf(wire.NewChunkHasher().Sum(chunk), key)
 	if known, err := x.find(ctx, e.name); err != nil || len(known) > 0 {
-		return false, err
+		return err
 	}
-	return true, x.save(ctx, e, bytes.NewReader(nil))
+	return x.save(ctx, e)
 }
 
 // noted returns the base of an entry if it is still where Note has found it, and the caller may read it.
@@ -177,7 +187,7 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 			bases[i].file = wanted[b.id]
 		}
 		if bases[i].file.Row == nil {
-			_, _ = x.area.Gateway.Delete(ctx, x.area.Tenant, x.area.Area+b.name, nil) // or else it is pruned
+			_ = x.set(ctx, b.name, nil) // or else it expires
 		}
 	}
 	bases = slices.DeleteFunc(bases, func(b base) bool { return b.file.Row == nil })
@@ -188,24 +198,4 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 	}
 	bases = slices.DeleteFunc(bases, func(b base) bool { return !b.listed && listed[b.id] })
 	return bases[:min(len(bases), maxTwins)], nil
-}
-
-// Prune deletes old entries, more than a request has added. It looks at one page of the principal's entries, and at one
-// of all entries, because other principals may never push again.
-func (x Index) Prune(ctx context.Context, added int) error {
-	return cmp.Or(x.prune(ctx, x.area.Area+x.owner, 2*added), x.prune(ctx, x.area.Area, 16+added))
-}
-
-func (x Index) prune(ctx context.Context, prefix string, left int) error {
-	page, err := list(ctx, x.area, prefix, "")
-	if page.GetNext() != "" {
-		page, err = list(ctx, x.area, prefix, fmt.Sprintf("%s%x", prefix, sha256.Sum256([]byte(rand.Text()))))
-	}
-	for _, f := range page.GetFiles() {
-		if err == nil && left > 0 && time.Since(time.UnixMilli(f.Row.ModifiedUnixMs)) > entryLifetime {
-			_, err = x.area.Gateway.Delete(ctx, x.area.Tenant, f.Path, nil)
-			left--
-		}
-	}
-	return err
 }

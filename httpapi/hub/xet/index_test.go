@@ -32,17 +32,15 @@ func firstChunkOf(content []byte) wire.Hash {
 }
 
 // preupload announces files, and returns how many entries that has stored.
-func (c client) preupload(r commit.Repo, files map[string][]byte) (added int) {
+func (c client) preupload(r commit.Repo, files map[string][]byte) int {
+	saved := &c.objects.Gateway.(*node).savedEntries
+	before := saved.Load()
 	for path, content := range files {
 		old, err := r.Stat(c.t.Context(), path)
 		require.NoError(c.t, err)
-		stored, err := c.index.Note(c.t.Context(), path, old, content[:512])
-		require.NoError(c.t, err)
-		if stored {
-			added++
-		}
+		require.NoError(c.t, c.index.Note(c.t.Context(), path, old, content[:512]))
 	}
-	return added
+	return int(saved.Load() - before)
 }
 
 // batch offers contents by LFS, and reports for each whether it need not be sent.
@@ -114,6 +112,9 @@ func TestAStoredFileWithoutAHashIsReadOnceAndNotSentByLFS(t *testing.T) {
 	assert.Zero(t, n.written.Load())
 	c.requireStored(file{content: same})
 	assert.True(t, c.isEmpty(c.objects.Path(sha256.Sum256(old))), "nothing would free it")
+	areas, err := r.Releases.Stagings(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, []string{c.objects.Area}, areas, "entries without lists need no area")
 }
 
 func TestFilesWithOneFirstChunkAreAllRecognized(t *testing.T) {

@@ -38,6 +38,7 @@ type node struct {
 	*edge.Client
 	written      atomic.Int64 // bytes of content, without copies that share records
 	read         atomic.Int64
+	savedEntries atomic.Int64
 	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
 	cannotShare  atomic.Bool // as after a change of the encryption rule
@@ -63,6 +64,11 @@ func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutRep
 func (n *node) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
 	n.read.Add(int64(to - from))
 	return n.Client.OpenExtents(ctx, extents, from, to)
+}
+
+func (n *node) SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error {
+	n.savedEntries.Add(1)
+	return n.Client.SetXetEntry(ctx, set)
 }
 
 func (n *node) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {

@@ -74,7 +74,10 @@ func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked boo
 	if unknown {
 		e.id = pending.OID(sum.Sum(nil))
 	}
-	return x.save(ctx, e, bytes.NewReader(listOf(e.id, runs)))
+	if !chunked {
+		return x.save(ctx, e)
+	}
+	return x.saveWithList(ctx, e, bytes.NewReader(listOf(e.id, runs)))
 }
 
 // cutRuns returns the chunks of content, in runs that keep the limits of a xorb.
@@ -97,11 +100,8 @@ func cutRuns(content io.Reader, buffer []byte, reserve func(int64) error) (runs 
 	return append(runs, run), chunks.Err()
 }
 
-// listOf returns the chunk list of a base, or nil without runs.
+// listOf returns the chunk list of a base.
 func listOf(base pending.OID, runs [][]wire.Chunk) []byte {
-	if len(runs) == 0 {
-		return nil
-	}
 	size := wire.HeadBytes + wire.TailBytes
 	for _, run := range runs {
 		size += wire.EntryBytes * (1 + len(run))

@@ -139,8 +139,7 @@ func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
 	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
 		message = parse.MessageOf(err)
-		_ = s.end(ctx) // makes room for the mark, which is pruned with the other entries
-		_ = s.index.save(ctx, mark, readSpans(ctx))
+		_ = s.index.save(ctx, mark) // it expires like the other entries
 	} else if found, _ := s.index.find(ctx, mark.name); len(found) == 0 {
 		return err
 	}

@@ -94,7 +94,7 @@ func (f *Fetch) run() error {
 	f.listed = true
 	close(f.opened)
 	return f.retry(func() error {
-		err := f.record.withLock(f.ctx, partDriver, f.drive)
+		err := f.record.withLock(f.ctx, driverLock, f.drive)
 		if err != nil && f.published() {
 			return nil
 		}
@@ -246,10 +246,7 @@ func (f *Fetch) begin(ctx context.Context) error {
 		return err
 	}
 	list, _ := json.Marshal(f.Files) // strings and numbers
-	if _, err = f.record.swap(ctx, partFiles, nil, list); lostRace(err) {
-		return nil
-	}
-	return err
+	return f.record.addPart(ctx, partFiles, list)
 }
 
 // drive stages all files, and publishes them.

@@ -15,8 +15,8 @@ import (
 	"tiercel/messages"
 )
 
-// record is the shared state of a fetch: an upload into its staging area that is never completed. An upload is created
-// atomically, its parts have conditional writes, no client can name it, and it ends with the area.
+// record is the shared state of a fetch: an upload into its staging area. Its parts hold what must not be published,
+// and its leases are the locks. It is created atomically, no client can name it, and it ends with the area.
 type record struct {
 	*multipart.Upload
 	m *Mirror
@@ -24,13 +24,15 @@ type record struct {
 
 const (
 	recordMark = "mirror-"
-	// The parts of a record. In addition, each file that is being downloaded has a lock.
+	// The parts of a record.
 	partFiles    = "files"    // the file list, as JSON
-	partDriver   = "driver"   // the lock of the node that downloads unrequested files, and publishes
 	partRejected = "rejected" // a file has failed verification
+	// driverLock is held by the node that downloads unrequested files, and publishes. In addition, each file that is
+	// being downloaded has a lock.
+	driverLock = "driver"
 
 	renewInterval = 3 * time.Second
-	lockTimeout   = 12 * time.Second
+	lockTerm      = 12 * time.Second
 	pollInterval  = 500 * time.Millisecond
 	maxResumeAge  = 24 * time.Hour // an older fetch resumes only on request
 	// quarantine outlasts the retries of clients, so that none appends good content to a rejected prefix.
@@ -52,35 +54,33 @@ func (r record) part(ctx context.Context, name string) (*messages.FileRow, error
 	return parts[0].Row, nil
 }
 
-// swap stores a part if it still has the version of old. If old is nil, the part must not exist.
-func (r record) swap(ctx context.Context, name string, old *messages.FileRow, data []byte) (*messages.FileRow, error) {
-	req := &model.PutRequest{Body: bytes.NewReader(data), Size: int64(len(data)), MustNotExist: old == nil}
-	if old != nil {
-		req.IfMatch, req.Versions = true, []uint64{old.Version}
+// addPart stores a part unless it exists.
+func (r record) addPart(ctx context.Context, name string, data []byte) error {
+	req := &model.PutRequest{Body: bytes.NewReader(data), Size: int64(len(data)), MustNotExist: true}
+	if _, err := r.PutPart(ctx, name, req); model.CodeOf(err) != model.CodePreconditionFailed {
+		return err
 	}
-	return r.PutPart(ctx, name, req)
+	return nil
 }
-
-func lostRace(err error) bool { return model.CodeOf(err) == model.CodePreconditionFailed }
 
 // withLock waits for a lock, and calls work with a context that ends if the lock is lost.
 func (r record) withLock(ctx context.Context, name string, work func(context.Context) error) error {
-	held, err := r.acquire(ctx, name)
+	holder := r.m.env.Random() | 1
+	err := r.acquire(ctx, name, holder)
 	if err != nil {
 		return err
 	}
 	locked, cancel := context.WithCancelCause(ctx)
 	awaitRelease := r.m.spawn(func() {
 		for r.m.env.Sleep(locked, renewInterval) {
-			if row, err := r.swap(ctx, name, held, nil); err == nil {
-				held = row
-			} else if lostRace(err) || errors.Is(err, multipart.ErrNoUpload) {
+			err := r.Lease(ctx, name, holder, lockTerm)
+			if model.ReasonOf(err) == model.ReasonLeaseHeld || errors.Is(err, multipart.ErrNoUpload) {
 				cancel(err)
 			}
 		}
 		ctx, cancel := r.m.env.Timeout(context.WithoutCancel(ctx), renewInterval)
 		defer cancel()
-		_ = r.Remove(ctx, multipart.Parts{{Path: name, Row: held}}) // otherwise it times out
+		_ = r.Lease(ctx, name, holder, 0) // otherwise it expires
 	})
 	if err = r.checkQuarantine(locked); err == nil {
 		err = work(locked)
@@ -93,24 +93,21 @@ func (r record) withLock(ctx context.Context, name string, work func(context.Con
 	return err
 }
 
-// acquire takes a lock once it is free, or has not been renewed for lockTimeout on this node's clock.
-func (r record) acquire(ctx context.Context, name string) (*messages.FileRow, error) {
-	for version, since := uint64(0), r.m.env.Now(); ; {
-		row, err := r.part(ctx, name)
+// acquire takes a lock once it is free. It polls with reads, which add nothing to the log.
+func (r record) acquire(ctx context.Context, name string, holder uint64) error {
+	for {
+		held, err := r.Leased(ctx, name)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if row.GetVersion() != version {
-			version, since = row.GetVersion(), r.m.env.Now()
-		}
-		if row == nil || r.m.env.Now().Sub(since) > lockTimeout {
-			row, err = r.swap(ctx, name, row, nil)
-			if !lostRace(err) && model.ReasonOf(err) != model.ReasonStagingSealed {
-				return row, err
+		if !held {
+			err = r.Lease(ctx, name, holder, lockTerm)
+			if reason := model.ReasonOf(err); reason != model.ReasonLeaseHeld && reason != model.ReasonStagingSealed {
+				return err
 			}
 		}
 		if !r.m.env.Sleep(ctx, pollInterval) {
-			return nil, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -149,8 +146,8 @@ func (m *Mirror) resumeAbandoned() {
 		records, _ := m.unfinished(m.ctx, tenant, recordMark)
 		for _, r := range records {
 			repo, _ := mirroring.ParseRepo(r.Row.File.Meta["repository"])
-			lock, err := r.part(m.ctx, partDriver)
-			if err == nil && m.age(lock.GetModifiedUnixMs()) > lockTimeout && m.Allows(tenant, repo) {
+			driven, err := r.Leased(m.ctx, driverLock)
+			if err == nil && !driven && m.Allows(tenant, repo) {
 				_, _ = m.join(Request{Tenant: tenant, Repo: repo, Revision: r.revision(), Via: m.id}, r.commit())
 			}
 		}

@@ -116,7 +116,7 @@ func (f *Fetch) download(ctx context.Context, file upstream.File) error {
 	}
 	sum, mismatch := verifier.Verify()
 	if mismatch != nil {
-		if _, err := f.record.swap(ctx, partRejected, nil, nil); err != nil && !lostRace(err) {
+		if err := f.record.addPart(ctx, partRejected, nil); err != nil {
 			return err
 		}
 		return cmp.Or(mismatch, u.Abort(ctx))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -171,6 +172,20 @@ func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts
 		parts, after = append(parts, page.Parts...), page.Next
 	}
 	return parts, more, nil
+}
+
+// Lease takes or renews a lease for a term, or with the term 0 releases it. It fails with model.ReasonLeaseHeld while
+// another holder has the lease. A repeat is harmless.
+func (u *Upload) Lease(ctx context.Context, name string, holder uint64, term time.Duration) error {
+	lease := &messages.UploadLease{Name: name, Holder: holder, TermMs: uint64(term.Milliseconds())}
+	_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_LEASE, Lease: lease})
+	return err
+}
+
+// Leased reports whether a lease has a holder.
+func (u *Upload) Leased(ctx context.Context, name string) (bool, error) {
+	row, err := messages.Ask(ctx, u.Store, u.Tenant, &messages.UploadLeaseQuery{Upload: u.Ref(""), Name: name})
+	return row != nil, orNoUpload(err)
 }
 
 // Abort ends the upload with its parts. It returns ErrNoUpload if the upload has ended already.

@@ -32,8 +32,7 @@ def test_every_call_with_a_token(tmp_path, transfer):
         run(tmp_path, server, transfer, "commits rejections concurrent_commits folders libraries", token)
         if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
             url = server + "/api/v1/storage/releases/staging"
-            areas = httpx.get(url, headers={"Authorization": "Bearer " + token}).json()["paths"]
-            assert [area.partition(".staging-")[0] for area in areas] == ["/models/"]  # only the index of pushed files
+            assert httpx.get(url, headers={"Authorization": "Bearer " + token}).json()["paths"] == []
 
 
 @pytest.mark.parametrize(
