@@ -245,3 +245,17 @@ func (x *LinkEntry) Present() bool { return x.GetRow() != nil || x.GetRelease() 
 func (x *LinkEntry) ContentBytes() uint64 {
 	return x.GetRow().GetSizeBytes() + x.GetRelease().GetSizeBytes()
 }
+
+// PutError returns err, or else the error in the reply or its result.
+func PutError(reply *PutReply, err error) error {
+	const op = "put"
+	switch {
+	case err != nil:
+		return err
+	case reply.GetError() != nil:
+		return reply.Error.Err(op)
+	case reply.GetRow() == nil && reply.GetResult().GetCode() == "":
+		return model.Errorf(model.CodeInternal, op, "the gateway answered without a row")
+	}
+	return reply.GetResult().Err(op)
+}

@@ -74,11 +74,7 @@ func (a *audit) row(key, value string) {
 	case table.PrefixIdempotency:
 		a.idempotencyRow(key, rest, value)
 	case table.PrefixShare:
-		if id, ok := table.ParseHex(rest, 16); !ok || a.c.state.Sharers(id) == 0 ||
-			!a.c.state.Exists(namespace.ManifestKey(id, 0)) ||
-			a.c.state.Exists(table.PrefixGarbage+rest) {
-			a.problem("share row %q holds %q, or its manifest is missing or garbage", key, value)
-		}
+		a.shareRow(key, rest, value)
 	case table.PrefixCharge:
 		a.chargeRow(key, rest, value)
 	case table.PrefixReference:
@@ -315,4 +311,13 @@ func (a *audit) convertRow(key, value string) {
 		a.problem("convert row %q holds %q, or its record is not live", key, value)
 	}
 	a.marked(r.Volume, uint32(scheme), -int64(r.Bytes))
+}
+
+// shareRow checks that a shared manifest is in use.
+func (a *audit) shareRow(key, rest, value string) {
+	if id, ok := table.ParseHex(rest, 16); !ok || a.c.state.Sharers(id) == 0 ||
+		!a.c.state.Exists(namespace.ManifestKey(id, 0)) ||
+		a.c.state.Exists(table.PrefixGarbage+rest) {
+		a.problem("share row %q holds %q, or its manifest is missing or garbage", key, value)
+	}
 }

@@ -13,7 +13,7 @@ import (
 // aRecordedXetUploadIsCommitted replays the requests of hf_xet.
 func aRecordedXetUploadIsCommitted(t *testing.T, p pusher) {
 	const (
-		recording  = "../../httpapi/hub/xet/wire/testdata/bg4-lz4"
+		recording  = "../../internal/data/xet/wire/testdata/bg4-lz4"
 		xorbURL    = "/v1/xorbs/default/d379c12c82e11257317d6e5381bcb952822629a08868b6960acdff5b698d976b"
 		firstChunk = "/v1/chunks/default/2e39f13c248013b27e22913ba2893a654120ed0ad8eb7ecbf3f05b9d708634fc"
 	)

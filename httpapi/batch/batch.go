@@ -249,7 +249,7 @@ type batchAnswer struct {
 // add appends the outcome of one item.
 func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err error) {
 	a.items++
-	if err = files.PutError(reply, err); err == nil && a.onlyFailures {
+	if err = messages.PutError(reply, err); err == nil && a.onlyFailures {
 		a.stored++
 		return
 	}

@@ -115,7 +115,7 @@ func Copy(c *request.Call) error {
 	ctx := c.Within(PutTime(c, -1))
 	copyFrom := func(_ *messages.Release, from string) error {
 		reply, err := c.Env.Gateway.Copy(ctx, r.tenant, from, r.to, r.overwrite)
-		if err = PutError(reply, err); err != nil {
+		if err = messages.PutError(reply, err); err != nil {
 			return err
 		}
 		return AnswerReceipt(c, r.to, reply)

@@ -33,7 +33,7 @@ func Put(c *request.Call) error {
 	req.Body = b
 	reply, err := c.Env.Gateway.Put(ctx, req)
 	b.Close()
-	if err = PutError(reply, err); err != nil {
+	if err = messages.PutError(reply, err); err != nil {
 		// The gateway only knows that the body failed; its reader knows why.
 		if fault := b.Failure(); fault != nil {
 			return fault
@@ -137,20 +137,6 @@ func readFileType(contentType []byte) (string, error) {
 	}
 	text := string(contentType)
 	return text, model.CheckContentType(text)
-}
-
-// PutError returns err, or else the error in the reply or its result.
-func PutError(reply *messages.PutReply, err error) error {
-	const op = "put"
-	switch {
-	case err != nil:
-		return err
-	case reply.GetError() != nil:
-		return reply.Error.Err(op)
-	case reply.GetRow() == nil && reply.GetResult().GetCode() == "":
-		return model.Errorf(model.CodeInternal, op, "the gateway answered without a row")
-	}
-	return reply.GetResult().Err(op)
 }
 
 // putContext returns the context of a PUT with a body of size bytes; -1 means unknown.

@@ -8,9 +8,10 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet"
+	"tiercel/httpapi/hub/cas"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet"
 )
 
 const (
@@ -101,7 +102,7 @@ func (c call) answerBatch(
 		}
 		return response
 	}
-	if comparison != nil && comparison.Serve(c.Call, int64(responseBytes), withoutFound) {
+	if comparison != nil && cas.ServeComparison(c.Call, comparison, int64(responseBytes), withoutFound) {
 		return nil
 	}
 	return c.answer(response)
@@ -174,7 +175,7 @@ func (c call) completeObject() error {
 	if err = cmp.Or(c.authorizePush(), err); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.readJSON(&struct{}{}), c.memory.Take(files.AlignBytes)); err != nil {
+	if err := cmp.Or(c.readJSON(&struct{}{}), c.memory.Take(pending.CompleteBytes)); err != nil {
 		return err
 	}
 	failure := c.pending().Complete(c.Within(files.PutTime(c.Call, layout.SizeBytes)), layout)

@@ -9,8 +9,9 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -138,7 +139,8 @@ func (c call) deleteFiles() error {
 		page, err := parse.ListVisible(c.Context(), c.Env.Gateway, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: c.Tenant(), Prefix: c.directory(), After: after,
 		})
-		if err = cmp.Or(err, commit.Each(c.BaseContext(), c.timeout(), page.GetFiles(), remove)); err != nil {
+		err = cmp.Or(err, commit.Each(c.BaseContext(), env.Live{}, c.timeout(), page.GetFiles(), remove))
+		if err != nil {
 			return err
 		}
 		after = page.Next

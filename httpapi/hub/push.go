@@ -12,11 +12,14 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/card"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/xet"
+	"tiercel/httpapi/hub/gitignore"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/data/commit"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/xet"
+	"tiercel/internal/env"
 )
 
 // A push has three steps: preupload, the transfer of large files by LFS or Xet, and the commit with the small files.
@@ -86,22 +89,27 @@ func (c call) mustCommit() bool {
 // OID, so the index must let LFS and Xet recognize an unchanged one. After an error of the index, it is sent again.
 func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	index := xet.IndexOf(repo.Pending)
-	return commit.Each(c.BaseContext(), c.timeout(), planned, func(ctx context.Context, f *plannedFile) error {
+	compare := func(ctx context.Context, f *plannedFile) error {
 		old, err := repo.Stat(ctx, f.Path)
 		if err != nil {
 			return err
 		}
-		f.compare(ctx, repo, old)
+		f.compare(ctx, c.sourceOf(old))
 		if f.Size >= minLargeBytes {
 			_ = index.Note(ctx, f.Path, old, f.Sample)
 		}
 		f.Sample = nil
 		return nil
-	})
+	}
+	return commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare)
+}
+
+func (c call) sourceOf(f commit.File) *files.Source {
+	return &files.Source{Gateway: c.Env.Gateway, Tenant: c.releases.Tenant, Path: f.Path, Row: f.Row}
 }
 
 // compare sets the fields that depend on the current file.
-func (f *plannedFile) compare(ctx context.Context, repo commit.Repo, old commit.File) {
+func (f *plannedFile) compare(ctx context.Context, old *files.Source) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
 	case old.Row == nil || old.Row.SizeBytes != f.Size:
@@ -110,29 +118,29 @@ func (f *plannedFile) compare(ctx context.Context, repo commit.Repo, old commit.
 	default:
 		sum := sha1.New()
 		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
-		if repo.Source(old).CopyTo(ctx, sum) == nil { // an unreadable file is sent again
+		if old.CopyTo(ctx, sum) == nil { // an unreadable file is sent again
 			f.OID = hex.EncodeToString(sum.Sum(nil))
 		}
 	}
 }
 
 // gitIgnore returns the .gitignore of the push, or else that of the repository.
-func (c call) gitIgnore(repo commit.Repo, pushed *string) (*commit.Ignore, error) {
+func (c call) gitIgnore(repo commit.Repo, pushed *string) (*gitignore.Ignore, error) {
 	if pushed != nil {
-		if len(*pushed) > commit.MaxIgnoreBytes {
-			return nil, commit.ErrIgnoreTooLarge
+		if len(*pushed) > gitignore.MaxBytes {
+			return nil, gitignore.ErrTooLarge
 		}
-		return commit.ParseIgnore(*pushed), nil
+		return gitignore.Parse(*pushed), nil
 	}
 	var text strings.Builder
 	stored, err := repo.Stat(c.Context(), ".gitignore")
-	if stored.Row.GetSizeBytes() > commit.MaxIgnoreBytes {
-		return nil, commit.ErrIgnoreTooLarge
+	if stored.Row.GetSizeBytes() > gitignore.MaxBytes {
+		return nil, gitignore.ErrTooLarge
 	}
 	if stored.Row != nil {
-		err = repo.Source(stored).CopyTo(c.Context(), &text)
+		err = c.sourceOf(stored).CopyTo(c.Context(), &text)
 	}
-	return commit.ParseIgnore(text.String()), err
+	return gitignore.Parse(text.String()), err
 }
 
 // commit publishes a change of the current release.
@@ -146,8 +154,9 @@ func (c call) commit() error {
 		return err
 	}
 	defer body.Close()
+	read := func(ctx context.Context, draft *commit.Draft) (string, error) { return readCommit(ctx, body, draft) }
 	r, err := commit.Apply(c.BaseContext(),
-		commit.Request{Repo: repo, Author: c.Who.Name, Body: body, Reserve: c.reserve})
+		commit.Request{Repo: repo, Author: c.Who.Name, Read: read, Reserve: c.reserve})
 	switch model.ReasonOf(err) {
 	case model.ReasonNoEntry:
 		return notFound(c.Call, entryNotFound, "%s", parse.MessageOf(err))

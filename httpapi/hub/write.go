@@ -12,10 +12,11 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/env"
 )
 
 // authorizeChange returns an error unless the caller may do all of ops with the whole repository, and clients may
@@ -49,7 +50,7 @@ func (c call) checkBranch(revision string) error {
 
 // pending returns the objects that the caller has uploaded to the repository.
 func (c call) pending() pending.Objects {
-	return pending.Of(c.Env.Gateway, c.Tenant(), c.directory(), c.Who)
+	return pending.Of(c.Env.Gateway, env.Live{}, c.Tenant(), c.directory(), c.Who)
 }
 
 func invalid(format string, args ...any) error {
@@ -77,7 +78,7 @@ func (c call) repoURL() string { return c.origin() + escape(Prefix+"/"+c.kind+"/
 func (c call) timeout() time.Duration { return c.Env.Config.RequestTimeout }
 
 func (c call) retry(step func(context.Context) error) error {
-	return commit.Retry(c.BaseContext(), c.timeout(), step)
+	return commit.Retry(c.BaseContext(), env.Live{}, c.timeout(), step)
 }
 
 // reserve takes memory until the handler returns. It waits briefly for it, for requests that clients do not repeat.
@@ -85,7 +86,8 @@ func (c call) reserve(bytes int64) error {
 	if c.memory.Take(bytes) == nil {
 		return nil
 	}
-	return commit.Retry(c.BaseContext(), 10*time.Second, func(context.Context) error { return c.memory.Take(bytes) })
+	return commit.Retry(c.BaseContext(), env.Live{}, 10*time.Second,
+		func(context.Context) error { return c.memory.Take(bytes) })
 }
 
 // openBody returns the body, which the caller must close.

@@ -4,8 +4,9 @@ import (
 	"crypto/rand"
 	"strconv"
 
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/xet"
+	"tiercel/httpapi/hub/cas"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/xet"
 )
 
 // beginXet answers xet-write-token with the URL of a new session. A client remembers for weeks which xorbs it has sent
@@ -31,5 +32,5 @@ func (c call) serveXet() error {
 		return err
 	}
 	current := func() (commit.Repo, error) { return c.beginPush(mainRevision) }
-	return xet.NewSession(c.pending(), c.revision).Serve(c.Call, c.path, current)
+	return cas.Serve(c.Call, xet.NewSession(c.pending(), c.revision), c.path, current)
 }

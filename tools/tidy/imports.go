@@ -98,12 +98,6 @@ var layers = []layer{
 		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/data/multipart",
 		"cluster/encoding", "cluster/access", "internal/data/releases",
 	}, outside: anyModule, never: frameless},
-	{dir: "httpapi/hub/xet", may: []string{
-		"messages", "cluster/model", "httpapi/files", "httpapi/hub/pending", "httpapi/hub/xet", "httpapi/parse",
-		"httpapi/hub/commit", "httpapi/request", "internal/data/credit", "internal/data/multipart",
-		"internal/data/releases",
-	}, tests: []string{"actors", "internal/data/edge", "store/vfs"},
-		outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"cluster/release", "httpapi/audit",
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
@@ -114,6 +108,7 @@ var layers = []layer{
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
 		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/data/releases",
 		"httpapi/hub", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",
+		"internal/data/pending", "internal/data/commit", "internal/data/xet",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{dir: "node", may: append([]string{"node"}, belowNode...), tests: []string{"tools/procs"}, outside: anyModule},
 	{
@@ -139,6 +134,16 @@ var layers = []layer{
 	{dir: "internal/trust/identity", may: []string{"cluster", "messages"}, tests: []string{"store/kv"}},
 	{dir: "internal/version"},
 	{dir: "internal/data/upstream", may: []string{"cluster/model", "cluster/mirroring", "internal/data/upstream"}},
+	{dir: "internal/data/pending", may: []string{
+		"cluster/model", "messages", "internal/data/multipart", "internal/data/releases",
+	}},
+	{dir: "internal/data/commit", may: []string{
+		"cluster/model", "messages", "internal/data/pending", "internal/data/releases",
+	}},
+	{dir: "internal/data/xet", may: []string{
+		"cluster/model", "messages", "internal/data/commit", "internal/data/credit", "internal/data/multipart",
+		"internal/data/pending", "internal/data/releases", "internal/data/xet",
+	}, tests: []string{"actors", "internal/data/edge", "store/vfs"}, outside: anyModule, never: frameless},
 	{dir: "internal/data/mirror", may: []string{
 		"cluster", "messages", "httpapi/api", "internal/data/multipart", "internal/data/releases",
 		"internal/data/upstream",

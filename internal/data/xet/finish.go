@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/xet/wire"
 )
 
 // place is an offset in a file of the session.
@@ -54,7 +54,7 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 		return err
 	}
 	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
-	saved := commit.Each(ctx, 0, shard.Files, save)
+	saved := commit.Each(ctx, j.objects.Env, 0, shard.Files, save)
 	return errors.Join(saved, j.endIfDone(ctx, v))
 }
 

@@ -10,8 +10,9 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
 )
 
 // A client asks for the first chunk of each file before it sends any. The response is the chunk list of an earlier file
@@ -46,13 +47,27 @@ func parseRun(name wire.Hash) (run, bool) {
 		string(name[12+baseIDBytes:]) == runMark && offset <= model.MaxContentBytes
 }
 
-// offerAll returns the xorbs of all bases that can be offered, and the first error. A client that has got one of them
+// FindBases returns the known files that begin with a chunk. It calls current only if the index has some.
+func (s *Session) FindBases(ctx context.Context, chunk wire.Hash, current func() (commit.Repo, error)) ([]Base, error) {
+	entries, err := s.index.find(ctx, s.index.prefixOf(chunk))
+	if len(entries) == 0 {
+		return nil, err
+	}
+	repo, err := current()
+	if err != nil {
+		return nil, err
+	}
+	return s.index.locate(ctx, repo, entries)
+}
+
+// OfferAll returns the xorbs of all bases that can be offered, and the first error. A client that has got one of them
 // does not ask for their first chunk again. reserve is called for the memory of the result.
-func (s *Session) offerAll(
-	ctx context.Context, bases []base, may budget, reserve func(int64) error,
+func (s *Session) OfferAll(
+	ctx context.Context, bases []Base, may Budget, reserve func(int64) error,
 ) (lists [][]byte, failure error) {
 	offered := map[pending.OID]bool{}
-	for _, i := range rand.Perm(len(bases)) { // concurrent queries then scan different files
+	order := rand.New(rand.NewPCG(s.objects.Env.Random(), 0))
+	for _, i := range order.Perm(len(bases)) { // concurrent queries then scan different files
 		b, err := bases[i], error(nil)
 		if !b.listed {
 			err = s.index.scan(ctx, b, true, may)
@@ -70,7 +85,7 @@ func (s *Session) offerAll(
 
 // offer returns the xorbs of the chunk list of a base. It first copies base and list into the session, so the push
 // succeeds even if they are deleted.
-func (s *Session) offer(ctx context.Context, b base, reserve func(int64) error) ([]byte, error) {
+func (s *Session) offer(ctx context.Context, b Base, reserve func(int64) error) ([]byte, error) {
 	name := baseName(b.id[:])
 	// A rewritten base would add to the quota that the push needs, even if none of its chunks is used.
 	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false)); err != nil {
@@ -85,7 +100,7 @@ func (s *Session) offer(ctx context.Context, b base, reserve func(int64) error) 
 	}
 	size := list.size() - wire.HeadBytes - wire.TailBytes
 	if list.row.Meta[metaSHA256] != b.id.String() || size <= 0 { // another push has just replaced the entry
-		return nil, errUnknownChunk
+		return nil, ErrUnknownChunk
 	}
 	if err := reserve(size); err != nil {
 		return nil, err
@@ -93,7 +108,8 @@ func (s *Session) offer(ctx context.Context, b base, reserve func(int64) error) 
 	return list.readAt(ctx, wire.HeadBytes, size)
 }
 
-var errUnknownChunk = model.Errorf(model.CodeNotFound, "find chunk", "no known file begins with this chunk")
+// ErrUnknownChunk means that the client must send the file.
+var ErrUnknownChunk = model.Errorf(model.CodeNotFound, "find chunk", "no known file begins with this chunk")
 
 // keepEarlier ignores that the target of a copy exists. The client may rely on that earlier copy.
 func keepEarlier(err error) error {

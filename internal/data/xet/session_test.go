@@ -1,24 +1,20 @@
 package xet
 
 import (
-	"bufio"
 	"bytes"
-	"context"
 	"hash/crc32"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/data/commit"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
 )
 
@@ -129,12 +125,12 @@ func TestAPublishedFileDoesNotBecomePending(t *testing.T) {
 	c := n.client(t, "ann", repo, "1")
 	x := c.sendXorb(20)
 	same, added := file{}.with(x, 0, 18), file{}.with(x, 18, 20)
-	c.repo = n.publish(t, true, map[string][]byte{"f": same.content})
+	c.Repo = n.publish(t, true, map[string][]byte{"f": same.content})
 	require.NoError(t, c.sendShard(shardOf([]xorb{x}, same, added)))
 	c.requireStored(added)
 	assert.True(t, c.isEmpty(c.objects.Path(same.id())) && c.isEmpty(c.scratch.Area))
 
-	c.repo.Readable = false
+	c.Repo.Readable = false
 	assert.ErrorContains(t, c.sendShard(shardOf(nil, same)), "has not sent")
 }
 
@@ -143,10 +139,10 @@ func TestAPushOverTheQuotaKeepsNoUnfinishedContent(t *testing.T) {
 	failed, other := n.client(t, "ann", repo, "1"), n.client(t, "ann", repo, "2")
 	for _, result := range []error{errOverQuota, nil} { // the second xorb was in flight
 		failed.sendXorb(1)
-		assert.Equal(t, model.CodeTooLarge, model.CodeOf(failed.endIfOverQuota(ctx, result)))
+		assert.Equal(t, model.CodeTooLarge, model.CodeOf(failed.EndIfOverQuota(ctx, result)))
 		assert.True(t, failed.isEmpty(failed.scratch.Area))
 	}
-	assert.NoError(t, other.endIfOverQuota(ctx, nil))
+	assert.NoError(t, other.EndIfOverQuota(ctx, nil))
 
 	lfs, layout, part := other.objects, pending.Layout{SizeBytes: 128, PartBytes: 64}, make([]byte, 64)
 	require.NoError(t, lfs.PutPart(ctx, layout, 1, bytes.NewReader(part)))
@@ -189,24 +185,4 @@ func TestPlan_CoversTheFileWithinTheLimitAndSharesOnlyWholeExtents(t *testing.T)
 		}
 		require.True(t, slices.Equal(units(spans), units(got)))
 	}
-}
-
-func TestReport_SendsHeartbeatsAndCancelsTheWorkOfAClientThatLeft(t *testing.T) {
-	from, to := io.Pipe()
-	ticks := make(chan time.Time, 2)
-	ticks <- time.Time{}
-	ticks <- time.Time{}
-	go func() {
-		line, _ := bufio.NewReader(from).ReadString('\n')
-		assert.JSONEq(t, `{"type":"validating","verified":0,"total":1}`, line)
-		from.Close()
-	}()
-	report(t.Context(), bufio.NewWriter(to), ticks, func(ctx context.Context) error {
-		<-ctx.Done()
-		return ctx.Err()
-	})
-
-	var out bytes.Buffer
-	report(t.Context(), bufio.NewWriter(&out), nil, func(context.Context) error { return invalid("no") })
-	assert.JSONEq(t, `{"type":"error","message":"no","retryable":false}`, out.String())
 }

@@ -5,8 +5,7 @@ import (
 	"io"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/pending"
+	"tiercel/internal/data/pending"
 	"tiercel/messages"
 )
 
@@ -20,7 +19,7 @@ type source struct {
 }
 
 func openSource(ctx context.Context, store pending.Objects, path string) (*source, error) {
-	stat, err := files.Stat(ctx, store.Gateway, store.Tenant, path, false)
+	stat, err := store.Store.Stat(ctx, store.Tenant, path, false)
 	if stat.GetUnchecked() ||
 		messages.FromError(err).GetDetails()[model.DetailConsistency] == model.ConsistencyUnchecked {
 		return nil, model.Errorf(model.CodeNoMaster, "push", "the cluster has no master; try again")
@@ -34,7 +33,7 @@ func openSource(ctx context.Context, store pending.Objects, path string) (*sourc
 // sourceOf is openSource for a row that has its extents, unlike those of a listing.
 func sourceOf(ctx context.Context, store pending.Objects, path string, row *messages.FileRow) (_ *source, err error) {
 	s := &source{store: store, path: path, row: row, bounds: []int64{0}}
-	if s.extents, err = store.Gateway.Extents(ctx, store.Tenant, path, s.row); err != nil {
+	if s.extents, err = store.Store.Extents(ctx, store.Tenant, path, s.row); err != nil {
 		return nil, moved(err)
 	}
 	for i, e := range s.extents {
@@ -110,7 +109,7 @@ func (r *spanReader) read(p []byte) (int, error) {
 	}
 	s := &r.current
 	if r.content == nil {
-		r.content = s.store.Gateway.OpenExtents(r.ctx, s.extents, uint64(s.from), uint64(s.to))
+		r.content = s.store.Store.OpenExtents(r.ctx, s.extents, uint64(s.from), uint64(s.to))
 	}
 	n, err := io.ReadAtLeast(r.content, p, min(1, len(p)))
 	s.from += int64(n)

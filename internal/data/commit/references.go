@@ -5,8 +5,7 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/pending"
+	"tiercel/internal/data/pending"
 	"tiercel/messages"
 )
 
@@ -22,8 +21,8 @@ type reference struct {
 // stageReferences copies the content of references into the staging area. A copy shares the records and the charge of
 // its source. Pending objects stay until the commit has succeeded, so that a repeat or a concurrent commit finds each
 // of them either there or in a release.
-func (a *applying) stageReferences(ctx context.Context, references []reference) error {
-	if err := Each(ctx, a.timeout, references, a.stageDirectly); err != nil {
+func (a *Draft) stageReferences(ctx context.Context, references []reference) error {
+	if err := Each(ctx, a.Pending.Env, a.timeout, references, a.stageDirectly); err != nil {
 		return err
 	}
 	wanted := map[pending.OID]File{}
@@ -35,7 +34,7 @@ func (a *applying) stageReferences(ctx context.Context, references []reference) 
 	if len(wanted) == 0 {
 		return nil
 	}
-	if err := retry(ctx, a.timeout, func(ctx context.Context) error {
+	if err := retry(ctx, a.Pending.Env, a.timeout, func(ctx context.Context) error {
 		all, err := a.Releases.List(ctx, a.commit.Directory)
 		if err != nil {
 			return err
@@ -45,7 +44,7 @@ func (a *applying) stageReferences(ctx context.Context, references []reference) 
 	}); err != nil {
 		return err
 	}
-	return Each(ctx, a.timeout, references, func(ctx context.Context, ref *reference) error {
+	return Each(ctx, a.Pending.Env, a.timeout, references, func(ctx context.Context, ref *reference) error {
 		if err := a.stageFrom(ctx, ref, wanted[ref.id]); err != nil || ref.staged {
 			return err
 		}
@@ -55,7 +54,7 @@ func (a *applying) stageReferences(ctx context.Context, references []reference) 
 }
 
 // stageDirectly stages a file that is unchanged or pending.
-func (a *applying) stageDirectly(ctx context.Context, ref *reference) error {
+func (a *Draft) stageDirectly(ctx context.Context, ref *reference) error {
 	uploaded, err := a.Pending.Find(ctx, ref.id)
 	if err != nil {
 		return err
@@ -76,15 +75,15 @@ func (a *applying) stageDirectly(ctx context.Context, ref *reference) error {
 }
 
 // stageFrom copies a file, unless the reference is staged already or the file does not exist any more.
-func (a *applying) stageFrom(ctx context.Context, ref *reference, source File) error {
+func (a *Draft) stageFrom(ctx context.Context, ref *reference, source File) error {
 	if ref.staged || source.Row == nil {
 		return nil
 	}
 	if ref.size != nil && *ref.size != source.Row.SizeBytes {
 		return invalid("the content of %q has %d bytes, not %d", ref.path, source.Row.SizeBytes, *ref.size)
 	}
-	reply, err := a.Pending.Gateway.Copy(ctx, a.Pending.Tenant, source.Path, a.commit.From+ref.path, true)
-	if err = files.PutError(reply, err); model.CodeOf(err) == model.CodeNotFound {
+	reply, err := a.Pending.Store.Copy(ctx, a.Pending.Tenant, source.Path, a.commit.From+ref.path, true)
+	if err = messages.PutError(reply, err); model.CodeOf(err) == model.CodeNotFound {
 		return nil
 	}
 	ref.staged = err == nil && ref.id.Describes(reply.Row)
@@ -92,13 +91,13 @@ func (a *applying) stageFrom(ctx context.Context, ref *reference, source File) e
 }
 
 // free deletes the pending objects of a successful commit. After an error, the rest of them expires.
-func (a *applying) free(ctx context.Context, references []reference) {
+func (a *Draft) free(ctx context.Context, references []reference) {
 	if len(references) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	ctx, cancel := a.Pending.Env.Timeout(ctx, a.timeout)
 	defer cancel()
-	_ = Each(ctx, a.timeout, references, func(ctx context.Context, ref *reference) error {
+	_ = Each(ctx, a.Pending.Env, a.timeout, references, func(ctx context.Context, ref *reference) error {
 		if !ref.uploaded {
 			return nil
 		}
@@ -109,7 +108,7 @@ func (a *applying) free(ctx context.Context, references []reference) {
 
 // DeleteFile deletes a plain or a staged file if it exists.
 func (r Repo) DeleteFile(ctx context.Context, path string) error {
-	_, err := r.Pending.Gateway.Delete(ctx, r.Pending.Tenant, path, nil)
+	_, err := r.Pending.Store.Delete(ctx, r.Pending.Tenant, path, nil)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return nil
 	}

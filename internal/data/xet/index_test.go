@@ -1,23 +1,19 @@
 package xet
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"hash/crc32"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
 )
 
 func randomBytes(n int) []byte {
@@ -33,7 +29,7 @@ func firstChunkOf(content []byte) wire.Hash {
 
 // preupload announces files, and returns how many entries that has stored.
 func (c client) preupload(r commit.Repo, files map[string][]byte) int {
-	saved := &c.objects.Gateway.(*node).savedEntries
+	saved := &c.objects.Store.(*node).savedEntries
 	before := saved.Load()
 	for path, content := range files {
 		old, err := r.Stat(c.t.Context(), path)
@@ -50,7 +46,7 @@ func (c client) batch(r commit.Repo, contents ...[]byte) []bool {
 		sizes[sha256.Sum256(content)] = int64(len(content))
 	}
 	if m := c.index.Compare(c.t.Context(), r, sizes); m != nil {
-		require.NoError(c.t, m.run(c.t.Context(), c.may))
+		require.NoError(c.t, m.Run(c.t.Context(), c.may))
 		for i, content := range contents {
 			found[i] = m.Found(sha256.Sum256(content))
 		}
@@ -188,23 +184,4 @@ func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
 	}
 	assert.Equal(t, 1, c.preupload(replaced, files))
 	assert.Equal(t, []bool{false, true}, c.batch(replaced, old, later))
-}
-
-func TestSendList_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
-	offered := wire.AppendXorb(nil, wire.Hash{1}, []wire.Chunk{{Bytes: 1}})
-	for _, failure := range []error{nil, errUnknownChunk} {
-		var out bytes.Buffer
-		ticks := make(chan time.Time)
-		err := sendList(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([][]byte, error) {
-			ticks <- time.Time{}
-			return [][]byte{offered}, failure
-		})
-		assert.Equal(t, failure, err)
-		body := int64(out.Len() - wire.TailBytes)
-		assert.Equal(t, wire.AppendTail(nil, body), out.Bytes()[body:])
-		shard, err := wire.ReadShard(&out, unlimited)
-		require.NoError(t, err)
-		assert.Contains(t, shard.Xorbs, wire.Hash{1})
-		assert.Len(t, shard.Xorbs, 3)
-	}
 }

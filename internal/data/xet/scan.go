@@ -8,30 +8,35 @@ import (
 	"io"
 	"slices"
 
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/httpapi/request"
+	"tiercel/internal/data/commit"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
 )
 
 // scanBufferBytes holds several chunks, so that few bytes are moved within it.
 const scanBufferBytes = 1 << 20
 
-// budget is what a request may use for scans.
-type budget struct {
-	memory request.Share // empty; each scan uses a copy
-	turns  *credit.Pool  // a small request can cause a scan, so tenants take turns
+// Budget is what a request may use for scans.
+type Budget struct {
+	Memory func() Memory // called for each scan
+	Turns  *credit.Pool  // a small request can cause a scan, so tenants take turns
 }
 
-func budgetOf(c *request.Call) budget { return budget{c.Share(credit.Shared), c.Env.ScanTurns} }
+// Memory is the memory that one scan holds.
+type Memory interface {
+	// Take adds bytes, or returns overloaded.
+	Take(bytes int64) error
+	// Close gives everything back.
+	Close() (bytes int64)
+}
 
 // scan reads the base of an entry, and stores what the entry lacks: the SHA-256, and if wanted the chunk list.
-func (x Index) scan(ctx context.Context, b base, chunked bool, may budget) error {
-	if err := may.turns.Wait(ctx, x.objects.Tenant, 1); err != nil {
+func (x Index) scan(ctx context.Context, b Base, chunked bool, may Budget) error {
+	if err := may.Turns.Wait(ctx, x.objects.Tenant, 1); err != nil {
 		return err
 	}
-	defer may.turns.Release(x.objects.Tenant, 1)
+	defer may.Turns.Release(x.objects.Tenant, 1)
 	now, err := x.find(ctx, b.name)
 	if err != nil {
 		return err
@@ -41,8 +46,9 @@ func (x Index) scan(ctx context.Context, b base, chunked bool, may budget) error
 		b.id = now[0].id
 		return nil
 	}
-	defer may.memory.Close()
-	return x.read(ctx, b.entry, b.file, chunked, may.memory.Take)
+	memory := may.Memory()
+	defer memory.Close()
+	return x.read(ctx, b.entry, b.file, chunked, memory.Take)
 }
 
 func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked bool, reserve func(int64) error) error {
@@ -51,7 +57,7 @@ func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked boo
 		return err
 	}
 	if stored.row.VersionID() != file.Row.VersionID() {
-		return moved(errUnknownChunk)
+		return moved(ErrUnknownChunk)
 	}
 	if err := reserve(scanBufferBytes + extentBytes*int64(len(stored.extents))); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package xet
+package cas
 
 import (
 	"bufio"
@@ -15,11 +15,12 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/xet/wire"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/commit"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/xet"
+	"tiercel/internal/data/xet/wire"
 )
 
 // heartbeat keeps clients and load balancers waiting for a response, and detects that they have left.
@@ -29,22 +30,22 @@ const heartbeat = 5 * time.Second
 type OpenRepo func() (commit.Repo, error)
 
 // Serve answers an authorized request. resource is its path below the session's URL.
-func (s *Session) Serve(c *request.Call, resource string, current OpenRepo) error {
+func Serve(c *request.Call, s *xet.Session, resource string, current OpenRepo) error {
 	dir, name := path.Split(resource)
 	switch post := c.HTTP.IsPost(); {
 	case post && (resource == "v2/shards" || resource == "v1/shards" || resource == "shards"):
-		return s.serveShard(c, resource == "v2/shards", current)
+		return serveShard(c, s, resource == "v2/shards", current)
 	case post && path.Dir(path.Clean(dir)) == "v1/xorbs":
-		return s.serveXorb(c, name)
+		return serveXorb(c, s, name)
 	case !post && path.Dir(path.Clean(dir)) == "v1/chunks":
-		return s.serveChunk(c, name, current)
+		return serveChunk(c, s, name, current)
 	}
 	return model.Errorf(model.CodeNotFound, "route request",
 		"%q is not served: Tiercel uses Xet only for uploads", parse.Clip(resource))
 }
 
 // receive passes the body of a request to store.
-func (s *Session) receive(c *request.Call, store func(ctx context.Context, size int64, body io.Reader) error) error {
+func receive(c *request.Call, s *xet.Session, store func(ctx context.Context, size int64, body io.Reader) error) error {
 	size, err := c.BodySize()
 	if err = cmp.Or(err, c.ReadPlainContent()); err != nil {
 		return err
@@ -52,46 +53,38 @@ func (s *Session) receive(c *request.Call, store func(ctx context.Context, size 
 	body := c.OpenBody(size)
 	defer body.Close()
 	err = store(c.Within(files.PutTime(c, size)), size, body)
-	return cmp.Or(body.Failure(), s.endIfOverQuota(c.Context(), err))
+	return cmp.Or(body.Failure(), s.EndIfOverQuota(c.Context(), err))
 }
 
-func (s *Session) serveXorb(c *request.Call, name string) error {
+func serveXorb(c *request.Call, s *xet.Session, name string) error {
 	held := c.Share(credit.Shared)
 	defer held.Close()
 	hash, err := wire.ParseHash(name)
 	if err = cmp.Or(err, held.Take(wire.XorbReaderBytes)); err != nil {
 		return err
 	}
-	err = s.receive(c, func(ctx context.Context, _ int64, body io.Reader) error { return s.PutXorb(ctx, hash, body) })
+	err = receive(c, s, func(ctx context.Context, _ int64, body io.Reader) error { return s.PutXorb(ctx, hash, body) })
 	if err != nil {
 		return err
 	}
 	return c.AnswerValue(map[string]bool{"was_inserted": true})
 }
 
-func (s *Session) serveChunk(c *request.Call, name string, current OpenRepo) error {
+func serveChunk(c *request.Call, s *xet.Session, name string, current OpenRepo) error {
 	hash, err := wire.ParseHash(name)
 	if err != nil {
 		return err
 	}
 	// After any error the client gets 404. It then sends the file, and does not wait for retries.
-	entries, _ := s.index.find(c.Context(), s.index.prefixOf(hash))
-	if len(entries) == 0 {
-		return errUnknownChunk
-	}
-	repo, err := current()
-	if err != nil {
-		return errUnknownChunk
-	}
-	bases, _ := s.index.locate(c.Context(), repo, entries)
+	bases, _ := s.FindBases(c.Context(), hash, current)
 	if len(bases) == 0 {
-		return errUnknownChunk
+		return xet.ErrUnknownChunk
 	}
 	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
 	stream(c, "application/octet-stream", func(w *bufio.Writer) {
 		defer held.Close()
 		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([][]byte, error) {
-			return s.offerAll(ctx, bases, may, held.Take)
+			return s.OfferAll(ctx, bases, may, held.Take)
 		}))
 	})
 	return nil
@@ -158,16 +151,16 @@ func logSkipped(ctx context.Context, log *slog.Logger, err error) {
 	}
 }
 
-func (s *Session) serveShard(c *request.Call, streamed bool, current OpenRepo) error {
+func serveShard(c *request.Call, s *xet.Session, streamed bool, current OpenRepo) error {
 	var name string
-	err := s.receive(c, func(ctx context.Context, size int64, body io.Reader) (err error) {
+	err := receive(c, s, func(ctx context.Context, size int64, body io.Reader) (err error) {
 		name, err = s.PutShard(ctx, size, body)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if s.repo, err = current(); err != nil {
+	if s.Repo, err = current(); err != nil {
 		return err
 	}
 	ctx, log, held := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}
@@ -191,7 +184,7 @@ func report(ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, work f
 	beat := func() error { return send(map[string]any{"type": "validating", "verified": 0, "total": 1}) }
 	result := map[string]any{"type": "result"}
 	if err := keepAlive(ctx, ticks, beat, work); err != nil {
-		result = map[string]any{"type": "error", "retryable": Retryable(err), "message": parse.MessageOf(err)}
+		result = map[string]any{"type": "error", "retryable": xet.Retryable(err), "message": parse.MessageOf(err)}
 	}
 	_ = send(result) // the client repeats a request without a result
 }
@@ -206,4 +199,27 @@ func (m *memory) reserve(bytes int64) error {
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	return m.share.Take(bytes)
+}
+
+// ServeComparison runs the comparison, and then answers with the result of response as JSON, which needs up to
+// responseBytes of memory. That may take minutes, so it sends white space meanwhile. response runs after the handler
+// has returned. ServeComparison returns false, and does nothing, if memory is short.
+func ServeComparison(c *request.Call, m *xet.Comparison, responseBytes int64, response func() any) bool {
+	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
+	if held.Take(responseBytes+m.MemoryBytes()) != nil {
+		return false
+	}
+	stream(c, "application/json", func(w *bufio.Writer) {
+		defer held.Close()
+		beat := func() error { return cmp.Or(w.WriteByte('\n'), w.Flush()) }
+		work := func(ctx context.Context) error { return m.Run(ctx, may) }
+		logSkipped(ctx, log, keepAlive(ctx, time.Tick(heartbeat), beat, work))
+		_ = json.NewEncoder(w).Encode(response()) // it fails only if the client has left
+	})
+	return true
+}
+
+func budgetOf(c *request.Call) xet.Budget {
+	empty := c.Share(credit.Shared)
+	return xet.Budget{Memory: func() xet.Memory { return new(empty) }, Turns: c.Env.ScanTurns}
 }

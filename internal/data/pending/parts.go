@@ -14,7 +14,6 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
 	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
@@ -28,6 +27,9 @@ const (
 	chainAlgorithm = "SHA256-CHAIN"
 	stateMagic     = "sha\x03" // begins the marshalled state; package hash keeps that format readable
 )
+
+// CompleteBytes is the memory that Objects.Complete may need.
+const CompleteBytes = 1 << 20
 
 // Layout says how an object is cut into parts.
 type Layout struct {
@@ -57,7 +59,7 @@ func (l Layout) SizeOf(part int64) int64 { return min(l.PartBytes, l.SizeBytes-(
 
 func (o Objects) upload(l Layout) *multipart.Upload {
 	name := sha256.Sum256([]byte(o.Area + l.String()))
-	return &multipart.Upload{Store: o.Gateway, Tenant: o.Tenant, Name: "lfs" + hex.EncodeToString(name[:16])}
+	return &multipart.Upload{Store: o.Store, Tenant: o.Tenant, Name: "lfs" + hex.EncodeToString(name[:16])}
 }
 
 // begin finds or creates the upload of an object.
@@ -66,12 +68,12 @@ func (o Objects) begin(ctx context.Context, l Layout) (*multipart.Upload, error)
 	if err := u.Find(ctx); !errors.Is(err, multipart.ErrNoUpload) {
 		return u, err
 	}
-	status, err := o.Gateway.Cluster(ctx)
+	status, err := o.Store.Cluster(ctx)
 	if err = cmp.Or(err, o.Open(ctx)); err != nil {
 		return nil, err
 	}
 	req := &model.PutRequest{Path: o.Path(l.ID)}
-	req.Placed, _ = o.Gateway.TierOf(status.GetCluster().GetTiers(), req.Path)
+	req.Placed, _ = o.Store.TierOf(status.GetCluster().GetTiers(), req.Path)
 	_, err = u.Begin(ctx, multipart.Target{File: multipart.Attributes(req)})
 	return u, retryIfEnded(err)
 }
@@ -110,8 +112,7 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 	return retryIfEnded(err)
 }
 
-// Complete makes an object of its parts. If they have another hash, it discards them. It may need files.AlignBytes of
-// memory.
+// Complete makes an object of its parts. If they have another hash, it discards them.
 func (o Objects) Complete(ctx context.Context, l Layout) error {
 	u, mismatch := o.upload(l), error(nil)
 	choose := func(file *messages.FileAttributes, parts multipart.Parts) (multipart.Parts, error) {
@@ -147,10 +148,9 @@ func (o Objects) hashParts(ctx context.Context, u *multipart.Upload, l Layout, p
 		}
 		sum, err := resume(value, int64(i)*l.PartBytes)
 		if err == nil {
-			source := files.Source{Gateway: o.Gateway, Tenant: o.Tenant, Row: p.Row, Part: u.Ref(p.Path)}
-			err = source.CopyTo(ctx, sum)
+			err = o.copyPart(ctx, sum, u.Ref(p.Path), p.Row)
 		}
-		if errors.Is(err, files.ErrVersionGone) {
+		if model.CodeOf(err) == model.CodeNotFound { // the part was stored again, or compaction has moved it
 			err = multipart.ErrReplaced
 		}
 		if err != nil {
@@ -159,6 +159,21 @@ func (o Objects) hashParts(ctx context.Context, u *multipart.Upload, l Layout, p
 		value = l.valueAfter(int64(i+1), sum)
 	}
 	return ParseOID(value)
+}
+
+// copyPart writes the content of a part to sum.
+func (o Objects) copyPart(ctx context.Context, sum hash.Hash, ref *messages.MultipartRef, row *messages.FileRow) error {
+	extents, err := o.Store.PartExtents(ctx, o.Tenant, ref, row)
+	var buf []byte
+	for _, e := range extents {
+		for at, size := uint64(0), e.ContentBytes(); at < size; at += CompleteBytes {
+			if buf, err = o.Store.ReadExtent(ctx, e, at, min(at+CompleteBytes, size), buf[:0]); err != nil {
+				return err
+			}
+			sum.Write(buf)
+		}
+	}
+	return err
 }
 
 func (l Layout) valueAfter(part int64, sum hash.Hash) string {

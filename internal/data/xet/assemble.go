@@ -2,7 +2,6 @@ package xet
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"hash/crc32"
 	"io"
@@ -11,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/pending"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/pending"
 	"tiercel/messages"
 )
 
@@ -74,7 +73,7 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 	}
 	// No other request may write to the upload, or the parts could differ from what this one hashes. The path makes the
 	// upload end with the session.
-	u := &multipart.Upload{Store: j.objects.Gateway, Tenant: j.objects.Tenant, Name: "xet-" + rand.Text()}
+	u := &multipart.Upload{Store: j.objects.Store, Tenant: j.objects.Tenant, Name: "xet-" + j.uniqueName()}
 	target := &messages.FileAttributes{Path: j.path(id.String()), Tier: j.stored.row.Tier}
 	if _, err := u.Begin(ctx, multipart.Target{File: target}); err != nil {
 		return err

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
 )
 
@@ -78,7 +78,7 @@ func entryOf(x *messages.ListedXetEntry) *entry {
 
 // set stores the row of an entry, or deletes the entry if row is nil.
 func (x Index) set(ctx context.Context, name string, row *messages.XetEntryRow) error {
-	return x.objects.Gateway.SetXetEntry(ctx, &messages.SetXetEntry{Tenant: x.objects.Tenant, Name: name, Row: row})
+	return x.objects.Store.SetXetEntry(ctx, &messages.SetXetEntry{Tenant: x.objects.Tenant, Name: name, Row: row})
 }
 
 // save stores an entry. It keeps an earlier chunk list.
@@ -107,7 +107,7 @@ func (x Index) saveWithList(ctx context.Context, e *entry, list io.Reader) error
 
 // find returns one page of the entries whose names begin with prefix.
 func (x Index) find(ctx context.Context, prefix string) (found []*entry, _ error) {
-	page, err := messages.Ask(ctx, x.objects.Gateway, x.objects.Tenant, &messages.XetEntriesQuery{NamePrefix: prefix})
+	page, err := messages.Ask(ctx, x.objects.Store, x.objects.Tenant, &messages.XetEntriesQuery{NamePrefix: prefix})
 	for _, listed := range page.GetEntries() {
 		found = append(found, entryOf(listed))
 	}
@@ -155,16 +155,16 @@ func noted(ctx context.Context, repo commit.Repo, e *entry) (commit.File, error)
 	return f, nil
 }
 
-// base is an entry with its file.
-type base struct {
+// Base is an entry with its file.
+type Base struct {
 	*entry
 	file commit.File
 }
 
 // locate returns up to maxTwins entries whose files are pending, or in the current release and readable. It deletes
 // the entries of other files, or each checkpoint would add to the work of the next.
-func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]base, error) {
-	bases, wanted := make([]base, min(len(entries), maxLocated)), map[pending.OID]commit.File{}
+func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]Base, error) {
+	bases, wanted := make([]Base, min(len(entries), maxLocated)), map[pending.OID]commit.File{}
 	for i := range bases {
 		e := entries[i]
 		f, err := noted(ctx, repo, e)
@@ -177,7 +177,7 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 		if err != nil {
 			return nil, err
 		}
-		bases[i] = base{e, f}
+		bases[i] = Base{e, f}
 	}
 	if err := repo.SearchCurrent(ctx, wanted, 0); err != nil {
 		return nil, err
@@ -190,12 +190,12 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 			_ = x.set(ctx, b.name, nil) // or else it expires
 		}
 	}
-	bases = slices.DeleteFunc(bases, func(b base) bool { return b.file.Row == nil })
+	bases = slices.DeleteFunc(bases, func(b Base) bool { return b.file.Row == nil })
 	// A file that has got its SHA-256 from a push has two entries. One with a list saves a scan.
 	listed := map[pending.OID]bool{}
 	for _, b := range bases {
 		listed[b.id] = listed[b.id] || b.listed
 	}
-	bases = slices.DeleteFunc(bases, func(b base) bool { return !b.listed && listed[b.id] })
+	bases = slices.DeleteFunc(bases, func(b Base) bool { return !b.listed && listed[b.id] })
 	return bases[:min(len(bases), maxTwins)], nil
 }

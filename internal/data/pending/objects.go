@@ -13,10 +13,9 @@ import (
 	"io"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
-	"tiercel/httpapi/files"
-	"tiercel/httpapi/parse"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -27,7 +26,7 @@ type OID [sha256.Size]byte
 func ParseOID(text string) (OID, error) {
 	sum, err := hex.DecodeString(text)
 	if err != nil || len(sum) != sha256.Size {
-		return OID{}, model.Errorf(model.CodeInvalidArgument, "read oid", "%q is not a SHA-256", parse.Clip(text))
+		return OID{}, model.Errorf(model.CodeInvalidArgument, "read oid", "%.64q is not a SHA-256", text)
 	}
 	return OID(sum), nil
 }
@@ -39,17 +38,37 @@ func (id OID) Describes(row *messages.FileRow) bool {
 	return bytes.Equal(row.GetDigests().GetSha256(), id[:])
 }
 
+// Store is the cluster. *edge.Client implements it, and describes the methods.
+type Store interface {
+	multipart.Store
+	releases.Store
+	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
+	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
+	Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error)
+	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
+	SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
+	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	PartExtents(
+		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
+	) ([]*messages.Extent, error)
+	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
+	OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser
+	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
+	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
+}
+
 // Objects are the pending objects of one principal in one repository.
 type Objects struct {
-	Gateway backend.Gateway
-	Tenant  string
-	Area    string // the address of the staging area, which may not exist
+	Store  Store
+	Env    env.Env // on which the push runs
+	Tenant string
+	Area   string // the address of the staging area, which may not exist
 }
 
 // Of returns the objects of a principal in the repository with a directory.
-func Of(gw backend.Gateway, tenant, dir string, who *model.Principal) Objects {
+func Of(store Store, e env.Env, tenant, dir string, who *model.Principal) Objects {
 	owner := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", who.Tenant, who.Name, who.ID))
-	return Objects{gw, tenant, model.PrivateStaging(dir, binary.BigEndian.Uint64(owner[:]))}
+	return Objects{store, e, tenant, model.PrivateStaging(dir, binary.BigEndian.Uint64(owner[:]))}
 }
 
 // Path returns where an object is stored.
@@ -57,7 +76,7 @@ func (o Objects) Path(id OID) string { return o.Area + id.String() }
 
 // Open creates the area unless it exists.
 func (o Objects) Open(ctx context.Context) error {
-	page, err := messages.Ask(ctx, o.Gateway, o.Tenant, &messages.StagingsQuery{Prefix: o.Area})
+	page, err := messages.Ask(ctx, o.Store, o.Tenant, &messages.StagingsQuery{Prefix: o.Area})
 	if err != nil || len(page.GetAreas()) > 0 {
 		return err
 	}
@@ -71,7 +90,7 @@ func (o Objects) CloseIfEmpty(ctx context.Context) error {
 
 func (o Objects) change(ctx context.Context, m *messages.ChangeRelease) error {
 	m.Tenant, m.Directory, m.From = o.Tenant, model.Destination(o.Area), o.Area
-	_, err := o.Gateway.ChangeRelease(ctx, m)
+	_, err := o.Store.ChangeRelease(ctx, m)
 	return retryIfEnded(err)
 }
 
@@ -85,7 +104,7 @@ func retryIfEnded(err error) error {
 
 // Find returns the row of an object, without extents, or nil.
 func (o Objects) Find(ctx context.Context, id OID) (*messages.FileRow, error) {
-	page, err := o.Gateway.List(ctx,
+	page, err := o.Store.List(ctx,
 		&messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: o.Tenant, Prefix: o.Path(id), Limit: 1})
 	if found := page.GetFiles(); len(found) > 0 && found[0].Path == o.Path(id) && id.Describes(found[0].Row) {
 		return found[0].Row, nil
@@ -110,7 +129,7 @@ func (o Objects) PutFile(ctx context.Context, name string, req *model.PutRequest
 		_ = o.Open(ctx) // a commit may have ended the area during the transfer; the write reports a failure
 		return req.Digests
 	}
-	return retryIfEnded(files.PutError(o.Gateway.Put(ctx, req)))
+	return retryIfEnded(messages.PutError(o.Store.Put(ctx, req)))
 }
 
 // verifier fails at the end of content that has another hash.

@@ -1,4 +1,4 @@
-package commit
+package gitignore
 
 import (
 	"strings"
@@ -20,7 +20,7 @@ func TestIgnore_FollowsGit(t *testing.T) {
 	} {
 		for want, files := range map[bool]string{true: c.ignored, false: c.kept} {
 			for file := range strings.FieldsSeq(files) {
-				got, err := ParseIgnore(c.text).Matches(file)
+				got, err := Parse(c.text).Matches(file)
 				assert.NoError(t, err)
 				assert.Equal(t, want, got, "%q: %s", c.text, file)
 			}
@@ -29,9 +29,9 @@ func TestIgnore_FollowsGit(t *testing.T) {
 }
 
 func TestIgnore_LimitsItsWork(t *testing.T) {
-	ignore, err := ParseIgnore(strings.Repeat("b*aaaaaa\n", MaxIgnoreBytes/9)), error(nil)
+	ignore, err := Parse(strings.Repeat("b*aaaaaa\n", MaxBytes/9)), error(nil)
 	for range 10 {
 		_, err = ignore.Matches(strings.Repeat("a", 900))
 	}
-	assert.ErrorIs(t, err, ErrIgnoreTooLarge)
+	assert.ErrorIs(t, err, ErrTooLarge)
 }

@@ -19,13 +19,12 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/httpapi/request"
+	"tiercel/internal/data/commit"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/xet/wire"
 	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -42,7 +41,7 @@ type node struct {
 	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
 	cannotShare  atomic.Bool // as after a change of the encryption rule
-	may          budget
+	may          Budget
 }
 
 var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
@@ -78,6 +77,25 @@ func (n *node) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.
 	return n.Client.Compose(ctx, m)
 }
 
+// countedMemory adds what it holds to a total.
+type countedMemory struct {
+	all  *atomic.Int64
+	held int64
+}
+
+func (m *countedMemory) Take(bytes int64) error {
+	m.held += bytes
+	if m.all.Add(bytes) > 64<<20 {
+		return model.Errorf(model.CodeOverloaded, "scan", "memory is short")
+	}
+	return nil
+}
+
+func (m *countedMemory) Close() int64 {
+	m.all.Add(-m.held)
+	return m.held
+}
+
 func startNode(t *testing.T) *node {
 	t.Parallel()
 	fs, err := vfs.NewDirFS(t.TempDir())
@@ -101,9 +119,9 @@ func startNode(t *testing.T) *node {
 		assert.NoError(t, data.Close())
 	})
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
-	may := budget{request.Share{Of: request.NewMemory("test", 64<<20, nil), Part: credit.Shared},
-		credit.NewPool(env.Live{}, 1)}
-	t.Cleanup(func() { assert.Zero(t, may.memory.Of.Held.Load()) })
+	var held atomic.Int64
+	may := Budget{func() Memory { return &countedMemory{all: &held} }, credit.NewPool(env.Live{}, 1)}
+	t.Cleanup(func() { assert.Zero(t, held.Load()) })
 	return &node{may: may, Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
@@ -115,13 +133,13 @@ func startNode(t *testing.T) *node {
 type client struct {
 	*Session
 	t   *testing.T
-	may budget
+	may Budget
 }
 
 const chunkBytes = 64 << 10
 
 func (n *node) client(t *testing.T, principal, dir, session string) client {
-	objects := pending.Of(n, model.DefaultTenant, dir, &model.Principal{Name: principal})
+	objects := pending.Of(n, env.Live{}, model.DefaultTenant, dir, &model.Principal{Name: principal})
 	return client{NewSession(objects, session), t, n.may}
 }
 
@@ -223,18 +241,16 @@ func (n *node) publish(t *testing.T, hashed bool, files map[string][]byte) commi
 	}
 	current, err := service.Commit(t.Context(), releases.Commit{Directory: repo, From: from})
 	require.NoError(t, err)
-	store := pending.Objects{Gateway: n, Tenant: model.DefaultTenant}
+	store := pending.Objects{Store: n, Env: env.Live{}, Tenant: model.DefaultTenant}
 	return commit.Repo{Releases: service, Pending: store, Current: current, Readable: true}
 }
 
 // query returns the xorbs that the session offers for the first chunk of a file, or nil.
 func (c client) query(r commit.Repo, firstChunk wire.Hash) []byte {
 	ctx := c.t.Context()
-	entries, err := c.index.find(ctx, c.index.prefixOf(firstChunk))
+	bases, err := c.FindBases(ctx, firstChunk, func() (commit.Repo, error) { return r, nil })
 	require.NoError(c.t, err)
-	bases, err := c.index.locate(ctx, r, entries)
-	require.NoError(c.t, err)
-	lists, _ := c.offerAll(ctx, bases, c.may, unlimited)
+	lists, _ := c.OfferAll(ctx, bases, c.may, unlimited)
 	return slices.Concat(lists...)
 }
 

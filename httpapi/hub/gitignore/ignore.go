@@ -1,19 +1,22 @@
-package commit
+package gitignore
 
 import (
 	"path"
 	"slices"
 	"strings"
+
+	"tiercel/cluster/model"
 )
 
-// MaxIgnoreBytes limits a .gitignore.
-const MaxIgnoreBytes = 64 << 10
+// MaxBytes limits a .gitignore.
+const MaxBytes = 64 << 10
 
 // maxIgnoreWork limits the characters that one Ignore compares, in the worst case.
 const maxIgnoreWork = 200_000_000
 
-// ErrIgnoreTooLarge means that a .gitignore exceeds a limit.
-var ErrIgnoreTooLarge = tooLarge("the .gitignore has too many patterns; push a shorter one, and use ignore_patterns")
+// ErrTooLarge means that a .gitignore exceeds a limit.
+var ErrTooLarge = model.Errorf(model.CodeTooLarge, "commit",
+	"the .gitignore has too many patterns; push a shorter one, and use ignore_patterns")
 
 // Ignore applies the .gitignore at the root of a repository, as gitignore(5) describes it.
 type Ignore struct {
@@ -26,8 +29,8 @@ type pattern struct {
 	negated, onlyDirectories bool
 }
 
-// ParseIgnore reads a .gitignore. A malformed pattern matches nothing.
-func ParseIgnore(text string) *Ignore {
+// Parse reads a .gitignore. A malformed pattern matches nothing.
+func Parse(text string) *Ignore {
 	ignore := &Ignore{}
 	for line := range strings.Lines(text) {
 		if line = strings.TrimRight(line, " \r\n"); line == "" || line[0] == '#' {
@@ -62,7 +65,7 @@ func (g *Ignore) Matches(file string) (bool, error) {
 				g.work += len(segment) * len(file)
 			}
 			if g.work > maxIgnoreWork {
-				return false, ErrIgnoreTooLarge
+				return false, ErrTooLarge
 			}
 			advance(matched, segment, names)
 		}

@@ -2,16 +2,14 @@ package commit
 
 import (
 	"context"
-	"net/http"
+	"slices"
+	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/render"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -42,43 +40,40 @@ type File struct {
 
 // Retry repeats an idempotent step while the cluster is unavailable or overloaded, for up to timeout. Clients do not
 // repeat most requests of a push.
-func Retry(ctx context.Context, timeout time.Duration, step func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func Retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
+	ctx, cancel := e.Timeout(ctx, timeout)
 	defer cancel()
-	return retry(ctx, timeout, step)
+	return retry(ctx, e, timeout, step)
 }
 
 // retry is Retry without a deadline for the step. The timeout begins with the first failure.
-func retry(ctx context.Context, timeout time.Duration, step func(context.Context) error) error {
+func retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
 	err := step(ctx)
-	for failed := time.Now(); isTransient(err) && time.Since(failed) < timeout; err = step(ctx) {
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(retryPause):
-		}
+	for failed := e.Now(); isTransient(err) && e.Now().Sub(failed) < timeout && e.Sleep(ctx, retryPause); {
+		err = step(ctx)
 	}
 	return err
 }
 
 func isTransient(err error) bool {
-	status := render.Statuses[model.CodeOf(err)].Code
-	return status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
+	switch model.CodeOf(err) {
+	case model.CodeOverloaded, model.CodeNoMaster, model.CodeStaleEpoch, model.CodeInsufficientReplicas,
+		model.CodeUnavailable, model.CodeOutcomeUnknown:
+		return true
+	}
+	return false
 }
 
 // Each calls step for all items, Parallel at a time, and retries it as Retry does. It returns the first error.
-func Each[T any](ctx context.Context, timeout time.Duration, items []T, step func(context.Context, *T) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(Parallel)
-	for i := range items {
-		group.Go(func() error {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return retry(ctx, timeout, func(ctx context.Context) error { return step(ctx, &items[i]) })
-		})
-	}
-	return group.Wait()
+func Each[T any](
+	ctx context.Context, e env.Env, timeout time.Duration, items []T, step func(context.Context, *T) error,
+) error {
+	return env.All(ctx, e, len(items), Parallel, func(ctx context.Context, i int) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return retry(ctx, e, timeout, func(ctx context.Context) error { return step(ctx, &items[i]) })
+	})
 }
 
 // Stat returns a file of the current release by its relative path.
@@ -87,16 +82,11 @@ func (r Repo) Stat(ctx context.Context, path string) (File, error) {
 	if !r.Readable || len(stored) > model.MaxStoredPathBytes {
 		return File{}, nil
 	}
-	stat, err := files.Stat(ctx, r.Pending.Gateway, r.Pending.Tenant, stored, false)
+	stat, err := r.Pending.Store.Stat(ctx, r.Pending.Tenant, stored, false)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return File{}, nil
 	}
 	return File{stored, stat.GetRow()}, err
-}
-
-// Source returns a reader of a file.
-func (r Repo) Source(f File) *files.Source {
-	return &files.Source{Gateway: r.Pending.Gateway, Tenant: r.Pending.Tenant, Path: f.Path, Row: f.Row}
 }
 
 // SearchCurrent is Search in the current release, with an effort that suits the total size of the wanted files.
@@ -136,4 +126,19 @@ func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int,
 		}
 	}
 	return nil
+}
+
+// CheckPath returns invalid_argument unless a commit can add a file at a relative path.
+func (r Repo) CheckPath(path string) error {
+	if err := model.CheckPath(r.Pending.Area + path); err != nil {
+		return invalid("%.64q cannot be pushed: %s", path, messages.FromError(err).Message)
+	}
+	if slices.Contains(strings.Split(path, "/"), ".git") || model.StagingOf(r.Current.Directory+path) != "" {
+		return invalid("%.64q cannot be pushed: it is in .git or in a staging area", path)
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "commit", format, args...)
 }

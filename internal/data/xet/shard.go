@@ -2,7 +2,6 @@ package xet
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -12,10 +11,10 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/httpapi/parse"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
+	"tiercel/messages"
 )
 
 const (
@@ -43,8 +42,10 @@ type job struct {
 	stored  *source // the shard, which has the tier and the encryption that new files get
 	reserve func(bytes int64) error
 
+	opening chan struct{} // has a token while no source is being opened; guards sources
+	sources map[string]*source
+
 	lock                   sync.Mutex
-	sources                map[string]*source
 	sourceBytes, readBytes int64
 }
 
@@ -53,19 +54,20 @@ func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (nam
 	if size < 0 || size > maxShardBytes {
 		return "", invalid("a shard needs a Content-Length of at most %d; set HF_HUB_DISABLE_XET=1", maxShardBytes)
 	}
-	temporary, sum := rand.Text(), sha256.New()
+	temporary, sum := s.uniqueName(), sha256.New()
 	if err := s.put(ctx, temporary, size, io.TeeReader(body, sum)); err != nil {
 		return "", err
 	}
 	name = hex.EncodeToString(sum.Sum(nil))
-	_, err := s.objects.Gateway.Move(ctx, s.objects.Tenant, s.path(temporary), s.path(shardsDir+name), true)
+	_, err := s.objects.Store.Move(ctx, s.objects.Tenant, s.path(temporary), s.path(shardsDir+name), true)
 	return name, moved(err)
 }
 
 // StoreFiles makes pending objects of the files of a shard. A repeat skips those that are stored. The session ends with
 // its last shard, or with an error that is not Retryable. reserve is called before memory is used, also concurrently.
 func (s *Session) StoreFiles(ctx context.Context, name string, reserve func(int64) error, log *slog.Logger) error {
-	j := &job{Session: s, name: name, reserve: reserve, sources: map[string]*source{}}
+	j := &job{Session: s, name: name, reserve: reserve, sources: map[string]*source{}, opening: make(chan struct{}, 1)}
+	j.opening <- struct{}{}
 	shard, err := j.storeFiles(ctx)
 	if err != nil {
 		if !Retryable(err) && ctx.Err() == nil {
@@ -74,7 +76,7 @@ func (s *Session) StoreFiles(ctx context.Context, name string, reserve func(int6
 		if model.CodeOf(err) == model.CodeQuotaExceeded {
 			return model.Errorf(model.CodeQuotaExceeded, "push",
 				"%s; Xet briefly needs twice the size of the files, which HF_HUB_DISABLE_XET=1 avoids",
-				parse.MessageOf(err))
+				messages.FromError(err).Message)
 		}
 		return err
 	}
@@ -95,8 +97,10 @@ func Retryable(err error) bool {
 
 // open returns a file of the session.
 func (j *job) open(ctx context.Context, name string) (*source, error) {
-	j.lock.Lock()
-	defer j.lock.Unlock()
+	if err := j.objects.Env.Wait(ctx, j.opening); err != nil {
+		return nil, err
+	}
+	defer func() { j.opening <- struct{}{} }()
 	if s := j.sources[name]; s != nil {
 		return s, nil
 	}
@@ -111,6 +115,8 @@ func (j *job) open(ctx context.Context, name string) (*source, error) {
 		return nil, err
 	}
 	j.sources[name] = s
+	j.lock.Lock()
+	defer j.lock.Unlock()
 	j.sourceBytes += s.size()
 	return s, nil
 }
@@ -137,12 +143,13 @@ func (j *job) storeFiles(ctx context.Context) (shard wire.Shard, err error) {
 	if err != nil {
 		return shard, err
 	}
-	return shard, commit.Each(ctx, retryTime, shard.Files, func(ctx context.Context, f *wire.File) error {
+	store := func(ctx context.Context, f *wire.File) error {
 		if published[pending.OID(f.SHA256)].Row != nil {
 			return nil
 		}
 		return j.storeFile(ctx, f)
-	})
+	}
+	return shard, commit.Each(ctx, j.objects.Env, retryTime, shard.Files, store)
 }
 
 // findPublished looks for files in the current release. They must not become pending: a client leaves unchanged files
@@ -155,7 +162,7 @@ func (j *job) findPublished(ctx context.Context, all []wire.File) (map[pending.O
 	for _, f := range all {
 		found[pending.OID(f.SHA256)], size = commit.File{}, size+f.Bytes
 	}
-	_ = j.repo.SearchCurrent(ctx, found, size) // after an error, the remaining files are stored
+	_ = j.Repo.SearchCurrent(ctx, found, size) // after an error, the remaining files are stored
 	return found, nil
 }
 

@@ -10,13 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/messages"
 )
 
 // rowsOnly is a gateway with one upload. It keeps the rows of parts, but not their content.
 type rowsOnly struct {
-	backend.Gateway
+	Store
 	parts []*messages.ListedFile
 }
 
@@ -51,7 +50,7 @@ func (*rowsOnly) Compose(context.Context, *messages.ComposeFile) (*messages.Comm
 func TestComplete_DoesNotReadPartsThatArrivedInOrder(t *testing.T) {
 	for _, size := range []int64{129, 384, 400} {
 		content := strings.Repeat("weights", 60)[:size]
-		o, l := Objects{Gateway: &rowsOnly{}}, Layout{sha256.Sum256([]byte(content)), size, 128}
+		o, l := Objects{Store: &rowsOnly{}}, Layout{sha256.Sum256([]byte(content)), size, 128}
 		for i := range l.Parts() {
 			require.NoError(t, o.PutPart(t.Context(), l, i+1, strings.NewReader(content[128*i:][:l.SizeOf(i+1)])))
 		}

@@ -1,19 +1,13 @@
 package xet
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"sync"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/request"
-	"tiercel/internal/data/credit"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -47,7 +41,7 @@ func (x Index) Compare(ctx context.Context, repo commit.Repo, objects map[pendin
 		return nil
 	}
 	own := &messages.XetEntriesQuery{NamePrefix: x.owner}
-	_ = messages.AskPages(ctx, x.objects.Gateway, x.objects.Tenant, own, func(page *messages.XetEntriesPage) {
+	_ = messages.AskPages(ctx, x.objects.Store, x.objects.Tenant, own, func(page *messages.XetEntriesPage) {
 		for _, listed := range page.GetEntries() {
 			if e := entryOf(listed); m.mayMatch(e) && len(m.candidates) < maxCandidates {
 				m.candidates = append(m.candidates, e)
@@ -76,18 +70,20 @@ func (m *Comparison) Found(id pending.OID) bool {
 	return !missing
 }
 
-// run makes pending objects of the candidates that match. They share the records and the charge of the files. It
+// MemoryBytes estimates the memory that the comparison holds.
+func (m *Comparison) MemoryBytes() int64 { return rowBytes * int64(len(m.candidates)) }
+
+// Run makes pending objects of the candidates that match. They share the records and the charge of the files. It
 // continues after an error, and returns the first.
-func (m *Comparison) run(ctx context.Context, may budget) error {
-	var group errgroup.Group
-	group.SetLimit(parallelScans)
-	for _, e := range m.candidates {
-		group.Go(func() error { return m.check(ctx, e, may) })
-	}
-	return group.Wait()
+func (m *Comparison) Run(ctx context.Context, may Budget) error {
+	failures := make([]error, len(m.candidates))
+	env.Each(m.index.objects.Env, len(failures), parallelScans, func(i int) {
+		failures[i] = m.check(ctx, m.candidates[i], may)
+	})
+	return cmp.Or(failures...)
 }
 
-func (m *Comparison) check(ctx context.Context, e *entry, may budget) error {
+func (m *Comparison) check(ctx context.Context, e *entry, may Budget) error {
 	if ctx.Err() != nil || !m.mayMatch(e) {
 		return ctx.Err()
 	}
@@ -96,11 +92,11 @@ func (m *Comparison) check(ctx context.Context, e *entry, may budget) error {
 		return err
 	}
 	if e.id == (pending.OID{}) {
-		if err := m.index.scan(ctx, base{e, file}, false, may); err != nil || !m.mayMatch(e) {
+		if err := m.index.scan(ctx, Base{e, file}, false, may); err != nil || !m.mayMatch(e) {
 			return err
 		}
 	}
-	if err := keepEarlier(copyVerified(ctx, m.index.objects, e.id.String(), base{e, file}, true)); err != nil {
+	if err := keepEarlier(copyVerified(ctx, m.index.objects, e.id.String(), Base{e, file}, true)); err != nil {
 		return err
 	}
 	m.lock.Lock()
@@ -110,22 +106,4 @@ func (m *Comparison) check(ctx context.Context, e *entry, may budget) error {
 		m.sizes[size]--
 	}
 	return nil
-}
-
-// Serve runs the comparison, and then answers with the result of response as JSON, which needs up to responseBytes of
-// memory. That may take minutes, so it sends white space meanwhile. response runs after the handler has returned.
-// Serve returns false, and does nothing, if memory is short.
-func (m *Comparison) Serve(c *request.Call, responseBytes int64, response func() any) bool {
-	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
-	if held.Take(responseBytes+rowBytes*int64(len(m.candidates))) != nil {
-		return false
-	}
-	stream(c, "application/json", func(w *bufio.Writer) {
-		defer held.Close()
-		beat := func() error { return cmp.Or(w.WriteByte('\n'), w.Flush()) }
-		work := func(ctx context.Context) error { return m.run(ctx, may) }
-		logSkipped(ctx, log, keepAlive(ctx, time.Tick(heartbeat), beat, work))
-		_ = json.NewEncoder(w).Encode(response()) // it fails only if the client has left
-	})
-	return true
 }

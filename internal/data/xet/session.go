@@ -11,10 +11,9 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/hub/commit"
-	"tiercel/httpapi/hub/pending"
-	"tiercel/httpapi/hub/xet/wire"
-	"tiercel/httpapi/parse"
+	"tiercel/internal/data/commit"
+	"tiercel/internal/data/pending"
+	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
 )
 
@@ -31,7 +30,7 @@ const (
 // Session is one push of one principal to one repository. All its state is in the cluster.
 type Session struct {
 	objects pending.Objects // where the files go
-	repo    commit.Repo     // whose files StoreFiles skips; the zero value has none
+	Repo    commit.Repo     // whose files StoreFiles skips; the zero value has none
 	index   Index
 	scratch pending.Objects
 	root    string // within scratch, whose id is too short to keep a client that chooses session ids out of others
@@ -47,6 +46,11 @@ func NewSession(objects pending.Objects, id string) *Session {
 
 func (s *Session) path(name string) string { return s.scratch.Area + s.root + name }
 
+// uniqueName returns a name that no other request uses.
+func (s *Session) uniqueName() string {
+	return fmt.Sprintf("%016x%016x", s.objects.Env.Random(), s.objects.Env.Random())
+}
+
 func (s *Session) put(ctx context.Context, name string, size int64, content io.Reader) error {
 	return s.scratch.PutFile(ctx, s.root+name, &model.PutRequest{Size: size, Body: content})
 }
@@ -61,7 +65,7 @@ func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) e
 }
 
 func list(ctx context.Context, store pending.Objects, prefix, after string) (*messages.ListReply, error) {
-	return store.Gateway.List(ctx, &messages.List{
+	return store.Store.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: store.Tenant, Prefix: prefix, After: after,
 		Limit: model.MaxListLimit,
 	})
@@ -87,20 +91,20 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 	if err := area.Open(ctx); err != nil {
 		return err
 	}
-	reply, err := area.Gateway.Copy(ctx, area.Tenant, from, to, false)
+	reply, err := area.Store.Copy(ctx, area.Tenant, from, to, false)
 	return cmp.Or(err, reply.GetResult().Err("copy"))
 }
 
 // copyVerified is copyTo for a base whose SHA-256 the server has computed. The row of the copy has that hash, even if
 // that of the original has none. Without mayRewrite it fails unless the copy shares the records.
-func copyVerified(ctx context.Context, area pending.Objects, name string, from base, mayRewrite bool) error {
+func copyVerified(ctx context.Context, area pending.Objects, name string, from Base, mayRewrite bool) error {
 	original, err := openSource(ctx, area, from.file.Path)
 	if err != nil {
 		return err
 	}
 	row := original.row
 	if row.VersionID() != from.file.Row.VersionID() {
-		return moved(errUnknownChunk)
+		return moved(ErrUnknownChunk)
 	}
 	content := readSpans(ctx, span{original, 0, original.size()})
 	defer content.close()
@@ -126,19 +130,19 @@ func (unshared) Read([]byte) (int, error) {
 
 // end removes all files of the session.
 func (s *Session) end(ctx context.Context) error {
-	_, err := s.objects.Gateway.ChangeRelease(ctx, &messages.ChangeRelease{
+	_, err := s.objects.Store.ChangeRelease(ctx, &messages.ChangeRelease{
 		Tenant: s.objects.Tenant, Action: messages.ChangeRelease_DISCARD, From: s.scratch.Area,
 	})
 	return err
 }
 
-// endIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
+// EndIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
 // writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
-func (s *Session) endIfOverQuota(ctx context.Context, err error) error {
+func (s *Session) EndIfOverQuota(ctx context.Context, err error) error {
 	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.root)), "")}
 	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
-		message = parse.MessageOf(err)
+		message = messages.FromError(err).Message
 		_ = s.index.save(ctx, mark) // it expires like the other entries
 	} else if found, _ := s.index.find(ctx, mark.name); len(found) == 0 {
 		return err
