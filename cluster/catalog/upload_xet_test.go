@@ -43,14 +43,14 @@ func TestXetEntry_IsDeletedOrExpiresWithItsList(t *testing.T) {
 	r.mustDo(r.put(listArea+"b", 10))
 	assert.Equal(t, map[string]bool{"a1": true, "a2": false}, r.xetEntries("a"))
 	r.mustDo(setXetEntry("default", "b", nil))
-	r.pass(model.XetEntryLifetime - time.Second)
+	r.mustDo(r.expire(model.XetEntryLifetime - time.Second))
 	assert.EqualValues(t, 1, r.usedBytes())
 
 	r.mustDo(setXetEntry("default", "a2", row))
 	r.pass(time.Second)
 	assert.Equal(t, map[string]bool{"a2": false}, r.xetEntries(""))
 	assert.Zero(t, r.usedBytes())
-	r.pass(model.XetEntryLifetime)
+	r.mustDo(r.expire(model.XetEntryLifetime))
 	assert.Zero(t, r.ix.count("Z/")+r.ix.count("D/"))
 }
 
