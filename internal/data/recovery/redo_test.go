@@ -39,7 +39,8 @@ func (c *playedCluster) Ask(context.Context, messages.Headed) (messages.Answer, 
 }
 
 func (c *playedCluster) Query(_ context.Context, _ *messages.Query) (*messages.QueryReply, error) {
-	return &messages.QueryReply{ReleaseRows: &messages.ReleaseRowsPage{Rows: c.releases}}, nil
+	rows := &messages.ReleaseRowsPage{Rows: c.releases}
+	return &messages.QueryReply{ReleaseRows: rows, Parts: &messages.PartsPage{}}, nil
 }
 
 func (c *playedCluster) List(context.Context, *messages.List) (*messages.ListReply, error) {
