@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -34,6 +35,7 @@ type accessNode struct {
 	edge        *edge.Client
 	directory   *identity.Directory
 	stalls      bool          // replies sometimes reach the directory late
+	panics      bool          // the next read does
 	reads       int           // of pages
 	refreshedAt time.Duration // the start of the newest Refresh that has succeeded
 }
@@ -45,6 +47,7 @@ func newAccessNode(t *testing.T, h *host, rt runtime.Runtime) *accessNode {
 	n := &accessNode{coroutines: c, host: h, ctx: timeless{context.Background()}}
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), BodyCredit: 64 << 20, StepTimeout: 10 * time.Second, Env: c,
+		Root: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.NodePath) },
 	})
 	n.directory = identity.New(identity.Config{Cluster: n, Env: c})
 	h.runner, h.tasks = task.NewRunner(n.ctx, c), []task.Task{{Name: "access-table", Run: n.directory.Run}}
@@ -54,13 +57,16 @@ func newAccessNode(t *testing.T, h *host, rt runtime.Runtime) *accessNode {
 // addAccessNode starts a directory in a process that has booted already.
 func addAccessNode(t *testing.T, h *host) *accessNode {
 	n := newAccessNode(t, h, h.node.Runtime())
-	_, err := n.SpawnRoot("task", func() runtime.Actor { return h.runner.Parent(h.tasks) })
-	require.NoError(t, err)
+	n.supervise(t, h.tasks...)
 	return n
 }
 
 func (n *accessNode) ReadAccess(ctx context.Context, after uint64) (*messages.AccessPage, error) {
 	n.reads++
+	if n.panics {
+		n.panics = false
+		panic(plantedPanic)
+	}
 	page, err := n.edge.ReadAccess(ctx, after)
 	if s := n.host.story; n.stalls && !s.faultsEnded && n.Rand()%24 == 0 {
 		n.Sleep(ctx, s.duration(0, accessLease*3/2))

@@ -1,13 +1,16 @@
 package simtest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors/task"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
@@ -22,10 +25,18 @@ func (c *forgetfulCluster) replayLostPeriod() *edge.Client {
 	c.story.world.Run(time.Second)
 	c.endLostPeriod()
 	c.comeBackUnderAnotherID(c.master)
-	client := c.edgeOf(c.master)
-	_, err := recovery.Redo(c.t.Context(), client, c.master.node.FS())
+	co, err := newCoroutines(c.master.node.Runtime())
 	require.NoError(c.t, err)
-	return client
+	c.t.Cleanup(co.release)
+	replayer := &recovery.Replayer{FS: co.FS(), Log: co.Log(), Cluster: edge.New(edge.Config{
+		Asker: co, Gateway: co.Local(gatewayPath), Volumes: c.master.data.Volumes, Node: string(c.master.name),
+		Worker:     func(n model.NodeID) *actor.PID { return co.Peer(n, messages.WorkerPath) },
+		BodyCredit: 64 << 20, StepTimeout: time.Minute, Env: co,
+	})}
+	co.supervise(c.t, task.Task{Name: "replay", Run: replayer.Run})
+	require.True(c.t, c.story.world.RunUntil(func() bool { return replayer.Warnings() != nil }, time.Minute))
+	require.NotContains(c.t, fmt.Sprint(replayer.Warnings()), "await replay")
+	return c.edgeOf(c.master)
 }
 
 func TestStory_AReplayedFileKeepsItsLock(t *testing.T) {

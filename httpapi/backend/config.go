@@ -89,7 +89,7 @@ type Config struct {
 	// MaxRequests is the number of request slots that the tenants share (admission.Gate). Default 2,048, or three
 	// quarters of MaxConnections if that is less, so that a connection can always be evicted.
 	MaxRequests int
-	// Env starts the goroutines that outlive a handler. Default: the real one.
+	// Env starts goroutines. Default: the real one.
 	Env env.Env
 	// RecheckInterval is how often the credentials of requests in flight are checked again. Default 1 s.
 	RecheckInterval time.Duration

@@ -9,7 +9,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -22,6 +21,7 @@ import (
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -189,24 +189,18 @@ func (st *tarStream) lookAhead() error {
 	}
 	n := min(len(st.paths), statAhead)
 	st.ahead = make([]foundRow, n)
-	var asked sync.WaitGroup
 	ctx, cancel := context.WithTimeout(st.base, st.s.Config.RequestTimeout)
 	defer cancel()
-	for i, path := range st.paths[:n] {
-		st.ahead[i].path = path
+	env.Each(st.s.Config.Env, n, n, func(i int) {
+		f := &st.ahead[i]
+		f.path, f.err = st.paths[i], st.lost
 		if st.denied[i] {
-			st.ahead[i].err = errDenied
-			continue
+			f.err = errDenied
 		}
-		if st.ahead[i].err = st.lost; st.lost != nil {
-			continue
-		}
-		asked.Go(func() {
-			f := &st.ahead[i]
+		if f.err == nil {
 			f.stat, f.err = files.Stat(ctx, st.s.Gateway, st.tenant, f.path, false)
-		})
-	}
-	asked.Wait()
+		}
+	})
 	st.paths, st.denied = st.paths[n:], st.denied[n:]
 	for _, f := range st.ahead {
 		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -18,6 +16,7 @@ import (
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -59,19 +58,14 @@ func Stat(c *request.Call) error {
 
 // statAll describes those of paths that exist. stored returns the path of a file's row.
 func statAll(c *request.Call, paths []string, stored func(string) string) ([]api.FileDetails, error) {
-	lookups, ctx := errgroup.WithContext(c.Context())
-	lookups.SetLimit(statAhead)
 	tenant := c.Tenant()
 	found := make([]api.FileDetails, len(paths))
-	for i, path := range paths {
-		lookups.Go(func() (err error) {
-			if found[i], err = detailsOf(ctx, c.Env.Gateway, tenant, stored(path)); found[i].Path != "" {
-				found[i].Path = path
-			}
-			return err
-		})
-	}
-	err := lookups.Wait()
+	err := env.All(c.Context(), c.Env.Config.Env, len(paths), statAhead, func(ctx context.Context, i int) (err error) {
+		if found[i], err = detailsOf(ctx, c.Env.Gateway, tenant, stored(paths[i])); found[i].Path != "" {
+			found[i].Path = paths[i]
+		}
+		return err
+	})
 	return slices.DeleteFunc(found, func(f api.FileDetails) bool { return f.Path == "" }), err
 }
 

@@ -146,7 +146,8 @@ func (c *Call) reportRefusal(err error) {
 	}
 	e := render.ClientError(err)
 	a := c.AuditAction()
-	a.Outcome, a.Status, a.Detail = string(e.Code), render.Statuses[e.Code].Code, access.ForLog(e.Message, maxLoggedBytes)
+	a.Outcome, a.Status = string(e.Code), render.Statuses[e.Code].Code
+	a.Detail = access.ForLog(e.Message, maxLoggedBytes)
 	c.Env.Config.Refused(*a)
 }
 

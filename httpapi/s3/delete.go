@@ -5,10 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"golang.org/x/sync/errgroup"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -131,20 +130,18 @@ func (r *request) deleteObjects() error {
 		return s3err.MalformedXML
 	}
 	gone, errs := make([]deleted, len(in.Object)), make([]error, len(in.Object))
-	var deletes errgroup.Group
-	deletes.SetLimit(parallelDeletes)
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.mayDelete(o, d); errs[i] == nil {
-			d.bypass = r.bypasses(o)
+			in.Object[i].bypass = r.bypasses(o)
 			r.auditAccess(o, true)
-			deletes.Go(func() error {
-				gone[i], errs[i] = r.remove(d)
-				return nil
-			})
 		}
 	}
-	_ = deletes.Wait() // the errors are in errs
+	env.Each(env.Live{}, len(in.Object), parallelDeletes, func(i int) {
+		if errs[i] == nil {
+			gone[i], errs[i] = r.remove(in.Object[i])
+		}
+	})
 	type failure struct {
 		Key           string
 		VersionId     string `xml:",omitempty"`

@@ -1,7 +1,7 @@
 // Package tidy is the architecture test: `go test ./tools/tidy` parses every Go file of the module and reports every
 // violation of a project rule in one run, with file:line and what to do instead.
 //
-// It owns the import table of ARCHITECTURE.md (imports.go), the bans that keep rules and actors deterministic
+// It owns the import table of ARCHITECTURE.md (imports.go), the bans that keep the server deterministic
 // (forbidden.go, maporder.go), the limits on size and form (limits.go, form.go), and the rule that references stay
 // within the repository (references.go). It needs no build: packages that do not compile are still checked.
 //

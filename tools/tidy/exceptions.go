@@ -50,12 +50,15 @@ var exceptions = []exception{
 		"actors/catalog/direct.go", []string{"lock"},
 		"lookups read the catalog between two messages, where the simulator's clients make them too",
 	},
+	{"internal/env/env.go", []string{"clock", "goroutine"}, "the production Env gives all other code the real ones"},
+	{"internal/loadgen", []string{"clock", "goroutine"}, "a client that measures real time, and no part of a node"},
+	{"node/serve/listen.go", []string{"goroutine"}, "a listener cannot restart, so its failure ends the node"},
 	{
 		"internal/data/links", []string{"lock"},
 		"blocking code above the edge, on goroutines that its Env starts; it holds no lock while it waits",
 	},
 	{
-		"internal/data/edge", []string{"clock", "lock", "goroutine", "future"},
+		"internal/data/edge", []string{"lock"},
 		"the blocking facade through which code that is no actor talks to actors; no actor may import it",
 	},
 }

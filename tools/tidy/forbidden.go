@@ -15,6 +15,25 @@ func confined(dir string) bool {
 
 func (f *file) confined() bool { return !f.test && confined(f.dir) }
 
+// serverLogic reports whether a file has blocking code of the server, which must use an env.Env.
+func (f *file) serverLogic() bool {
+	return !f.test && (under(f.dir, "internal") || under(f.dir, "node"))
+}
+
+// obeys reports whether a rule of bans applies to a file. httpapi may use the real clock, which socket deadlines need.
+func (f *file) obeys(rule string) bool {
+	switch rule {
+	case "clock":
+		return f.confined() || f.serverLogic()
+	case "goroutine":
+		return f.confined() || f.serverLogic() || !f.test && under(f.dir, "httpapi")
+	}
+	return f.confined()
+}
+
+const insteadOfGoroutine = "an actor uses Offload; blocking code uses env.Each, the Go of its Env, or a task " +
+	"(docs/howto/task.md)"
+
 // ban refuses some names of one import path.
 type ban struct {
 	rule    string
@@ -24,18 +43,21 @@ type ban struct {
 	instead string
 }
 
-// bans lists what confined packages may not call, by rule.
+// bans lists what may not be called, by rule.
 var bans = []ban{
 	{"clock", "time", "Now Since Until After Sleep Tick NewTimer NewTicker AfterFunc", "",
-		"take the time from the runtime, or set a timer with the context"},
+		"take the time and timers from the actor's context, or from an env.Env"},
 	{"clock", "context", "WithTimeout WithTimeoutCause WithDeadline WithDeadlineCause", "",
-		"a deadline on the wall clock cannot be simulated; set a timer with the context"},
+		"a deadline on the wall clock cannot be simulated; use the actor's After, or the Timeout of an env.Env"},
+	{"goroutine", "sync", "WaitGroup", "", insteadOfGoroutine},
+	{"goroutine", "golang.org/x/sync/errgroup", "*", "", insteadOfGoroutine},
+	{"goroutine", "golang.org/x/sync/singleflight", "*", "", insteadOfGoroutine},
 	{"random", "math/rand", "*", "New NewSource NewZipf Rand Source Source64 Zipf",
 		"draw from the runtime's random source"},
 	{"random", "math/rand/v2", "*", "New NewPCG NewChaCha8 NewZipf Rand Source PCG ChaCha8 Zipf",
 		"draw from the runtime's random source"},
 	{"random", "crypto/rand", "*", "", "draw from the runtime's random source"},
-	{"lock", "sync", "Mutex RWMutex Cond NewCond Locker Map WaitGroup", "",
+	{"lock", "sync", "Mutex RWMutex Cond NewCond Locker Map", "",
 		"state belongs to one actor; send it a message"},
 	{"file", "os", "Open OpenFile OpenRoot OpenInRoot Create CreateTemp ReadFile WriteFile Remove RemoveAll Rename " +
 		"Mkdir MkdirAll MkdirTemp ReadDir Stat Lstat Truncate Chmod Chown Chtimes Link Symlink Readlink DirFS " +
@@ -59,7 +81,7 @@ func hasWord(list, word string) bool { return slices.Contains(strings.Fields(lis
 // forbid makes the check of one rule of bans. A dot import of a banned package hides what is used and is refused whole.
 func forbid(rule string) func(*Tree) []Violation {
 	return func(t *Tree) []Violation {
-		return inspect(t, (*file).confined, func(f *file, n ast.Node) string {
+		return inspect(t, func(f *file) bool { return f.obeys(rule) }, func(f *file, n ast.Node) string {
 			_, whole := n.(*ast.File)
 			pkg, name, selected := f.selected(n)
 			for _, b := range bans {
@@ -76,11 +98,23 @@ func forbid(rule string) func(*Tree) []Violation {
 	}
 }
 
-// checkGoStatements refuses goroutines in confined packages.
-func checkGoStatements(t *Tree) []Violation {
-	return inspect(t, (*file).confined, func(*file, *ast.GoStmt) string {
-		return "no goroutines here; hand blocking work to the context's Offload, its result comes back as a message"
-	})
+// checkGoroutines refuses goroutines that neither a runtime nor an Env starts. It also refuses the methods of an
+// env.Live literal, which would evade this rule and that of the clock.
+func checkGoroutines(t *Tree) []Violation {
+	obeys := func(f *file) bool { return f.obeys("goroutine") }
+	return append(forbid("goroutine")(t), inspect(t, obeys, func(f *file, n ast.Node) string {
+		switch n := n.(type) {
+		case *ast.GoStmt:
+			return "no bare goroutines here; " + insteadOfGoroutine
+		case *ast.SelectorExpr:
+			if literal, ok := ast.Unparen(n.X).(*ast.CompositeLit); ok {
+				if pkg, name, _ := f.selected(literal.Type); pkg == module+"/internal/env" && name == "Live" {
+					return "env.Live is the real clock and bare goroutines; take the Env from the caller"
+				}
+			}
+		}
+		return ""
+	})...)
 }
 
 // checkFutures refuses protoactor's futures, which block the caller.

@@ -6,29 +6,45 @@ import (
 	"strings"
 )
 
-// layer is one row of the import table of ARCHITECTURE.md. The first row whose
-// dir matches a package judges it.
+// order lists the top-level directories. Each may import only from those after it.
+var order = []string{
+	"bench", "examples", "deploy", "tools",
+	"cmd", "clients", "node", "httpapi", "internal", "actors", "cluster", "messages", "store",
+}
+
+// upward lists the imports against the order, in the notation of matches. ARCHITECTURE.md repeats it.
+var upward = []struct{ from, to, reason string }{
+	{"messages", "cluster/model", "ids and error codes; it imports only the standard library"},
+	{"store", "cluster/model", "ids and error codes; it imports only the standard library"},
+	{"internal", "httpapi/api", "the JSON types of audit records and replies; it imports only the standard library"},
+	{"actors", "internal/env", "tasks run on an Env; it imports only the standard library"},
+	{"actors/runtime/spans", "internal/traces", "the context key under which a request has its span"},
+	{"actors/.", "internal/data/recovery", "a log is given up or taken over before any actor starts"},
+	{"actors/simtest", "internal", "the simulator also runs the code above the actors"},
+}
+
+// layer narrows what the order allows. The first row whose dir matches a package judges it.
 type layer struct {
 	dir     string   // a directory and all below it; "/*" at the end: its children only
 	may     []string // module directories it may import, same notation; its own directory always
 	tests   []string // what its tests may import besides
 	outside []string // third-party prefixes: nil for none, {"*"} for any
-	never   []string // third-party prefixes refused although outside is {"*"}
+	never   []string // prefixes of import paths that are refused although may or outside allows them
 }
 
 var (
 	anyModule = []string{"*"}
-	// allActors may be seen only by the composition, its simulation and its facade.
-	allActors = []string{"cluster", "messages", "store", "actors", "internal/data/recovery"}
-	protoOnly = []string{"google.golang.org/protobuf", "github.com/cespare/xxhash"}
-	frameless = []string{"github.com/asynkron/protoactor-go"}
-	// belowNode lists the directories from which a node is assembled.
-	belowNode = []string{"cluster", "messages", "store", "actors", "internal", "httpapi"}
+	// belowActors lists the directories that have neither actors nor blocking server code.
+	belowActors = []string{"cluster", "messages", "store"}
+	protoOnly   = []string{"google.golang.org/protobuf", "github.com/cespare/xxhash"}
+	frameless   = []string{"github.com/asynkron/protoactor-go"}
+	// actorless packages reach the cluster through an interface of their own.
+	actorless = append([]string{module + "/internal/data/edge"}, frameless...)
 	// belowStore lists the imports allowed to every package that writes files.
 	belowStore = []string{"cluster/model", "store/vfs", "store/internal/files"}
 )
 
-// layers is the table. Nobody may import cmd, bench or the internal tests; see importable.
+// layers has a row for every package.
 var layers = []layer{
 	{dir: "cluster/model"},
 	{dir: "cluster/catalog", may: []string{"cluster/model", "cluster/catalog", "messages", "store/kv/."},
@@ -64,101 +80,53 @@ var layers = []layer{
 	},
 	{dir: "store", may: belowStore, tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless},
 	{
-		dir: "actors/runtime", may: []string{"cluster/model", "cluster/pace",
-			"messages", "store", "actors/runtime", "internal/traces"},
+		dir: "actors/runtime", may: []string{"cluster/model", "cluster/pace", "messages", "store", "actors/runtime"},
 		outside: anyModule,
 	},
-	{
-		dir: "actors/simtest", outside: anyModule,
-		may: append([]string{"internal"}, allActors...),
-	},
-	{dir: "internal/data/edge", may: append([]string{"internal/data/credit", "internal/data/edge"},
-		allActors...), outside: anyModule},
+	{dir: "actors/.", may: order, outside: anyModule},
+	{dir: "actors/simtest", may: order, outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
 	{
-		dir: "actors/master/*", may: []string{
-			"cluster", "messages", "store", "actors/runtime/.", "actors/master/propose",
-			"actors/master/coordinator/volumes",
-		},
+		dir: "actors/master/*", may: append([]string{
+			"actors/runtime/.", "actors/master/propose", "actors/master/coordinator/volumes",
+		}, belowActors...),
 		tests: []string{"actors/runtime", "actors/master/mastertest", "actors/master/placement"}, outside: anyModule,
 	},
-	{dir: "internal/data/recovery", may: []string{"cluster", "messages", "store", "internal/data/multipart"},
-		outside: anyModule},
-	{dir: "internal/data/mover", may: []string{"cluster", "messages", "internal/data/edge"}, outside: anyModule},
-	{dir: "internal/data/links", may: []string{"cluster", "messages", "internal/data/multipart"}, outside: anyModule},
 	{
-		dir: "actors/*", may: []string{"cluster", "messages", "store", "actors/runtime/."},
+		dir: "actors", may: append([]string{"actors/runtime/."}, belowActors...),
 		tests: []string{"actors/runtime"}, outside: anyModule,
 	},
-	{dir: "actors", may: append([]string{"internal/data/edge"}, allActors...), outside: anyModule},
+	{dir: "internal/env"},
+	{dir: "internal/data/edge", may: order, outside: anyModule},
+	{dir: "internal/data/mover", may: append([]string{"internal"}, belowActors...), outside: anyModule},
+	{
+		dir: "internal/data/xet", may: []string{"internal", "cluster", "messages"}, outside: anyModule,
+		never: frameless, tests: order, // they start a node
+	},
+	{dir: "internal", may: append([]string{"internal"}, belowActors...), outside: anyModule, never: actorless},
 	{dir: "httpapi/api"}, // clients of any kind import it
+	{
+		dir: "httpapi/s3", outside: anyModule, never: actorless, // it is independent of the REST API's handlers
+		may: []string{"httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal", "cluster", "messages"},
+	},
+	{dir: "httpapi", may: []string{"httpapi", "internal", "cluster", "messages"}, outside: anyModule, never: actorless},
+	{dir: "node", may: order, outside: anyModule},
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
-	{dir: "httpapi/s3", may: []string{
-		"httpapi/api",
-		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/data/multipart",
-		"cluster/encoding", "cluster/access", "internal/data/releases",
-	}, outside: anyModule, never: frameless},
-	{dir: "httpapi", may: []string{
-		"cluster/release", "httpapi/audit",
-		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
-		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3",
-		"internal/data/credit",
-		"internal/metrics", "internal/traces", "internal/data/multipart", "httpapi/backend", "httpapi/meters",
-		"httpapi/credentials", "cluster/mirroring", "internal/data/mirror", "internal/data/upstream",
-		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
-		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/data/releases",
-		"httpapi/hub", "cluster/access", "cluster/pace", "cluster/encoding", "cluster/keys",
-		"internal/data/pending", "internal/data/commit", "internal/data/xet",
-	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
-	{dir: "node", may: append([]string{"node"}, belowNode...), tests: []string{"tools/procs"}, outside: anyModule},
+	{dir: "cmd", may: order, outside: anyModule},
+	{dir: "tools", may: order, outside: anyModule},
+	{dir: "deploy", outside: anyModule},
+	{dir: "examples", may: append([]string{"actors", "httpapi", "clients"}, belowActors...), outside: anyModule},
+	{dir: "bench/master", may: order, outside: anyModule}, // it runs the master's actors in simulation
 	{
-		dir: "cmd", may: append([]string{"cmd", "node", "clients"}, belowNode...),
-		tests: []string{"tools/procs"}, outside: anyModule,
+		dir: "bench", may: []string{"bench", "internal/version", "internal/loadgen", "tools/procs"},
+		outside: anyModule, never: frameless,
 	},
-	{
-		dir: "tools/drill", may: append([]string{"node", "clients", "tools/procs"}, belowNode...),
-		outside: anyModule,
-	},
-	{dir: "deploy/packages", outside: anyModule},
-	{dir: "deploy/helm/test", outside: anyModule},
-	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
-	{dir: "bench", may: []string{"bench", "internal/version", "internal/loadgen", "tools/procs"}, outside: anyModule,
-		never: frameless},
-	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
-		outside: anyModule},
-	{dir: "internal/services", may: []string{"cluster/model", "messages"},
-		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
-	{dir: "internal/trust/sealing", may: []string{"cluster", "messages", "internal/services"}, outside: protoOnly},
-	{dir: "internal/trust/issuers", may: []string{"cluster", "messages", "httpapi/api"},
-		outside: []string{"github.com/coreos/go-oidc", "github.com/go-jose/go-jose"}},
-	{dir: "internal/trust/identity", may: []string{"cluster", "messages"}, tests: []string{"store/kv"}},
-	{dir: "internal/version"},
-	{dir: "internal/data/upstream", may: []string{"cluster/model", "cluster/mirroring", "internal/data/upstream"}},
-	{dir: "internal/data/pending", may: []string{
-		"cluster/model", "messages", "internal/data/multipart", "internal/data/releases",
-	}},
-	{dir: "internal/data/commit", may: []string{
-		"cluster/model", "messages", "internal/data/pending", "internal/data/releases",
-	}},
-	{dir: "internal/data/xet", may: []string{
-		"cluster/model", "messages", "internal/data/commit", "internal/data/credit", "internal/data/multipart",
-		"internal/data/pending", "internal/data/releases", "internal/data/xet",
-	}, tests: []string{"actors", "internal/data/edge", "store/vfs"}, outside: anyModule, never: frameless},
-	{dir: "internal/data/mirror", may: []string{
-		"cluster", "messages", "httpapi/api", "internal/data/multipart", "internal/data/releases",
-		"internal/data/upstream",
-	}},
-	{dir: "internal/trust/keyring", may: []string{"cluster", "messages"}, outside: anyModule},
-	{dir: "internal/data/releases", may: []string{"cluster/model", "cluster/release", "messages"},
-		tests: []string{"cluster/catalog", "cluster/upgrade", "store/kv"}},
-	{dir: "internal/data/multipart", may: []string{"cluster/model", "messages", "internal/data/multipart"}},
-	{dir: "tools/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
-	{dir: "internal/trust", outside: anyModule, never: frameless, may: []string{
-		"cluster", "messages", "store", "internal/trust", "internal/atomicfile", "internal/services",
-		"httpapi", "node/config",
-	}},
-	{dir: "tools", outside: anyModule, never: frameless},
-	{dir: "internal", may: []string{"cluster/model"}, outside: anyModule, never: frameless},
+}
+
+// rank returns the position of a package's top-level directory in the order.
+func rank(dir string) int {
+	top, _, _ := strings.Cut(dir, "/")
+	return slices.Index(order, top)
 }
 
 // layerOf finds the row of a package directory.
@@ -211,6 +179,11 @@ func checkImports(t *Tree) []Violation {
 
 // importProblem returns why an import is not allowed, or "".
 func (t *Tree) importProblem(f *file, l layer, target string) string {
+	for _, prefix := range l.never {
+		if under(target, prefix) {
+			return l.dir + " may not import " + target + ": actors are behind its own small interface"
+		}
+	}
 	inner, ours := strings.CutPrefix(target, module+"/")
 	if !ours {
 		return externalImportProblem(f, l, target)
@@ -218,14 +191,10 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	switch {
 	case inner == f.dir: // the package's external test
 		return ""
-	case inner == "internal/env" && (under(f.dir, "internal") || under(f.dir, "httpapi") || under(f.dir, "actors")):
-		return ""
-	case under(inner, "cmd") && !under(f.dir, "cmd"), under(inner, "bench") && !under(f.dir, "bench"):
-		return "nobody imports " + inner + "; it wires or measures, move what is shared below it"
+	case rank(inner) < rank(f.dir):
+		return upwardProblem(f.dir, inner)
 	case under(inner, "cmd/tiercel/internal/command") && f.dir != "cmd/tiercel":
 		return "only the root command imports " + inner + "; move what is shared to cmd/tiercel/internal/cli"
-	case under(inner, "internal/data/edge") && under(f.dir, "actors") && !isComposition(f.dir):
-		return "no actor imports internal/data/edge: it blocks; send a message and handle the reply"
 	}
 	allowed := l.may
 	if f.test {
@@ -245,21 +214,21 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 		" (ARCHITECTURE.md); pass what it needs as a value or a message, or declare a small interface here"
 }
 
-// isComposition names the packages that may see every actor.
-func isComposition(dir string) bool {
-	return dir == "actors" || under(dir, "actors/simtest")
+// upwardProblem returns "" if upward lists an import.
+func upwardProblem(from, to string) string {
+	for _, u := range upward {
+		if matches(from, u.from) && matches(to, u.to) {
+			return ""
+		}
+	}
+	return from + " may not import " + to + ": imports run one way (" + strings.Join(order, " > ") +
+		"); move what is shared down, or declare a small interface here"
 }
 
-// externalImportProblem says what is wrong with an import from outside the module. Tests may use any library, but not
-// one in their layer's never list.
+// externalImportProblem says what is wrong with an import from outside the module. Tests may use any library.
 func externalImportProblem(f *file, l layer, target string) string {
 	if !strings.Contains(strings.SplitN(target, "/", 2)[0], ".") {
 		return "" // standard library
-	}
-	for _, prefix := range l.never {
-		if under(target, prefix) {
-			return l.dir + " may not import " + target + ": actors are behind its own small interface"
-		}
 	}
 	if f.test {
 		return ""

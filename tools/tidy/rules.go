@@ -33,7 +33,7 @@ var rules = []rule{
 	{"lock", forbid("lock")},
 	{"file", forbid("file")},
 	{"network", forbid("network")},
-	{"goroutine", checkGoStatements},
+	{"goroutine", checkGoroutines},
 	{"future", checkFutures},
 	{"map-order", checkMapOrder},
 	{"print", checkPrints},

@@ -54,7 +54,7 @@ func NewCache() *Cache {
 
 // Start returns the entry of a release without waiting, and begins to read it if necessary. ctx and files must outlive
 // the request.
-func (c *Cache) Start(ctx context.Context, key Key, files Files) *Entry {
+func (c *Cache) Start(ctx context.Context, background env.Env, key Key, files Files) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[key]; e != nil {
@@ -68,7 +68,7 @@ func (c *Cache) Start(ctx context.Context, key Key, files Files) *Entry {
 	}
 	e := &Entry{cache: c, deadline: time.Now().Add(maxWait), done: make(chan struct{})}
 	c.entries[key] = e
-	go c.fill(ctx, key, e, files)
+	background.Go(func() { c.fill(ctx, key, e, files) })
 	return e
 }
 

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/internal/env"
 )
 
 // release implements Files. The content "hangs" fails after a minute.
@@ -127,7 +129,8 @@ func TestCache_AFileThatHangsDelaysRequestsOnceAndIsReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := NewCache(), time.Now()
 		get := func(weights string) Metadata {
-			return c.Start(t.Context(), Key{}, release{"config.json": llama, "w.safetensors": weights}).Wait(anyFile)
+			return c.Start(t.Context(), env.Live{}, Key{},
+				release{"config.json": llama, "w.safetensors": weights}).Wait(anyFile)
 		}
 		for range 3 {
 			m := get("hangs")
@@ -145,14 +148,14 @@ func TestCache_IsBoundedAndSharedBetweenTenants(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCache()
 		for i := range 2 * maxQueued {
-			c.Start(t.Context(), Key{Tenant: "slow", ID: fmt.Sprint(i)}, release{"README.md": "hangs"})
+			c.Start(t.Context(), env.Live{}, Key{Tenant: "slow", ID: fmt.Sprint(i)}, release{"README.md": "hangs"})
 		}
 		synctest.Wait()
 		assert.Less(t, len(c.entries), maxQueued)
 		large := release{"README.md": block("a: &a " + strings.Repeat("x", 20_000) + "\nb: [" +
 			strings.Repeat("*a,", 49) + "]")}
 		for i := range 40 {
-			assert.NotEmpty(t, c.Start(t.Context(), Key{ID: fmt.Sprint(i)}, large).Wait(anyFile).Card)
+			assert.NotEmpty(t, c.Start(t.Context(), env.Live{}, Key{ID: fmt.Sprint(i)}, large).Wait(anyFile).Card)
 		}
 		assert.InDelta(t, maxCacheBytes-MaxBytes, c.bytes, MaxBytes)
 		<-time.After(maxQueued * time.Minute)

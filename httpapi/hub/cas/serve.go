@@ -21,6 +21,7 @@ import (
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/xet"
 	"tiercel/internal/data/xet/wire"
+	"tiercel/internal/env"
 )
 
 // heartbeat keeps clients and load balancers waiting for a response, and detects that they have left.
@@ -123,7 +124,12 @@ func sendList(
 func stream(c *request.Call, contentType string, write func(*bufio.Writer)) {
 	c.HTTP.SetContentType(contentType)
 	c.HTTP.Response.Header.Set("X-Accel-Buffering", "no")
-	c.HTTP.SetBodyStreamWriter(write)
+	log := c.Env.Config.Logger
+	c.HTTP.SetBodyStreamWriter(func(w *bufio.Writer) { // fasthttp runs it on a goroutine of its own
+		if caught := env.Catch(func() { write(w) }); caught != nil {
+			log.Error("panic in an http handler", "panic", caught.Value, "stack", string(caught.Stack))
+		}
+	})
 }
 
 // keepAlive returns the result of work, and calls beat for each tick until then. It cancels work if beat fails, because
@@ -131,15 +137,27 @@ func stream(c *request.Call, contentType string, write func(*bufio.Writer)) {
 func keepAlive(ctx context.Context, ticks <-chan time.Time, beat func() error, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	done := make(chan error)
-	go func() { done <- work(ctx) }()
+	var err error
+	env.Each(env.Live{}, 2, 2, func(i int) {
+		defer cancel()
+		if i == 0 {
+			err = work(ctx)
+		} else {
+			keepBeating(ctx, ticks, beat)
+		}
+	})
+	return err
+}
+
+// keepBeating calls beat for each tick, until it fails or ctx ends.
+func keepBeating(ctx context.Context, ticks <-chan time.Time, beat func() error) {
 	for {
 		select {
-		case err := <-done:
-			return err
+		case <-ctx.Done():
+			return
 		case <-ticks:
 			if beat() != nil {
-				cancel()
+				return
 			}
 		}
 	}
