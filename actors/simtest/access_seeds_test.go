@@ -47,10 +47,12 @@ func newAccessNode(t *testing.T, h *host, rt runtime.Runtime) *accessNode {
 	n := &accessNode{coroutines: c, host: h, ctx: timeless{context.Background()}}
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), BodyCredit: 64 << 20, StepTimeout: 10 * time.Second, Env: c,
+		Node: string(h.name),
 		Root: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.NodePath) },
 	})
 	n.directory = identity.New(identity.Config{Cluster: n, Env: c})
-	h.runner, h.tasks = task.NewRunner(n.ctx, c), []task.Task{{Name: "access-table", Run: n.directory.Run}}
+	h.runner = task.NewRunner(n.ctx, c)
+	h.tasks = []task.Task{{Name: "access-table", Run: n.directory.Run, After: c.whenReady(h)}}
 	return n
 }
 

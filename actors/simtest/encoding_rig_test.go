@@ -54,7 +54,7 @@ func (s *site) startRules(dirs ...*directory) {
 			return err
 		}
 	}
-	s.must(func(n *siteNode) error { return n.activateKey(0) })
+	s.must((*siteNode).activateKey)
 	if mix.encrypt {
 		s.must(setting(&messages.EncodingRule{Prefix: "/", Encrypt: true}))
 	}

@@ -30,6 +30,7 @@ type host struct {
 	// The blocking code of the process, which story.booted sets.
 	runner    *task.Runner
 	tasks     []task.Task
+	heldKeys  func() []uint64
 	mover     actors.Mover
 	driveLink func(ctx context.Context, name string)
 
@@ -126,6 +127,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.StoredIndex && h.number%2 == 1 {
 		opt.Indexes = h.index.boot()
 	}
+	opt.HeldKeys = h.heldKeys
 	opt.UploadIdle = 5 * time.Second
 	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }
 	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }

@@ -7,67 +7,79 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/actors/task"
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
+	"tiercel/internal/trust/keyring"
 	"tiercel/messages"
 )
 
 // maxRotations limits how often a seed rewrites all its content.
 const maxRotations = 2
 
-// siteKeys is the keyring of all nodes of a site. A fingerprint has the site in its low byte, and above it the number
-// of earlier versions.
+// siteKeys is the keyring file of all nodes of a site.
 type siteKeys struct {
-	site      byte
-	rotations int           // that the cluster has acknowledged
-	known     int           // rotations of which writers have learned
+	rotations int
 	obsolete  []model.KeyID // the status has said that they may leave the keyring
 	pruned    bool          // they have left it, which would break older downloads
 }
 
-func (s *site) keys() *siteKeys {
-	s.keyring.site = s.name[0]
-	return &s.keyring
-}
-
-func (k *siteKeys) id(rotations int) model.KeyID { return model.KeyID(rotations<<8 | int(k.site)) }
-
-func (k *siteKeys) Active(context.Context, string, string) (model.Key, error) {
-	return keyOf(k.id(k.known)), nil
-}
-
-func (k *siteKeys) ByID(id model.KeyID) (model.Key, error) {
-	if byte(id) != k.site || k.pruned && slices.Contains(k.obsolete, id) {
-		return model.Key{}, model.Errorf(model.CodeUnavailable, "read", "key %v is not in the keyring", id).
-			With(model.DetailReason, model.ReasonKeyMissing)
-	}
-	return keyOf(id), nil
-}
-
-func keyOf(id model.KeyID) model.Key {
-	return model.Key{ID: id, Secret: &[32]byte{byte(id), byte(id >> 8)}}
-}
-
-func (n *siteNode) activateKey(rotations int) error {
-	return n.edge.ChangeKey(n.ctx, &messages.ChangeKey{Activate: &messages.KeyVersion{
-		Name: model.DefaultKeyName, Version: uint32(1 + rotations), Id: uint64(n.site.keys().id(rotations)),
-	}})
-}
-
-// rotateKey activates the next version. After a fault, writers may learn of it only after the retirement.
-func (n *siteNode) rotateKey() error {
-	s, k := n.site, n.site.keys()
-	err := n.activateKey(k.rotations + 1)
-	if err == nil {
-		k.rotations++
-		s.count("key rotated")
-		var lag time.Duration
-		if s.troubled {
-			lag = s.duration(0, time.Second)
+// readKeyring returns the content of the file. A fingerprint has the site in its low byte, and above it the number of
+// earlier versions.
+func (s *site) readKeyring() (ring keyring.Ring, err error) {
+	for i := range s.keyring.rotations + 1 {
+		key := model.Key{ID: model.KeyID(i<<8 | int(s.name[0])), Secret: &[32]byte{s.name[0], byte(i)}}
+		if !s.keyring.pruned || !slices.Contains(s.keyring.obsolete, key.ID) {
+			ring = append(ring, keyring.Version{Name: model.DefaultKeyName, Number: uint32(i + 1), Key: key})
 		}
-		s.world.At(lag, func() { k.known++ })
 	}
+	return ring, nil
+}
+
+// openKeyring gives a process the real keyring. Its Cluster must be set before the node starts.
+func (n *siteNode) openKeyring(h *host) *keyring.Live {
+	n.keys, _ = keyring.Open(n.coroutines, n.site.readKeyring) // that never fails
+	h.heldKeys = n.keys.Held
+	if n.site.both.encoding.on {
+		h.tasks = append(h.tasks, task.Task{Name: "key-versions", Run: n.keys.Run, After: n.whenReady(h)})
+	}
+	return n.keys
+}
+
+func (s *site) reloadKeyrings() {
+	for _, n := range s.nodes {
+		_, _ = n.keys.Reload() // it never fails
+	}
+}
+
+// pruneKeyring removes the obsolete versions from all nodes.
+func (s *site) pruneKeyring() {
+	s.keyring.pruned = true
+	s.reloadKeyrings()
+}
+
+// activateKey activates the first version, as a write does.
+func (n *siteNode) activateKey() error {
+	_, err := n.keys.Active(n.ctx, clientTenant, "")
 	return err
+}
+
+// rotateKey adds a version, unless there are enough, and activates the newest. After a fault it does not wait for the
+// other nodes, so writers may learn of the version only after the retirement of the previous one.
+func (n *siteNode) rotateKey() error {
+	s := n.site
+	if s.keyring.rotations < maxRotations {
+		s.keyring.rotations++
+		s.reloadKeyrings()
+		s.count("key rotated")
+	}
+	if !s.troubled {
+		return n.keys.ActivateAll(n.ctx)
+	}
+	ctx, cancel := n.Timeout(n.ctx, 100*time.Millisecond)
+	defer cancel()
+	_ = n.keys.ActivateAll(ctx) // otherwise the master's task activates it
+	return nil
 }
 
 // awaitRewrite starts a rewrite, and waits for its end or for a few seconds.
@@ -100,9 +112,15 @@ func (n *siteNode) awaitRewrite() error {
 
 // retireKeys tries to retire all replaced versions. The cluster must reject those that are in use.
 func (n *siteNode) retireKeys(ctx context.Context) error {
-	k := n.site.keys()
-	for old := range k.rotations {
-		err := n.edge.ChangeKey(ctx, &messages.ChangeKey{Retire: uint64(k.id(old))})
+	status, err := n.edge.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	for _, u := range keys.AccountOf(status).Versions {
+		if u.State == keys.StateActive {
+			continue
+		}
+		err := n.edge.ChangeKey(ctx, &messages.ChangeKey{Retire: u.Id})
 		if err != nil && model.CodeOf(err) != model.CodeConflict {
 			return err
 		}
@@ -112,7 +130,7 @@ func (n *siteNode) retireKeys(ctx context.Context) error {
 
 // rewriteAll does what `tiercel keyring rewrite` does, and notes each version that may then leave the keyring.
 func (n *siteNode) rewriteAll() error {
-	s, k := n.site, n.site.keys()
+	s, k := n.site, &n.site.keyring
 	failed := n.awaitRewrite()
 	if failed != nil {
 		s.count("rewrite interrupted")
@@ -149,10 +167,8 @@ func (s *spaceSeed) startRewrites() {
 	}
 	s.repeat(12*time.Second, func(then func(error)) {
 		s.call(func(n *siteNode) error {
-			if s.a.keys().rotations < maxRotations {
-				if err := n.rotateKey(); err != nil {
-					return err
-				}
+			if err := n.rotateKey(); err != nil {
+				return err
 			}
 			if s.on.faults && s.world.Rand().IntN(2) == 0 {
 				s.world.At(s.a.duration(0, 50*time.Millisecond), s.crashSomething)
@@ -184,6 +200,7 @@ func (s *spaceSeed) race() {
 func (s *spaceSeed) finishRewrites() {
 	s.t.Helper()
 	if s.mix.rewrites && s.disk == largeDisk {
-		s.eventually(time.Minute, func() string { return problemOf(s.a.try((*siteNode).rewriteAll)) })
+		rewrite := func(n *siteNode) error { return errors.Join(n.keys.ActivateAll(n.ctx), n.rewriteAll()) }
+		s.eventually(time.Minute, func() string { return problemOf(s.a.try(rewrite)) })
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"tiercel/internal/data/links"
 	"tiercel/internal/data/mover"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/trust/keyring"
 	"tiercel/messages"
 )
 
@@ -87,6 +88,7 @@ type siteNode struct {
 	ctx   context.Context
 	edge  *edge.Client
 	links *links.Service
+	keys  *keyring.Live
 }
 
 func newTwoSites(t *testing.T, p linkParams) *twoSites {
@@ -130,15 +132,18 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
 		StepTimeout: stepTimeout, Env: c,
-		Keys: s.keys(), Salts: randomReader{s.random},
-		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
+		Keys: n.openKeyring(h), Salts: randomReader{s.random},
+		PeerGateway: func(node model.NodeID) *actor.PID { return n.Peer(node, gatewayPath) },
+		Worker:      func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 	})
 	n.links = links.New(links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },
 	})
-	s.nodes[h] = n
-	h.mover = mover.Config{Edge: n.edge, Asker: c, Repair: rt.Local(messages.RepairPath), RetireKeys: n.retireKeys}.Job
+	s.nodes[h], n.keys.Cluster = n, n.edge
+	h.mover = mover.Config{
+		Edge: n.edge, Asker: c, Repair: rt.Local(messages.RepairPath), RetireKeys: n.keys.RetireUnused,
+	}.Job
 	h.runner, h.driveLink = task.NewRunner(n.ctx, c), n.links.Drive
 	return n, nil
 }

@@ -50,7 +50,7 @@ func (s *moverStory) ask(request messages.Headed) {
 
 func (s *moverStory) start() {
 	if s.kind == messages.JobKind_REWRITE {
-		s.a.must(func(n *siteNode) error { return n.activateKey(0) })
+		s.a.must((*siteNode).activateKey)
 		s.encrypt("/models/")
 	} else {
 		s.dirs[0].moveTo = model.TierImportant

@@ -138,7 +138,7 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w.stopped = true
 	w.a.heal()
 	w.until("all requests have ended", func() bool { return len(w.calls) == 0 && w.a.serving() })
-	w.a.keys().pruned = true
+	w.a.pruneKeyring()
 	w.finishRewrites()
 	w.a.troubled = true
 	w.a.crashAll(true)

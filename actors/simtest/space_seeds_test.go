@@ -120,7 +120,7 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	s.stopped = true
 	s.a.heal()
 	s.until("all requests have ended", func() bool { return len(s.calls) == 0 && s.a.serving() })
-	s.a.keys().pruned = true
+	s.a.pruneKeyring()
 	if on.restore && len(s.backups) > 0 {
 		s.restore(s.backups[s.world.Rand().IntN(len(s.backups))])
 		return s.spaceWorld

@@ -34,6 +34,19 @@ func (c *coroutines) supervise(t *testing.T, tasks ...task.Task) {
 	require.NoError(t, err)
 }
 
+// whenReady returns a channel that is closed when the process first serves. A request to the gateway would be lost
+// before that actor exists.
+func (c *coroutines) whenReady(h *host) <-chan struct{} {
+	ready := make(chan struct{})
+	c.Go(func() {
+		for !h.ready {
+			c.Sleep(context.Background(), 50*time.Millisecond)
+		}
+		close(ready)
+	})
+	return ready
+}
+
 // newTaskProbe makes a cluster whose processes call booted.
 func newTaskProbe(t *testing.T, seed uint64, nodes int, booted func(*host, *accessNode)) *probe {
 	return newProbeWith(t, Params{Seed: seed, Nodes: nodes, Still: true, NoArchive: true}, func(p *probe) {
@@ -133,7 +146,7 @@ func TestStory_ARestartAndAShutdownWaitForAllGoroutinesOfATask(t *testing.T) {
 	for i, path := range []string{"node/task/slow", messages.NodePath} {
 		p.host.node.Fail(path)
 		world.Run(65 * time.Second)
-		require.Equal(t, i+1, runs)
+		require.Equal(t, i+1, runs, "two runs overlap")
 		assert.Contains(t, fmt.Sprint(p.taskWarnings()), "node/task/slow hangs")
 		finish()
 		require.Equal(t, i+2, runs)
