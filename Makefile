@@ -36,7 +36,7 @@ OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 RACED    := ./actors/runtime ./actors/runtime/sim ./internal/data/edge/... ./store/... ./clients/go \
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3 \
 	./httpapi/s3/sts ./internal/trust/identity ./internal/trust/issuers ./internal/trust/sealing \
-	./cmd/tiercel/internal/login \
+	./cmd/tiercel/internal/login ./internal/env ./internal/services ./internal/trust/keyring ./internal/data/credit \
 	./httpapi/hub ./httpapi/hub/cas ./internal/data/xet ./internal/data/releases ./internal/data/upstream
 
 .DEFAULT_GOAL := build

@@ -165,13 +165,19 @@ func (o Objects) hashParts(ctx context.Context, u *multipart.Upload, l Layout, p
 func (o Objects) copyPart(ctx context.Context, sum hash.Hash, ref *messages.MultipartRef, row *messages.FileRow) error {
 	extents, err := o.Store.PartExtents(ctx, o.Tenant, ref, row)
 	var buf []byte
+	var copied uint64
 	for _, e := range extents {
 		for at, size := uint64(0), e.ContentBytes(); at < size; at += CompleteBytes {
 			if buf, err = o.Store.ReadExtent(ctx, e, at, min(at+CompleteBytes, size), buf[:0]); err != nil {
 				return err
 			}
 			sum.Write(buf)
+			copied += uint64(len(buf))
 		}
+	}
+	if err == nil && copied != row.SizeBytes {
+		return model.Errorf(model.CodeCorrupt, "upload",
+			"the extents of a part hold %d bytes and its row says %d", copied, row.SizeBytes)
 	}
 	return err
 }

@@ -57,3 +57,17 @@ func TestComplete_DoesNotReadPartsThatArrivedInOrder(t *testing.T) {
 		require.NoError(t, o.Complete(t.Context(), l))
 	}
 }
+
+func (*rowsOnly) PartExtents(
+	context.Context, string, *messages.MultipartRef, *messages.FileRow,
+) ([]*messages.Extent, error) {
+	return nil, nil
+}
+
+func TestHashParts_ReportsMissingExtentsAsDamage(t *testing.T) {
+	o, l := Objects{Store: &rowsOnly{}}, Layout{SizeBytes: 128, PartBytes: 128}
+	u := o.upload(l)
+	require.NoError(t, u.Find(t.Context()))
+	_, err := o.hashParts(t.Context(), u, l, []*messages.ListedFile{{Row: &messages.FileRow{SizeBytes: 128}}})
+	require.Equal(t, model.CodeCorrupt, model.CodeOf(err), "a wrong hash would blame the client")
+}
