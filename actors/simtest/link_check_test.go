@@ -168,7 +168,8 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 		conflicts = append(conflicts, kept...)
 		s.checkAgreement()
 		for _, u := range uploadsIn(s.newestCatalog()) {
-			require.NotContains(w.t, u.Ref.Name, link.UploadPrefix, "the link is in sync, but keeps parts of %s", u.Row.Key)
+			require.NotContains(w.t, u.Ref.Name, link.UploadPrefix,
+				"the link is in sync, but keeps parts of %s", u.Row.Key)
 		}
 	}
 	w.checkKept(slices.Concat(files, conflicts, w.keptOnce))

@@ -101,7 +101,8 @@ func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
 func TestBuffer_WithoutAMasterWhoeverFindsTheQueueFullIsToldAtOnce(t *testing.T) {
 	ready := false
 	c := &Client{
-		credit: newCredit(env.Live{}, 0), cfg: Config{Ready: func() (bool, string) { return ready, "a master is being elected" }},
+		credit: newCredit(env.Live{}, 0),
+		cfg:    Config{Ready: func() (bool, string) { return ready, "a master is being elected" }},
 	}
 	var held []*buffer
 	for range 4 {
