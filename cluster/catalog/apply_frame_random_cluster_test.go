@@ -142,6 +142,8 @@ func (s *randomSite) workers() {
 	case n < 17:
 		s.send(&messages.SetDraining{Node: node, Draining: s.oneIn(2)})
 		s.send(&messages.SetMaintenance{Host: node, Name: node, DurationMs: int64(s.index % 3)})
+	case n < 19:
+		s.send(&messages.CreateJob{Kind: messages.JobKind_REWRITE})
 	case n < 23:
 		s.send(&messages.CreateJob{
 			Kind: oneOf(s, messages.JobKind_DRAIN, messages.JobKind_ADAPT), Subject: node, Tier: uint32(s.some(2)),
@@ -150,6 +152,7 @@ func (s *randomSite) workers() {
 	case n < 28:
 		m := updateJob(job, s.index, s.index).GetUpdateJob()
 		m.TotalItems, m.DoneItems, m.Quarantined = s.index, s.index, []*messages.JobQuarantine{{Volume: 1}}
+		m.Walk = &messages.JobWalk{Cursor: decimal(s.index)}
 		s.send(m)
 	default:
 		s.send(&messages.ChangeJobState{Id: job, To: messages.JobState(1 + s.some(5)), Cause: "an operator"})

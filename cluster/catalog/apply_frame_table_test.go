@@ -238,11 +238,12 @@ var frames = map[string]func(*frame){
 		f.mayIf(m.Kind == messages.JobKind_DRAIN, "w/"+m.Subject, "draining")
 		for id, job := range rowsBefore[*messages.JobRow](f, "b/") {
 			same := job.Active() && job.Kind == m.Kind && job.Subject == m.Subject && job.Tier == m.Tier
+			f.mayIf(same && m.Kind == messages.JobKind_REWRITE, "b/"+id, "restarts changed_unix_ms")
 			f.mayIf(same && m.BytesPerSecond != 0, "b/"+id, "bytes_per_second changed_unix_ms")
 		}
 	}),
 	"update_job": frameFor(func(f *frame, m *messages.UpdateJob) {
-		f.may("b/"+hex16(m.Id), "owner_generation owner_term changed_unix_ms blockers quarantined",
+		f.may("b/"+hex16(m.Id), "owner_generation owner_term changed_unix_ms blockers quarantined walk",
 			"total_bytes done_bytes partial_bytes total_items done_items")
 	}),
 	"change_job_state": frameFor(func(f *frame, m *messages.ChangeJobState) { f.changeJob(m.Id, m.To) }),
