@@ -176,6 +176,20 @@ func TestMover_ARewriteStartsOverIfItIsRequestedAgain(t *testing.T) {
 	require.NotNil(t, row.Encryption)
 }
 
+func TestMover_ARewriteFindsAFileThatWasRenamedBehindItsCursor(t *testing.T) {
+	s := newMoverStory(t, messages.JobKind_REWRITE, 20, spaceParams{disk: largeDisk, jobLimit: moverLimit})
+	for i := range 256 { // more than a page
+		s.must(s.put(fmt.Sprint("/models/small", i), 100))
+	}
+	s.must(s.put("/models/z", 100))
+	s.start()
+	s.run(5 * time.Second)
+	s.must(s.move("/models/z", "/models/a"))
+	s.finish()
+	row, _ := s.a.newestCatalog().Stat(clientTenant, "/models/a")
+	require.NotZero(t, row.Extents[0].Encoding.GetKey())
+}
+
 func TestScrub_AllWorkersTogetherKeepToTheLimitOfTheCluster(t *testing.T) {
 	s := newMoverStory(t, messages.JobKind_SCRUB, 20, threeLimited)
 	began := s.now()

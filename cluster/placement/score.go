@@ -41,6 +41,8 @@ type Worker struct {
 	Low bool
 	// Crowded has the tiers whose space class has no room for another volume, and Tight those with less than Plenty.
 	Crowded, Tight [len(model.Tiers) + 1]bool
+	// CrowdedForJobs is true if JobRoom is too small for another volume.
+	CrowdedForJobs bool
 	// CompactionRoom is what compaction may write, which includes a part of the reserve.
 	CompactionRoom uint64
 	DiskType       string // nvme, ssd, hdd; empty: not known

@@ -56,6 +56,7 @@ func WorkerOf(node string, row *messages.WorkerRow, v *messages.WorkerView, clus
 		room := Room(r, cluster.GetSettings().GetFullUsedShare(), t)
 		w.Crowded[t], w.Tight[t] = room < int64(RoomForVolume(r.TotalBytes)), room < int64(Plenty(r.TotalBytes))
 	}
+	w.CrowdedForJobs = JobRoom(r, cluster.GetSettings().GetFullUsedShare()) < int64(RoomForVolume(r.TotalBytes))
 	if r.IoLoadKnown {
 		w.IOLoad = r.IoLoad
 	}

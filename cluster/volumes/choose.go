@@ -32,10 +32,11 @@ func (p *planner) wanted(t Class) int {
 
 // reach says how full the disks of a tier's volumes may be. It grows only while the tier has no other place. So every
 // tier keeps an open volume for compaction, even when clients may not write to it.
-type reach uint8
+type reach int8
 
 const (
-	withinClass reach = iota // the tier's space class has room for a volume
+	withinJobRoom reach = iota - 1 // jobs have room for a volume, too
+	withinClass                    // the tier's space class has room for a volume
 	beyondClass
 	intoReserve
 )
@@ -43,6 +44,8 @@ const (
 // within returns a worker as placement should see it for a tier.
 func (p *planner) within(t Class, w placement.Worker) placement.Worker {
 	switch p.reach[t] {
+	case withinJobRoom:
+		w.Low = w.Low || w.CrowdedForJobs
 	case withinClass:
 		w.Low = w.Low || w.Crowded[t.Tier]
 	case intoReserve:
@@ -62,6 +65,13 @@ func (p *planner) best(t Class) (members []string, judged []placement.Evaluation
 	for p.reach[t] < intoReserve && !p.enough(t, members) {
 		p.reach[t]++
 		members, judged = p.pick(t, "", true)
+	}
+	if p.in.JobNeedsRoom && p.reach[t] == withinClass {
+		p.reach[t] = withinJobRoom
+		if roomy, all := p.pick(t, "", true); p.placeOf(t, roomy).asSafeAs(p.placeOf(t, members)) {
+			return roomy, all, ""
+		}
+		p.reach[t] = withinClass
 	}
 	if least := p.minCopies(t); len(members) < least {
 		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",

@@ -26,6 +26,7 @@ type cluster struct {
 	opening map[uint64]bool         // volumes that take no writes yet
 	entries map[volumes.Class][]string
 	full    uint64 // the volume that is full
+	job     bool   // a job needs room
 }
 
 // newCluster reads workers written as "name disk free% dc/rack"; what is left out at the
@@ -70,7 +71,7 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 	}
 	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
 		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2,
-		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries,
+		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries, JobNeedsRoom: c.job,
 	}))
 	return usable, actions
 }

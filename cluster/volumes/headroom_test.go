@@ -76,3 +76,17 @@ func TestPlan_GivesUpACopyOnAFullDiskOnlyIfTheOthersHavePlentyOfRoom(t *testing.
 		assert.Len(t, strings.Fields(c.on(model.TierCritical)[0]), copies)
 	}
 }
+
+func TestPlan_VolumesLeaveDisksThatBlockAJobUnlessThatCostsACopy(t *testing.T) {
+	c := newCluster("a ssd 20%", "b ssd 20%", "c ssd 20%", "d hdd 35%", "e hdd 35%")
+	for _, node := range []string{"a", "b", "c"} {
+		c.change(node, func(w *volumes.Worker) { w.CrowdedForJobs = true })
+	}
+	c.converge(t)
+	assert.NotContains(t, c.on(model.TierImportant), "d e")
+	critical := c.on(model.TierCritical)
+	c.job = true
+	c.converge(t)
+	assert.Contains(t, c.on(model.TierImportant), "d e")
+	assert.Equal(t, critical, c.on(model.TierCritical))
+}

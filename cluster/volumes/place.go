@@ -39,6 +39,12 @@ type place struct {
 	scores []float64
 }
 
+// asSafeAs reports whether a place is no worse than another, apart from its scores.
+func (at place) asSafeAs(other place) bool {
+	return at.copies >= other.copies && at.dcs >= other.dcs && at.racks >= other.racks &&
+		at.maintenance <= other.maintenance && at.slow <= other.slow && at.cut <= other.cut
+}
+
 // whyMove returns why a volume at old should be sealed and replaced by a new volume at best, or "" if it should stay.
 // wanted is the number of copies that the tier requires.
 func whyMove(old, best place, wanted int) string {

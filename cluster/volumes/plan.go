@@ -102,6 +102,15 @@ type Input struct {
 	Entries map[Class][]string
 	// Closing has the causes of the planned seals that were postponed, by volume.
 	Closing map[uint64]string
+	// JobNeedsRoom is true while a job NeedsRoom. Volumes then leave the disks that are too full for jobs, if another
+	// place is as safe. Otherwise the job would wait until clients have filled those disks.
+	JobNeedsRoom bool
+}
+
+// NeedsRoom reports whether open volumes should be where a job may write. A rewrite counts as long as it runs, because
+// its wait ends with each page, and the volumes would move back and forth.
+func NeedsRoom(j *messages.JobRow) bool {
+	return j.State == messages.JobState_RUNNING && (j.Kind == messages.JobKind_REWRITE || j.Walk.GetAwaitsSpace())
 }
 
 // Short says why a tier has no volume and will get none now.

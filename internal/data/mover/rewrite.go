@@ -148,9 +148,35 @@ func (r rewrite) endPass(ctx context.Context) (done bool, err error) {
 	walk := r.state.Walk
 	inUse := slices.ContainsFunc(keys.AccountOf(status).Versions,
 		func(u keys.Use) bool { return u.State == keys.StateReplaced })
+	if walk.SkippedFiles == 0 {
+		if err := r.findMissed(ctx); err != nil {
+			return false, err
+		}
+	}
 	done = !inUse && walk.SkippedFiles == 0 || walk.Pass+1 >= maxPasses
 	if done && inUse {
 		walk.Skipped = append(walk.Skipped, "a replaced version of a key is still in use; rewrite again later")
 	}
 	return done, nil
+}
+
+var errMissed = errors.New("it was renamed or copied during the rewrite; rewrite again")
+
+// findMissed counts the first file that still lacks its key as skipped. It reads only the catalog. It ignores
+// compression, because incompressible records stay due.
+func (r rewrite) findMissed(ctx context.Context) error {
+	for cursor, more := "", true; more; more = cursor != "" {
+		page, due, err := r.page(ctx, cursor)
+		if err != nil {
+			return err
+		}
+		for _, d := range due {
+			if d.Key.GetId() != d.Encoding.GetKey() {
+				r.skip(d.file.Tenant, d.file.Path, errMissed)
+				return nil
+			}
+		}
+		cursor = page.GetNext()
+	}
+	return nil
 }

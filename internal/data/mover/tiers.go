@@ -14,6 +14,7 @@ type tierMove struct {
 	*mover
 	// tooLarge has the smallest file of this pass for which a tier had no room. Larger ones are not even read.
 	tooLarge [len(model.Tiers) + 1]refusal
+	delays   delays
 }
 
 type refusal struct {
@@ -45,11 +46,18 @@ func (t *tierMove) move(ctx context.Context, cursor string) (next string, err er
 	return page.GetNext(), err
 }
 
-func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) error {
+func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err error) {
 	if r := t.tooLarge[due.Tier]; r.err != nil && due.SizeBytes >= r.sizeBytes {
 		return r.err
 	}
-	err := t.Edge.MoveByRule(ctx, due, func(bytes uint64) (uint64, error) { return t.grant(ctx, bytes) })
+	move := func() error {
+		return t.Edge.MoveByRule(ctx, due, func(bytes uint64) (uint64, error) { return t.grant(ctx, bytes) })
+	}
+	if due.SizeBytes > model.MaxExtentBytes {
+		err = t.delays.try(fileID{due.Tenant, due.Path}, t.env.Now, move)
+	} else {
+		err = move()
+	}
 	if lacksSpace(err) {
 		t.tooLarge[due.Tier], t.state.Walk.AwaitsSpace = refusal{due.SizeBytes, err}, true
 	}
@@ -68,5 +76,6 @@ func changed(err error) bool {
 func (t *tierMove) endPass(context.Context) (done bool, err error) {
 	t.state.Walk.AwaitsSpace = slices.ContainsFunc(t.tooLarge[:], func(r refusal) bool { return r.err != nil })
 	clear(t.tooLarge[:])
+	t.delays.endPass()
 	return t.state.Walk.SkippedFiles == 0, nil
 }

@@ -172,7 +172,8 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
 		Entries: k.entries(ctx), Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
-		Ranking: placement.RankingOf(scores.Rankings),
+		Ranking:      placement.RankingOf(scores.Rankings),
+		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom),
 	})
 	before := k.last
 	k.short = len(short) > 0
