@@ -55,11 +55,20 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	if m.AnyNode {
 		bytes = min(bytes, pace.Piece(rates.Cluster, rates.Job, rates.Node))
 	}
+	kind := j.GetKind()
+	movesRecords := kind == messages.JobKind_COMPACTION || kind == messages.JobKind_CONVERSION
+	if movesRecords && !r.precedence.AdmitRecord(ctx.Now(), rates, bytes) {
+		r.refuseBandwidth(ctx, m, model.Errorf(model.CodeOverloaded, "ask for bandwidth", "a repair goes first"))
+		return
+	}
 	var received map[string]uint64
 	if rates.Node != 0 {
 		received = r.receivers(m, bytes)
 	}
 	wait, ok := r.budget.Take(ctx.Now(), rates, m.Job, bytes, received)
+	if kind == messages.JobKind_REPAIR || kind == messages.JobKind_EVACUATION {
+		r.precedence.RepairWaits(ctx.Now(), wait)
+	}
 	if !ok {
 		r.refuseBandwidth(ctx, m,
 			model.Errorf(model.CodeOverloaded, "ask for bandwidth", "the limit is used up for %v",

@@ -59,8 +59,9 @@ type Repair struct {
 	uneven           time.Time                  // next check for an automatic rebalance
 	search           moveSearch
 
-	waiting map[bandwidthKey]bool // for bandwidth
-	budget  pace.Budget
+	waiting    map[bandwidthKey]bool // for bandwidth
+	budget     pace.Budget
+	precedence pace.Precedence
 }
 
 // failure is a copy that could not be made or read. It is not tried again before until.
