@@ -142,6 +142,7 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
+SIMS += sim-uploads sim-reads
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -150,6 +151,8 @@ sim-repair:   SUITES := Repair
 sim-load:     SUITES := Load|Saturation
 sim-links:    SUITES := Link
 sim-space:    SUITES := Space
+sim-uploads:  SUITES := Upload
+sim-reads:    SUITES := Read
 sim-locks:    SUITES := Lock
 sim-access:   SUITES := Access
 sim-releases: SUITES := Release|SteppedRelease|Commit
@@ -162,7 +165,8 @@ sim-coverage:
 	@GOGC=400 .ci/sim-coverage
 
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
-RANDOM_SEEDS := sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
+RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 \
+	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
 sim-random:
 	@echo $(RANDOM_SEEDS) | \

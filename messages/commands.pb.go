@@ -10,11 +10,12 @@
 package messages
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2851,6 +2852,7 @@ type StageExtents struct {
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Extents       []*Extent              `protobuf:"bytes,4,rep,name=extents,proto3" json:"extents,omitempty"`
+	Replay        bool                   `protobuf:"varint,5,opt,name=replay,proto3" json:"replay,omitempty"` // of a lost write, whose key may be retired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2911,6 +2913,13 @@ func (x *StageExtents) GetExtents() []*Extent {
 		return x.Extents
 	}
 	return nil
+}
+
+func (x *StageExtents) GetReplay() bool {
+	if x != nil {
+		return x.Replay
+	}
+	return false
 }
 
 // Aborts an upload of the command's session. A sender that never learned the upload's id gives the sequence of the
@@ -5912,12 +5921,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x1a0\n" +
 	"\x04Need\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x82\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x9a\x01\n" +
 	"\fStageExtents\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12,\n" +
-	"\aextents\x18\x04 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\";\n" +
+	"\aextents\x18\x04 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12\x16\n" +
+	"\x06replay\x18\x05 \x01(\bR\x06replay\";\n" +
 	"\vAbortUpload\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x14\n" +
 	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\x88\x01\n" +

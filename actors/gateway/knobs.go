@@ -15,7 +15,7 @@ var (
 	blockingStepTimeout = runtime.NewKnob("gateway.blockingStepTimeout", 500*time.Millisecond, 20*time.Millisecond)
 	// appendTimeout is how long an append may make no progress before it tries another volume. It is slightly longer
 	// than the primary's timeout for its followers.
-	appendTimeout = runtime.NewKnob("gateway.appendTimeout", 2*time.Second, 200*time.Millisecond)
+	appendTimeout = runtime.NewKnob("gateway.appendTimeout", 2*time.Second, runtime.LeastProgressTimeout)
 	// maxBulkBytes limits the body bytes in one message to a volume.
 	maxBulkBytes = runtime.NewKnob("gateway.maxBulkBytes", 16<<20, 1)
 	// maxCommitBytes limits the command bytes in one message to the master.

@@ -163,6 +163,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 		}
 		return &messages.Command{Kind: &messages.Command_StageExtents{StageExtents: &messages.StageExtents{
 			Upload: u.logID, Tenant: u.file.Tenant, First: u.staged, Extents: []*messages.Extent{o.extent},
+			Replay: u.file.ReplayOf != 0,
 		}}}
 	}
 	if g.admit(ctx, m.Header, o) {

@@ -56,7 +56,7 @@ func (c *Context) Payload() Payload { return c.payload }
 
 // Release allows the memory to be reused. Nothing may read the message afterwards. Calling it is optional.
 func (p Payload) Release() {
-	if cap(p) < leastPooledBytes {
+	if !MayReuse(p) || cap(p) < leastPooledBytes {
 		return
 	}
 	if class, capacity := payloadClass(cap(p)); cap(p) == capacity {

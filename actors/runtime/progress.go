@@ -17,6 +17,14 @@ type Transfer struct {
 	Backlogged  time.Duration // total time in which messages waited for the link
 }
 
+const (
+	// ProgressEvery is the longest interval at which a worker reports the progress of a request.
+	ProgressEvery = 250 * time.Millisecond
+	// LeastProgressTimeout is the minimum of a timeout that such reports restart. A shorter one could expire before the
+	// first report, and a slow request would fail on every attempt.
+	LeastProgressTimeout = ProgressEvery * 6 / 5
+)
+
 // Progress tells an actor that its requests, by Header.request, are still advancing here. An actor may hold a request
 // for as long as it calls Progress, so it must detect by itself when the request is stuck.
 func (c *Context) Progress(to *actor.PID, requests ...uint64) {

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,7 +20,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// This file checks invariant 13: pinned content stays readable.
+// This file checks invariant 13: a download is cut off only if it has lost both its pin and its file.
 
 // readRetries is how often in a row a reader may find that the copies of its content are out of reach.
 const readRetries = 30
@@ -27,11 +28,20 @@ const readRetries = 30
 // readSlowly downloads a file in pieces, with a pause after each. Once it has the first piece it must get all others,
 // whatever happens to the file. Faults may delay it.
 func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time.Duration) error {
+	return w.readPieces(n.ctx, n, path, pieces, pause)
+}
+
+// readUnpinned is readSlowly for a reader that has lost its pin. It must get all pieces unless its version is deleted.
+func (w *spaceWorld) readUnpinned(n *siteNode, path string, pieces int, pause time.Duration) error {
+	return w.readPieces(context.WithValue(n.ctx, pinsLost{}, true), n, path, pieces, pause)
+}
+
+func (w *spaceWorld) readPieces(ctx context.Context, n *siteNode, path string, pieces int, pause time.Duration) error {
 	found, err := n.edge.Stat(n.ctx, clientTenant, path, true)
 	if err != nil {
 		return err
 	}
-	content, err := n.edge.Content(n.ctx, clientTenant, path, found.Row, 0, found.Row.SizeBytes)
+	content, err := n.edge.Content(ctx, clientTenant, path, found.Row, 0, found.Row.SizeBytes)
 	if err != nil {
 		return err
 	}
@@ -39,9 +49,13 @@ func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time
 	want := w.model.payloads[payloadKey(found.Row)].body
 	piece := make([]byte, len(want)/pieces+1)
 	for at, failures := 0, 0; at < len(want); {
+		dropped := len(found.Volumes) == 1 && w.dropped(found.Volumes[0].Id)
 		size, err := content.Read(piece)
 		switch code := model.CodeOf(err); {
 		case err == nil && bytes.Equal(piece[:size], want[at:at+size]):
+			if dropped {
+				w.a.count("download follows moved content")
+			}
 			at, failures = at+size, 0
 			n.Sleep(n.ctx, pause*time.Duration(size)/time.Duration(len(piece)))
 		case err == nil:
@@ -53,6 +67,11 @@ func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time
 			(code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded):
 			failures++
 			n.Sleep(n.ctx, time.Second)
+		case ctx.Value(pinsLost{}) != nil:
+			if n.stillExists(path, found.Row) {
+				w.a.violate("live content is unreadable: a download of %s breaks at byte %d: %v", path, at, err)
+			}
+			return err
 		default:
 			w.a.violate("pinned content is unreadable: a download of %s breaks at byte %d: %v", path, at, err)
 			return err
@@ -62,6 +81,15 @@ func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time
 		w.a.count("download from an emptied volume")
 	}
 	return nil
+}
+
+func (w *spaceWorld) dropped(volume uint64) bool {
+	c := w.a.newestCatalog()
+	if c == nil {
+		return false
+	}
+	_, there := c.Volume(volume)
+	return !there
 }
 
 // emptied reports whether only pins keep the volume of an extent.

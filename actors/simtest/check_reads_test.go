@@ -3,7 +3,8 @@ package simtest
 import "tiercel/messages"
 
 // This file checks invariant 2 at each step of a read: it reflects every command that was acknowledged before it began,
-// on whatever path.
+// on whatever path. It compares the indexes in messages, so it finds the step that is wrong. check_fresh_test.go
+// judges the content that a client gets.
 
 func (o *observer) noteCommitted(m *messages.CommitReply) {
 	for _, outcome := range m.Outcomes {
@@ -28,6 +29,9 @@ func (o *observer) checkFresh(x exchange, reply messages.Headed) {
 	case *messages.StatReply:
 		if !m.Unchecked {
 			index = m.Applied
+		}
+		if m.Error == nil && m.Applied == 0 {
+			o.story.violate("%s answers a Stat without an index", o.name)
 		}
 	}
 	if floor := o.floors[x]; index != 0 && index < floor {

@@ -197,7 +197,9 @@ func (c *coroutines) Ask(ctx context.Context, to *actor.PID, msg messages.Headed
 		c.awaitFor(ctx, timeout, func() bool { return progress || reply != nil })
 	}
 	if reply == nil {
-		if !local {
+		if local {
+			c.System().Root.Send(c.pid, outgoing{to: to, msg: &messages.Abandon{Request: header.Request}})
+		} else {
 			c.CancelBulk(to, c.pid, header.Request)
 		}
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer to %T: %w", msg,

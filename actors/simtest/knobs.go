@@ -24,7 +24,11 @@ func (s *story) varyOptions(opt *actors.Options) {
 	if s.params.Clients > 0 { // the clients of other suites send larger bodies, and expect no overload
 		vary(s, "options.QueueBytes", &opt.QueueBytes, 4*maxBlobBytes)
 	}
-	vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
+	if s.booted == nil {
+		vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
+	} else { // an edge renews its uploads once in each step timeout
+		opt.UploadIdle = 45 * time.Second
+	}
 }
 
 // varyBandwidth lets the seed limit the link of a host, so that faults hit messages that are queued or partly sent.

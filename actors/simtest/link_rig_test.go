@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime"
@@ -60,6 +59,7 @@ type twoSites struct {
 	paths  []string // that got one content only, and may be moved
 
 	encoding  encodingMix
+	shrink    int // see edge.Config.Shrink
 	stagings  int
 	published map[string]string // the name of each release by its contentOf
 
@@ -84,17 +84,19 @@ type site struct {
 // siteNode holds the components that a process runs in addition to its actors.
 type siteNode struct {
 	*coroutines
-	site  *site
-	ctx   context.Context
-	edge  *edge.Client
-	links *links.Service
-	keys  *keyring.Live
+	site   *site
+	ctx    context.Context
+	edge   *edge.Client
+	config edge.Config // of edge
+	links  *links.Service
+	keys   *keyring.Live
 }
 
 func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	t.Cleanup(sim.DeterministicRand(p.seed))
 	w := &twoSites{t: t, params: p, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}}
 	w.published, w.encoding = map[string]string{}, p.encoding
+	w.shrink = drawShrink(p.seed, p.knobs)
 	for i, s := range w.sites() {
 		nodes := p.encoding.nodes(max(1, p.nodes[i]))
 		s.story = newStory(observed(Params{
@@ -128,14 +130,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	}
 	s.both.t.Cleanup(c.release)
 	n := &siteNode{coroutines: c, site: s, ctx: timeless{context.Background()}}
-	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
-	n.edge = edge.New(edge.Config{
-		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
-		StepTimeout: stepTimeout, Env: c,
-		Keys: n.openKeyring(h), Salts: randomReader{s.random},
-		PeerGateway: func(node model.NodeID) *actor.PID { return n.Peer(node, gatewayPath) },
-		Worker:      func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
-	})
+	n.startEdge(h, stepTimeout)
 	n.links = links.New(links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },

@@ -54,7 +54,7 @@ func observed(p Params) Params {
 }
 
 func observe(h *host, rt runtime.Runtime) vfs.FS {
-	o := newObserver(h, rt.FS())
+	o := newObserver(h, screenedDisk{rt.FS(), h})
 	sim.Observe(rt, o)
 	return o.reads
 }

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -34,40 +35,46 @@ func (w *spaceWorld) submit(r *fileRequest, then func(error)) {
 	}
 	var result *messages.CommandResult
 	w.call(func(n *siteNode) (err error) { result, err = r.send(n); return err }, func(err error) {
-		refused := true
-		switch code := model.CodeOf(err); {
-		case err == nil:
-			if w.a.count(r.name); w.now() < r.lockedUntil {
-				w.a.violate("a locked version is gone: the %s of %s has succeeded", r.name, r.files[0].path)
-			}
-			if r.adds {
-				v := &r.next[0][len(r.next[0])-1]
-				v.id, v.tier = result.Version, model.Tier(result.Tier)
-			}
-		case code == model.CodeClusterFull:
-			w.rejected(r.tier, began, err)
-		case w.mix.toggles && r.name == "multipart upload" && model.ReasonOf(err) == model.ReasonEncryptionRequired:
-			// Its first parts were stored before the rule changed.
-		case code == model.CodeNotFound || code == model.CodeConflict:
-			if code == model.CodeConflict && r.lockedUntil != 0 {
-				w.a.count("locked version kept")
-			}
-			if w.now() < r.missingFrom {
-				w.a.violate("the %s of %s was refused: %v", r.name, r.files[0].path, err)
-			}
-		default:
-			w.a.count("outcome unknown")
-			refused = false
-		}
-		for i, f := range r.files {
-			if f.changedAt = w.now(); err == nil {
-				f.versions = r.next[i]
-			} else if !refused {
-				f.unsure, f.otherwise = true, r.next[i]
-			}
-		}
+		w.recordOutcome(r, began, result, err)
 		then(err)
 	})
+}
+
+func (w *spaceWorld) recordOutcome(r *fileRequest, began time.Duration, result *messages.CommandResult, err error) {
+	refused := true
+	switch code := model.CodeOf(err); {
+	case err == nil:
+		if w.a.count(r.name); w.now() < r.lockedUntil {
+			w.a.violate("a locked version is gone: the %s of %s has succeeded", r.name, r.files[0].path)
+		}
+		if r.adds {
+			v := &r.next[0][len(r.next[0])-1]
+			v.id, v.tier = result.Version, model.Tier(result.Tier)
+		}
+	case errors.Is(err, errNotStored):
+	case code == model.CodeClusterFull:
+		w.rejected(r.tier, began, err)
+	case w.mix.toggles && (r.name == "multipart upload" || w.shrink > 0) &&
+		model.ReasonOf(err) == model.ReasonEncryptionRequired:
+		// Its first parts were stored before the rule changed.
+	case code == model.CodeNotFound || code == model.CodeConflict:
+		if code == model.CodeConflict && r.lockedUntil != 0 {
+			w.a.count("locked version kept")
+		}
+		if w.now() < r.missingFrom {
+			w.a.violate("the %s of %s was refused: %v", r.name, r.files[0].path, err)
+		}
+	default:
+		w.a.count("outcome unknown")
+		refused = false
+	}
+	for i, f := range r.files {
+		if f.changedAt = w.now(); err == nil {
+			f.versions = r.next[i]
+		} else if !refused {
+			f.unsure, f.otherwise = true, r.next[i]
+		}
+	}
 }
 
 // do sends a request and runs the world until it has ended.

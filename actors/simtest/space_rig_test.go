@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -49,11 +50,13 @@ type spaceParams struct {
 	dirs       []*directory
 	link       bool          // linkedDir is linked to a second cluster, which has one node and a large disk
 	upgrade    bool          // the nodes begin with an older program
+	still      bool          // nothing is compacted, and no upload expires
 	backupKeep time.Duration // the setting backup.keep_seconds
 	jobLimit   uint64        // the setting background_bytes_per_second
 
 	knobs       *regexp.Regexp // see Params.Knobs
 	mix         encodingMix
+	shrinkBy    int  // see edge.Config.Shrink; 0: the seed decides
 	storedIndex bool // see Params.StoredIndex
 }
 
@@ -85,7 +88,10 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		twoSites:    &twoSites{t: t, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}},
 		spaceParams: p, model: newReference(p.dirs),
 	}
-	w.encoding = p.mix
+	w.encoding, w.shrink = p.mix, cmp.Or(p.shrinkBy, drawShrink(p.seed, p.knobs))
+	if p.shrinkBy == 0 && (p.mix.on || p.disk != largeDisk && p.nodes > 1) {
+		w.shrink = min(w.shrink, 5) // records keep several blocks, and disks fill soon
+	}
 	for i, s := range w.sites() {
 		nodes := [2]int{p.nodes, 1}[i]
 		s.story = newStory(observed(Params{
@@ -146,6 +152,9 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings.ErasureMinBytes = erasureMinBytes
 		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
+		if w.still {
+			opt.Settings.CompactDeadShare, opt.Settings.MergeBelowBytes, opt.Settings.UploadExpirySeconds = 0, 0, 3600
+		}
 	}
 	s.hosts = append(s.hosts, h)
 	h.node = w.world.AddNodeAt(s.freshAddress(), h.name, fs, 1, h.boot)
@@ -167,7 +176,11 @@ func (w *spaceWorld) boot(s *site, h *host, rt runtime.Runtime) error {
 
 // call runs f on a node of site a that serves. then gets its result, or errNodeDied.
 func (w *spaceWorld) call(f func(*siteNode) error, then func(error)) {
-	h := w.a.anyHost()
+	w.callOn(w.a.anyHost(), f, then)
+}
+
+// callOn is call with a preferred host.
+func (w *spaceWorld) callOn(h *host, f func(*siteNode) error, then func(error)) {
 	c := &nodeCall{host: h, then: then}
 	w.calls = append(w.calls, c)
 	if !h.node.Up() || !h.ready {

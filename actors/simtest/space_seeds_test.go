@@ -24,6 +24,7 @@ type combination struct {
 	spaceParams
 	rollbacks, moves, copies, multipart bool
 	slowReaders, backups, restore       bool
+	uploadWaves                         int // see startUploads
 	faults, powerLoss, wrongClocks      bool
 	filler                              *directory // whose files fill the disks; nil: the disks are large
 }
@@ -170,6 +171,7 @@ func TestSpaceSeeds(t *testing.T) {
 		"volume dropped", "outcome unknown", "large file", "record rewritten", "key retired",
 		"limited tier move", "limited rewrite", "limited compaction",
 	}
+	features = append(features, "concurrent part", "manifest read", "download follows moved content")
 	for _, fault := range spaceFaults {
 		features = append(features, fault.name)
 	}

@@ -42,6 +42,7 @@ func (w *spaceWorld) settle() {
 			return w.readAll(n, files)
 		}))
 	})
+	w.eventually(time.Minute, w.a.heldCredit)
 	w.a.checkAgreement()
 	w.run(2 * time.Second) // the last rejections are judged
 	w.countEffects(files)

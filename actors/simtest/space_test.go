@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 
@@ -89,6 +91,33 @@ func TestSpace_ADownloadOutlastsAnOverwriteAndAFailover(t *testing.T) {
 	require.NoError(t, result)
 	require.NotZero(t, w.a.fired["download from an emptied volume"])
 	w.settle()
+}
+
+func TestSpace_ALeasedDownloadWithoutAPinFollowsCompaction(t *testing.T) {
+	const dir, path = "/models/llm/", "/models/llm/weights"
+	w := newSpaceWorld(t, spaceParams{seed: 3, disk: largeDisk, dirs: plainDirs()})
+	w.must(w.put(path, 10<<10))
+	w.model.files = nil // it does not know releases
+	w.a.must(func(n *siteNode) error {
+		service := n.releases()
+		old, err := service.Publish(n.ctx, releases.Publication{Directory: dir, Name: "old"})
+		require.NoError(t, err)
+		_, err = service.Lease(n.ctx, dir, "old", "", 600)
+		require.NoError(t, err)
+		_, err = n.putBytes(model.PutRequest{Path: path}, []byte("new"))
+		require.NoError(t, err)
+		_, err = service.Publish(n.ctx, releases.Publication{Directory: dir, Name: "new"})
+		require.NoError(t, errors.Join(err, service.Delete(n.ctx, dir, "old")))
+		n.Go(func() {
+			n.Sleep(n.ctx, time.Second)
+			for range 30 {
+				_, err := n.putBytes(model.PutRequest{Path: "/models/garbage"}, make([]byte, 20<<10))
+				require.NoError(t, err)
+			}
+		})
+		return w.readUnpinned(n, releases.StoredPath(old, path), 3, 30*time.Second)
+	})
+	require.NotZero(t, w.a.fired["download follows moved content"])
 }
 
 func TestSpace_ALinkedFileArrivesThoughItIsReplacedFasterThanItIsSent(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
 	"tiercel/store/erasure"
 )
 
@@ -62,7 +61,8 @@ func (s *spaceSeed) drawRequest() *fileRequest {
 	if f.dir.prefix == linkedDir && s.link { // which sends it in pieces of pieceBytes
 		return s.put(f.path, 100+random.IntN(hugeBytes))
 	}
-	if s.mix.on && s.disk == largeDisk && f.dir.tier != model.TierRebuildable && !s.striped && random.IntN(8) == 0 {
+	if s.mix.on && s.disk == largeDisk && f.dir.tier != model.TierRebuildable && !s.striped && s.shrink < 9 &&
+		random.IntN(8) == 0 {
 		return s.putStriped(f.path)
 	}
 	if size := 100 + random.IntN(16<<10); size > 8<<10 || size < 1<<10 {
@@ -71,13 +71,12 @@ func (s *spaceSeed) drawRequest() *fileRequest {
 	return s.put(f.path, chunkBytes)
 }
 
-// putStriped stores a file whose records have several blocks, and in narrow schemes several stripes. Larger writes
-// would pass through the edge's backlog, which uses real time.
+// putStriped stores a file whose records have several blocks, and in narrow schemes several stripes.
 func (s *spaceSeed) putStriped(path string) *fileRequest {
 	s.striped = true
 	s.a.count("large file")
 	random := s.world.Rand()
-	size := placement.LargeWriteBytes - random.IntN(2)*random.IntN(2*erasure.BlockBytes)
+	size := 5*erasure.BlockBytes - random.IntN(2)*random.IntN(3*erasure.BlockBytes)
 	if random.IntN(3) == 0 {
 		return s.multipart(path, 2, size)
 	}
@@ -111,18 +110,19 @@ func (s *spaceSeed) submitAny(then func(error)) {
 
 func (s *spaceSeed) startClients() {
 	for range spaceClients {
-		s.repeat(time.Second, s.submitAny)
+		s.repeat(time.Duration(1+s.on.uploadWaves)*time.Second, s.submitAny)
 	}
 	s.startRewrites()
+	s.startUploads()
 	onNode := func(on bool, longestPause time.Duration, f func(*siteNode) error) {
 		if on {
 			s.repeat(longestPause, func(then func(error)) { s.call(f, then) })
 		}
 	}
-	for range 2 {
+	for _, read := range []func(*siteNode, string, int, time.Duration) error{s.readSlowly, s.readSlowly, s.readUnpinned} {
 		onNode(s.on.slowReaders, 2*time.Second, func(n *siteNode) error {
 			if f := s.idleFile(); f != nil {
-				return s.readSlowly(n, f.path, 4, s.a.duration(0, 7*time.Second))
+				return read(n, f.path, 4, s.a.duration(0, 7*time.Second))
 			}
 			return nil
 		})

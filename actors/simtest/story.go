@@ -139,7 +139,10 @@ func newStory(p Params) *story {
 	if p.Log != nil {
 		log = p.Log.Handler()
 	}
-	s.world = sim.NewWorld(p.Seed, sim.Options{Log: slog.New(panics{log, s}), Knobs: p.Knobs})
+	s.world = sim.NewWorld(p.Seed, sim.Options{
+		Log: slog.New(panics{log, s}), Knobs: p.Knobs, ShareLocal: p.Knobs != nil && sharesMessages(p.Seed),
+	})
+	runtime.OverwriteReleased()
 	s.limited = p.Seed%2 == 0
 	s.batches = p.Seed%3 == 0
 	s.pipelined = p.Seed%3 != 0
@@ -148,6 +151,12 @@ func newStory(p Params) *story {
 		s.world.TraceTo(p.Trace)
 	}
 	return s
+}
+
+// sharesMessages reports whether the actors of a node share their messages, as in production. One seed of each pair
+// does. The other copies them, which finds messages that cannot be encoded, and puts their bytes into the trace.
+func sharesMessages(seed uint64) bool {
+	return rand.NewPCG((seed+1)/2, 0x73686172).Uint64()%2 == seed%2
 }
 
 func (s *story) addClient(i int) {

@@ -9,9 +9,8 @@ import (
 
 var (
 	maxRecordCopies = runtime.NewKnob("worker.maxRecordCopies", 128, 2)
-	// recordStepTimeout frees the place of an order whose source or primary makes no progress. It must exceed
-	// checkEvery, the interval at which a primary reports progress.
-	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, checkEvery.Default*6/5)
+	// recordStepTimeout frees the place of an order whose source or primary makes no progress.
+	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, runtime.LeastProgressTimeout)
 	// windowMessages limits the unacknowledged messages of each volume in a pipeline. maxLagBytes limits their size.
 	windowMessages = runtime.NewKnob("worker.windowMessages", 256, 1)
 	// maxMergedBytes limits a message that merges queued batches.
@@ -21,15 +20,14 @@ var (
 	// resendTimeout is how long a pipeline keeps resending one batch to a follower that responds.
 	resendTimeout = runtime.NewKnob("worker.resendTimeout", 15*time.Second, time.Second)
 	// checkEvery is how often disks and followers are checked for timeouts, and how often their progress is reported.
-	checkEvery      = runtime.NewKnob("worker.checkEvery", 250*time.Millisecond, 20*time.Millisecond)
+	checkEvery      = runtime.NewKnob("worker.checkEvery", runtime.ProgressEvery, 20*time.Millisecond)
 	scanPageRecords = runtime.NewKnob("worker.scanPageRecords", 256, 1)
 	// maxPieceBytes limits one read from the source of a copy.
 	maxPieceBytes = runtime.NewKnob[uint64]("worker.maxPieceBytes", pace.MaxPieceBytes, 1<<10)
 	// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
 	maxSettling = runtime.NewKnob("worker.maxSettling", 8, 1)
-	// pieceTimeout is how long the transfer of a piece may make no progress. It must exceed bulk.TickEvery, the
-	// interval at which progress is reported.
-	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, 200*time.Millisecond)
+	// pieceTimeout is how long the transfer of a piece may make no progress.
+	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, runtime.LeastProgressTimeout)
 	// grantTimeout is the time after which bandwidth is requested again.
 	grantTimeout = runtime.NewKnob("worker.grantTimeout", 3*time.Second, 300*time.Millisecond)
 	// maxVerifying limits how many copies are verified for the master concurrently. Further orders are rejected as

@@ -97,11 +97,17 @@ func TestChangeKey_RetiresOnlyAnUnusedVersionAndThenRejectsIt(t *testing.T) {
 	r.refusesFor("record_moved", replaceRecord(old, withKey(12, r.extent(1, 10))))
 	r.mustDo(retireKey(11))
 	r.refusesFor("key_retired", r.putWithKey("/late", 11))
+	part := []*messages.Extent{withKey(11, r.extent(1, 10))}
+	r.refusesFor("key_retired", r.inSession(stage(0, 0, part)))
 	r.refusesFor("key_retired", replaceRecord(r.liveRecords(1)[0].Extent, withKey(11, r.extent(1, 10))))
 
 	mirrored := r.mustDo(createVolume(model.TierCritical, "n-1", "n-2")).Id
 	r.mustDo(r.putInto(mirrored, "/b", 10))
 	r.refusesFor("fewer_copies", replaceRecord(r.liveRecords(mirrored)[0].Extent, withKey(12, r.extent(1, 10))))
+
+	replay := stage(0, 0, part)
+	replay.GetStageExtents().Replay = true
+	r.mustDo(r.inSession(replay))
 }
 
 func TestRecordsPage_ReachesEveryDueRecord(t *testing.T) {

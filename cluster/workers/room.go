@@ -18,18 +18,20 @@ func (v *View) Failing(node string) bool {
 	return v.Space[node] != nil && v.Space[node].Report.Failing != ""
 }
 
-// Free returns the writable bytes of all workers. known is false until each has reported.
+// Free returns the writable bytes of all workers. known is false until each has reported, and while all disks are
+// failing, because those report no writable bytes however empty they are.
 func (v *View) Free() (bytes uint64, known bool) {
 	for i, node := range v.Nodes {
 		if v.Space[node] == nil && v.Rows[i].State < messages.WorkerState_DECOMMISSIONED {
 			return 0, false
 		}
+		known = known || v.Space[node] != nil && v.Space[node].Report.Failing == ""
 	}
 	_, parts := v.parts()
 	for _, p := range parts {
 		bytes += p.Free
 	}
-	return bytes, len(parts) > 0
+	return bytes, known && len(parts) > 0
 }
 
 // AllFull reports whether every worker that has reported is out of space.

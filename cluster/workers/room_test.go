@@ -46,3 +46,14 @@ func TestCapacity_FreeBytesAreWhatEveryTierMayWrite(t *testing.T) {
 		assert.InDelta(t, c.critical, sum.WritableBytes, 2, name)
 	}
 }
+
+func TestFree_IsUnknownWhileAllDisksFail(t *testing.T) {
+	for failing, want := range map[string]bool{"": true, "the disk does not answer": false} {
+		v := &workers.View{
+			Nodes: []string{"a"}, Rows: []*messages.WorkerRow{{}},
+			Space: map[string]*placement.Space{"a": {Report: &messages.CapacityReport{Failing: failing}}},
+		}
+		_, known := v.Free()
+		assert.Equal(t, want, known, failing)
+	}
+}

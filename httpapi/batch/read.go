@@ -21,6 +21,7 @@ import (
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/download"
 	"tiercel/internal/env"
 	"tiercel/messages"
 )
@@ -157,9 +158,9 @@ type tarStream struct {
 	out  bytes.Buffer // made, not sent yet
 	tar  *tar.Writer
 	buf  *[]byte
-	src  *files.Source // the file being sent, or nil
-	at   int64         // in it
-	end  int64         // of its range
+	src  *download.Source // the file being sent, or nil
+	at   int64            // in it
+	end  int64            // of its range
 	over bool
 	held request.Share
 
@@ -289,7 +290,7 @@ func (st *tarStream) piece() error {
 	return err
 }
 
-func (st *tarStream) read(src *files.Source, from, to int64) ([]byte, error) {
+func (st *tarStream) read(src *download.Source, from, to int64) ([]byte, error) {
 	ctx, cancel := st.s.Gets.ForRequest(st.s, st.sharedBase, time.Now(), st.s.Config.RequestTimeout)
 	defer cancel()
 	return src.Read(ctx, from, to, int64(cap(*st.buf)), (*st.buf)[:0])
@@ -308,11 +309,13 @@ func (st *tarStream) entry(f foundRow) error {
 	}
 	for tries := 1; f.err == nil; tries++ {
 		st.src.Close(st.base)
-		st.src = &files.Source{Gateway: st.s.Gateway, Tenant: st.tenant, Path: f.path, Row: f.stat.Row, Stream: st.base}
+		st.src = &download.Source{
+			Gateway: st.s.Gateway, Tenant: st.tenant, Path: f.path, Row: f.stat.Row, Stream: st.base,
+		}
 		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
 			first, f.err = st.read(st.src, st.at, st.end)
 		}
-		if !errors.Is(f.err, files.ErrVersionGone) {
+		if !errors.Is(f.err, download.ErrVersionGone) {
 			break
 		}
 		if tries == files.MaxResolves {

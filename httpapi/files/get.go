@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -81,7 +82,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 			return err
 		}
 		c.SetConsistencyHeader(stat.Unchecked)
-		src := &Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}
+		src := &download.Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}
 		if read.locate {
 			err = sendLocations(c, ctx, src, &cond, stat.Volumes)
 		} else {
@@ -93,7 +94,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 				c.HTTP.Response.Header.Set(api.HeaderSHA256, stated)
 			}
 		}
-		if !errors.Is(err, ErrVersionGone) {
+		if !errors.Is(err, download.ErrVersionGone) {
 			return err
 		}
 	}
@@ -102,12 +103,12 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 }
 
 // Send answers with a file that is never replaced, as the headers ask.
-func Send(c *request.Call, src *Source) error {
+func Send(c *request.Call, src *download.Source) error {
 	cond, err := parseReadConditions(&c.Headers)
 	if err == nil {
 		err = sendVersion(c, c.Context(), src, &cond)
 	}
-	if errors.Is(err, ErrVersionGone) {
+	if errors.Is(err, download.ErrVersionGone) {
 		return model.Errorf(model.CodeUnavailable, "get", "the file was deleted while it was read")
 	}
 	return err
@@ -142,7 +143,7 @@ func getReceipt(c *request.Call, ctx context.Context, read fileRead, path string
 
 // sendVersion answers with one version of a file as the conditions and the range
 // ask. Nothing is set before the first piece of content is there.
-func sendVersion(c *request.Call, ctx context.Context, src *Source, cond *readConditions) error {
+func sendVersion(c *request.Call, ctx context.Context, src *download.Source, cond *readConditions) error {
 	row := src.Row
 	switch cond.evaluate(row) {
 	case failed:
@@ -171,10 +172,10 @@ func sendVersion(c *request.Call, ctx context.Context, src *Source, cond *readCo
 }
 
 // sendSmall reads a whole file into the response's buffer.
-func sendSmall(c *request.Call, ctx context.Context, src *Source) error {
+func sendSmall(c *request.Call, ctx context.Context, src *download.Source) error {
 	resp := &c.HTTP.Response
 	buf := resp.SwapBody(nil)
-	content, err := src.readAll(ctx, buf[:0])
+	content, err := src.ReadAll(ctx, buf[:0])
 	if err != nil {
 		resp.SwapBody(buf[:0])
 		return err

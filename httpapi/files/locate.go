@@ -9,6 +9,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/download"
 	"tiercel/messages"
 )
 
@@ -38,17 +39,18 @@ func spanToLocate(c *request.Call, row *messages.FileRow, cond *readConditions) 
 
 // sendLocations answers 300 with the holders of a span, or sends the content if spanToLocate says so.
 func sendLocations(
-	c *request.Call, ctx context.Context, src *Source, cond *readConditions, volumes []*messages.VolumeRow,
+	c *request.Call, ctx context.Context, src *download.Source, cond *readConditions, volumes []*messages.VolumeRow,
 ) error {
 	span, large := spanToLocate(c, src.Row, cond)
 	if !large {
 		return sendVersion(c, ctx, src, cond)
 	}
-	if err := src.resolve(ctx); err != nil {
+	extents, err := src.Extents(ctx)
+	if err != nil {
 		return err
 	}
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
-	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(src.extents, volumes, span)})
+	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(extents, volumes, span)})
 }
 
 // locate returns the holders of a span. It joins neighbouring extents that have the same holders. A coded extent

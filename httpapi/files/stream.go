@@ -13,6 +13,7 @@ import (
 
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/download"
 )
 
 // segment is one part of a streamed response: literal bytes, then content.
@@ -28,7 +29,7 @@ type stream struct {
 	base context.Context // of the request
 
 	s        *request.Env
-	src      Source
+	src      download.Source
 	segments []segment
 	first    []byte // the piece that was read ahead, to be sent after its head
 	buf      *[]byte
@@ -42,7 +43,7 @@ type stream struct {
 }
 
 // sendStream answers with the content, one range of it, or several.
-func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse.Span) error {
+func sendStream(c *request.Call, ctx context.Context, src *download.Source, spans []parse.Span) error {
 	st := &stream{s: c.Env, src: *src, route: c.Route, start: c.Start, id: string(c.RequestID)}
 	st.base = c.BaseContext()
 	resp := &c.HTTP.Response
@@ -61,7 +62,7 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.Bytes()
 	}
-	st.status, st.src.Stream, st.src.ranges = status, st.base, len(spans) > 1
+	st.status, st.src.Stream, st.src.Ranges = status, st.base, len(spans) > 1
 	st.buf = c.Env.TakePiece()
 	if err := st.readFirst(ctx); err != nil {
 		st.giveBack()

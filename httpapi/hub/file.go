@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -35,7 +36,9 @@ func (c call) sendFile(r *messages.Release) error {
 		return nil
 	}
 	c.translateConditions(etag)
-	source := &files.Source{Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row}
+	source := &download.Source{
+		Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row,
+	}
 	if err := files.Send(c.Call, source); err != nil {
 		return err
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"tiercel/cluster/access"
-	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/card"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -74,14 +74,14 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 		return nil, nil
 	}
 	stored, row := releases.StoredPath(f.release, path), page.Files[i].Row
-	source := &files.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: row}
+	source := &download.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: row}
 	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(row.SizeBytes)), nil
 }
 
 type sourceReader struct {
 	ctx    context.Context
 	env    *request.Env
-	source *files.Source
+	source *download.Source
 }
 
 // ReadAt implements io.ReaderAt for a range within the file.

@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub/card"
 	"tiercel/httpapi/hub/gitignore"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/data/commit"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/xet"
 	"tiercel/internal/env"
@@ -104,12 +104,12 @@ func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	return commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare)
 }
 
-func (c call) sourceOf(f commit.File) *files.Source {
-	return &files.Source{Gateway: c.Env.Gateway, Tenant: c.releases.Tenant, Path: f.Path, Row: f.Row}
+func (c call) sourceOf(f commit.File) *download.Source {
+	return &download.Source{Gateway: c.Env.Gateway, Tenant: c.releases.Tenant, Path: f.Path, Row: f.Row}
 }
 
 // compare sets the fields that depend on the current file.
-func (f *plannedFile) compare(ctx context.Context, old *files.Source) {
+func (f *plannedFile) compare(ctx context.Context, old *download.Source) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
 	case old.Row == nil || old.Row.SizeBytes != f.Size:

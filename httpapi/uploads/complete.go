@@ -16,6 +16,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
@@ -165,7 +166,7 @@ func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces mul
 		return nil
 	}
 	sum, err := m.hash(ctx, u, pieces)
-	if errors.Is(err, files.ErrVersionGone) {
+	if errors.Is(err, download.ErrVersionGone) {
 		return multipart.ErrReplaced
 	}
 	if err == nil && !bytes.Equal(sum, m.sha256) {
@@ -178,12 +179,12 @@ func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces mul
 func (m *completion) hash(ctx context.Context, u *multipart.Upload, pieces multipart.Parts) (digest []byte, err error) {
 	held := request.Share{Of: m.Env.Batches, Owner: m.tenant, Part: credit.Shared}
 	defer held.Close()
-	if err := held.Take(files.AlignBytes); err != nil {
+	if err := held.Take(download.AlignBytes); err != nil {
 		return nil, err
 	}
 	sum := sha256.New()
 	for _, p := range pieces {
-		src := &files.Source{Gateway: m.Env.Gateway, Tenant: m.tenant, Path: p.Path, Row: p.Row}
+		src := &download.Source{Gateway: m.Env.Gateway, Tenant: m.tenant, Path: p.Path, Row: p.Row}
 		if u != nil {
 			src.Part = u.Ref(p.Path)
 		}

@@ -48,6 +48,11 @@ func (c *State) StageExtents(e core.Entry, stage *messages.StageExtents) *messag
 	if refused != nil {
 		return refused
 	}
+	for _, extent := range stage.Extents {
+		if refused := c.CheckKey(extent); refused != nil && !stage.Replay {
+			return refused
+		}
+	}
 	if u.Row.Extents+n > core.MaxUploadExtents {
 		return refusal.TooLarge("extents", core.MaxUploadExtents)
 	}

@@ -29,8 +29,8 @@ type BatchAnswer = func(index int, path string, reply *messages.PutReply, err er
 // credit, or no master. Items before that point have been answered, those after it were not read.
 func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer BatchAnswer) error {
 	b := &batching{
-		client: c, ctx: ctx, req: req, from: credit.For(req.Size), answer: answer, denied: make(map[model.Tier]error),
-		paths: make(map[string]struct{}),
+		client: c, ctx: ctx, req: req, from: credit.For(c.weigh(req.Size)), answer: answer,
+		denied: make(map[model.Tier]error), paths: make(map[string]struct{}),
 	}
 	return cmp.Or(b.read(), b.flush(), b.awaitAll()) // items that were read before an error are stored and answered
 }
@@ -97,16 +97,17 @@ const (
 // shouldFlush reports whether a group that is being read goes to the gateway before an item with next bytes. If not, it
 // keeps growing.
 func (b *batching) shouldFlush(next int64) bool {
-	items, size := len(b.group.items), b.group.size()
+	items, size := len(b.group.items), b.client.weigh(b.group.size())
 	if len(b.underWay) == 0 {
 		return items >= firstItems || size >= firstBytes
 	}
-	return (items >= pieceItems || size > 0 && size+next > pieceBytes) && b.fits()
+	return (items >= pieceItems || size > 0 && size+b.client.weigh(next) > pieceBytes) && b.fits()
 }
 
 // fits reports whether the group may be stored concurrently with the groups in flight.
 func (b *batching) fits() bool {
-	return b.items+len(b.group.items) <= model.MaxBatchGroupItems && b.bytes+b.group.size() <= model.MaxExtentBytes
+	return b.items+len(b.group.items) <= model.MaxBatchGroupItems &&
+		b.client.weigh(b.bytes+b.group.size()) <= model.MaxExtentBytes
 }
 
 func (b *batching) read() error {
@@ -145,9 +146,9 @@ func (b *batching) take(it *model.BatchItem) error {
 	case refusal != nil:
 		b.refuse(it.Path, refusal)
 		return nil
-	case it.Size > model.MaxExtentBytes:
+	case b.client.weigh(it.Size) > model.MaxExtentBytes:
 		return b.putAlone(it, it.Body)
-	case b.group.size()+it.Size > model.MaxExtentBytes:
+	case b.client.weigh(b.group.size()+it.Size) > model.MaxExtentBytes:
 		if err := b.flush(); err != nil {
 			return err
 		}
@@ -187,7 +188,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			b.group.buf = b.client.credit.try(b.req.Tenant, credit.Shared, b.class)
 		}
 		if b.group.buf == nil {
-			if b.group.buf, err = b.buffer(min(classFor(it.Size), 1)); err != nil {
+			if b.group.buf, err = b.buffer(min(classFor(b.client.weigh(it.Size)), 1)); err != nil {
 				return err
 			}
 		}
@@ -196,7 +197,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 	to := from + int(it.Size)
 	for int(b.group.size()) < to {
 		buf := b.group.buf
-		if len(buf.data) >= classes[buf.class] {
+		if len(buf.data) >= b.client.credit.capacity(buf.class) {
 			var grown bool
 			if b.group.buf, grown = b.client.credit.grow(buf); !grown {
 				begun := bytes.Clone(buf.data[from:])
@@ -206,7 +207,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			continue
 		}
 		at := len(buf.data)
-		n, err := it.Body.Read(buf.data[at:min(classes[buf.class], to)])
+		n, err := it.Body.Read(buf.data[at:min(b.client.credit.capacity(buf.class), to)])
 		buf.data = buf.data[:at+n]
 		if err != nil && at+n < to {
 			buf.data = buf.data[:from]

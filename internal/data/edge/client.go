@@ -58,6 +58,9 @@ type Config struct {
 	Keys model.Keys
 	// Salts replaces crypto/rand in a simulation. The parts of an upload read it concurrently.
 	Salts io.Reader
+	// Shrink halves all size thresholds and buffers that many times, at most 12. A simulation sets it, so that small
+	// files take the path of large ones.
+	Shrink int
 }
 
 // Client is safe for concurrent use.
@@ -80,6 +83,7 @@ func New(cfg Config) *Client {
 	cfg.Env = env.OrLive(cfg.Env)
 	cfg.Reads.Env, cfg.Reads.Waits = cfg.Env, cfg.Waits
 	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
+	c.credit.shrink = cfg.Shrink
 	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/internal/data/credit"
@@ -26,12 +27,20 @@ const (
 type bodyCredit struct {
 	*credit.Credit
 	env          env.Env
+	shrink       int // see Config.Shrink
 	pools        [len(classes)]sync.Pool
 	crowdedAfter time.Duration // how long a body waits before Crowded reports it
 	starved      atomic.Int64  // bodies that have waited for longer
 	bytes        int64         // the limit
 	queued       atomic.Int64  // bytes held by bodies that wait for a larger buffer
 }
+
+// weigh returns the size with which bytes of content count against thresholds, credit and backlog. It differs from
+// bytes only with Config.Shrink. An unknown size stays negative.
+func (c *Client) weigh(bytes int64) int64 { return bytes << c.cfg.Shrink }
+
+// capacity returns how much content fits into a buffer of a class.
+func (c *bodyCredit) capacity(class int) int { return classes[class] >> c.shrink }
 
 // Crowded reports whether a body has been waiting for memory for more than a few seconds.
 func (c *Client) Crowded() bool { return c.credit.starved.Load() > 0 }
@@ -106,7 +115,7 @@ func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, cl
 func (c *bodyCredit) take(tenant string, from credit.Part, class int) *buffer {
 	b, ok := c.pools[class].Get().(*buffer)
 	if !ok {
-		b = &buffer{data: make([]byte, 0, codec.Bound(classes[class])), class: class}
+		b = &buffer{data: make([]byte, 0, codec.Bound(c.capacity(class))), class: class}
 	}
 	b.tenant, b.from = tenant, from
 	return b
@@ -167,7 +176,7 @@ func (c *bodyCredit) reuse(b *buffer, unused bool) {
 		class = leastPartClass
 		c.Release(b.tenant, b.from, int64(classes[b.class]-classes[class]))
 	}
-	if class != b.class || !unused {
+	if class != b.class || !unused || !runtime.MayReuse(b.data) {
 		*b = *c.take(b.tenant, b.from, class)
 	}
 	b.data = b.data[:0]
@@ -177,7 +186,9 @@ func (c *bodyCredit) reuse(b *buffer, unused bool) {
 func (c *bodyCredit) release(b *buffer) {
 	b.data = b.data[:0]
 	c.abandon(b)
-	c.pools[b.class].Put(b)
+	if runtime.MayReuse(b.data) {
+		c.pools[b.class].Put(b)
+	}
 }
 
 // abandon returns only the credit of a buffer that an actor may still read, because the outcome of its request is not

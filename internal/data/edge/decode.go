@@ -182,8 +182,9 @@ func (d *decoder) decode(p []byte) error {
 	n := copy(p, d.unread)
 	p, d.unread = p[n:], d.unread[n:]
 	from, memory := int(d.at.within)+n, d.stored.client.credit
-	if len(p) > codec.BlockBytes {
-		if buf := memory.spare(readOwner, min(classFor(int64(len(p))), leastPartClass)); buf != nil {
+	class := min(classFor(int64(len(p))), leastPartClass)
+	if min(len(p), memory.capacity(class)) > codec.BlockBytes {
+		if buf := memory.spare(readOwner, class); buf != nil {
 			defer memory.release(buf)
 			return d.decodeThrough(buf.data[:cap(buf.data)], p, from)
 		}

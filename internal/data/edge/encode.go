@@ -288,7 +288,7 @@ func (p *putting) putStored(ctx context.Context) (err error) {
 }
 
 func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error {
-	buf, err := p.client.buffer(ctx, p.owner(), credit.Shared, classFor(int64(record.Bytes)))
+	buf, err := p.client.buffer(ctx, p.owner(), credit.Shared, classFor(p.client.weigh(int64(record.Bytes))))
 	if err != nil {
 		return err
 	}

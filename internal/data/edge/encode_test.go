@@ -203,6 +203,7 @@ func TestEncode_FollowsRulesThatHaveJustChanged(t *testing.T) {
 		},
 		"a part of a link": func(r *recordRig) (string, []byte) {
 			file := &messages.FileAttributes{Path: "/r/a", Part: part, Crc32C: crc32c(small)}
+			file.SizeBytes = uint64(len(small))
 			_, err := r.PutGroup(r.t.Context(), []*messages.Put{{File: file, Body: small}})
 			require.NoError(r.t, err)
 			return part.Label(), small
@@ -239,7 +240,7 @@ func TestPut_SucceedsWhileTheRulesKeepChanging(t *testing.T) {
 	unknown := &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: "unknown"}
 	replies, err := r.PutGroup(t.Context(), []*messages.Put{
 		{Body: []byte("b"), File: &messages.FileAttributes{Path: "/r/b", Encryption: unknown}},
-		{Body: []byte("c"), File: &messages.FileAttributes{Path: "/r/c", Crc32C: crc32c([]byte("c"))}},
+		{Body: []byte("c"), File: &messages.FileAttributes{Path: "/r/c", SizeBytes: 1, Crc32C: crc32c([]byte("c"))}},
 	})
 	require.NoError(t, err)
 	require.Nil(t, replies[1].Error)
@@ -257,7 +258,7 @@ func TestPutGroup_FailsSingleFilesAndKeepsTheOrderOfAPath(t *testing.T) {
 	r := newRecordRig(t)
 	item := func(path, text, key string) *messages.Put {
 		return &messages.Put{Body: []byte(text), File: &messages.FileAttributes{
-			Path: path, Crc32C: crc32c([]byte(text)),
+			Path: path, SizeBytes: uint64(len(text)), Crc32C: crc32c([]byte(text)),
 			Encryption: &messages.Encryption{Mode: uint32(model.WithNamedKey), KeyName: key},
 		}}
 	}

@@ -56,7 +56,7 @@ func (c *Client) RewriteRecord(
 			return false, fmt.Errorf("%w: %w", ErrUnreadable, err)
 		}
 	}
-	buf, err := c.buffer(ctx, model.SystemTenant, credit.Shared, classFor(int64(e.ContentBytes())))
+	buf, err := c.buffer(ctx, model.SystemTenant, credit.Shared, classFor(c.weigh(int64(e.ContentBytes()))))
 	if err != nil {
 		return false, err
 	}

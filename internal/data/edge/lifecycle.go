@@ -60,27 +60,28 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 		return err
 	}
 	defer content.Close()
-	content.pins = false // a slow job must not keep volumes from being dropped
+	content.source.NoPin = true // a slow job must not keep volumes from being dropped
 	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
 	req.ByRule, req.MemoryOwner, req.Body = true, model.SystemTenant, &pacedReader{content, s.Row.SizeBytes, grant}
-	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(req.Size)))
+	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))
 	return err
 }
 
 // pacedReader reads a file in granted ranges. It does not read ahead beyond them.
 type pacedReader struct {
-	content *extentReader
+	content *contentReader
 	size    uint64
 	grant   func(bytes uint64) (uint64, error)
 }
 
 // Read implements io.Reader.
 func (r *pacedReader) Read(p []byte) (n int, err error) {
-	if c := r.content; c.left == 0 && c.at < r.size {
-		c.closeContent()
-		if c.left, err = r.grant(r.size - c.at); err != nil {
+	if c := r.content; c.at == c.end && uint64(c.at) < r.size {
+		granted, err := r.grant(r.size - uint64(c.at))
+		if err != nil {
 			return 0, err
 		}
+		c.end += int64(granted)
 	}
 	return r.content.Read(p)
 }

@@ -28,7 +28,8 @@ type fakeCluster struct {
 	away      []string        // by the rows of the workers
 	silent    map[string]bool // nodes that answer nothing
 	described int
-	waitedMs  int64 // for silent nodes
+	pinned    []uint64 // the volumes of the newest pin
+	waitedMs  int64    // for silent nodes
 	reads     int
 	onRead    func(n int)
 }
@@ -44,8 +45,13 @@ func (f *fakeCluster) Ask(_ context.Context, to *actor.PID, msg messages.Headed)
 			r.Volumes = append(r.Volumes, f.volumes[e.Volume])
 		}
 		return r, nil
+	case *messages.ReadManifest: // only of replaced rows
+		return &messages.ReadManifestReply{Error: &messages.Error{Code: string(model.CodeNotFound)}}, nil
 	case *messages.DescribeVolumes:
 		f.described++
+		if m.Pin != nil {
+			f.pinned = m.Pin.Volumes
+		}
 		if f.down {
 			return nil, model.Errorf(model.CodeUnavailable, "ask", "no answer")
 		}
@@ -175,7 +181,7 @@ func (f *fakeCluster) compact() {
 	f.file = &messages.FileRow{Version: f.file.Version, SizeBytes: f.file.SizeBytes, Extents: moved}
 }
 
-func TestExtentReader_GoesOnWhereTheContentIsNow(t *testing.T) {
+func TestContent_GoesOnWhereTheContentIsNow(t *testing.T) {
 	for at := 1; at < 12; at++ {
 		f, whole := moving()
 		c := f.client()
@@ -186,25 +192,59 @@ func TestExtentReader_GoesOnWhereTheContentIsNow(t *testing.T) {
 				f.compact()
 			}
 		}
-		r := &extentReader{
-			ctx: t.Context(), client: c, tenant: "default", path: "/a", id: s.Row.VersionID(),
-			extents: s.Row.Extents, left: 300,
-		}
+		r, err := c.Content(t.Context(), "default", "/a", s.Row, 0, 300)
+		require.NoError(t, err)
 		out, err := io.ReadAll(iotest.OneByteReader(io.LimitReader(r, 1000)))
 		require.NoError(t, err, "compacted at read %d", at)
 		assert.Equal(t, string(whole), string(out), "compacted at read %d", at)
 	}
 }
 
-func TestExtentReader_DoesNotMixTwoVersions(t *testing.T) {
+func TestContent_FollowsLiveContent(t *testing.T) {
+	for name, onRead := range map[string]func(f *fakeCluster, n int){
+		"it moves again right after the lookup": func(f *fakeCluster, n int) {
+			if n == 2 || n == 3 {
+				f.compact()
+			}
+		},
+		"the pin keeps a volume that has lost its replicas": func(f *fakeCluster, n int) {
+			if n == 2 {
+				f.compact()
+				f.volumes[2] = on(2, "n-2")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, whole := moving()
+			c := f.client()
+			s, err := c.Stat(t.Context(), "default", "/a", false)
+			require.NoError(t, err)
+			f.onRead = func(n int) { onRead(f, n) }
+			r, err := c.Content(t.Context(), "default", "/a", s.Row, 0, 300)
+			require.NoError(t, err)
+			out, err := io.ReadAll(r)
+			require.NoError(t, err)
+			assert.Equal(t, whole, out)
+			assert.Contains(t, f.pinned, f.file.Extents[2].Volume, "the new volumes are pinned")
+		})
+	}
+}
+
+func TestContent_FollowsAChangeOfTierBeforeTheManifestIsRead(t *testing.T) {
+	f, whole := moving()
+	f.file.FirstVersion = 4
+	old, out := &messages.FileRow{Version: 4, SizeBytes: 300, Manifest: 1, ManifestExtents: 5}, make([]byte, 300)
+	require.NoError(t, f.client().ReadAt(t.Context(), "default", "/a", old, 0, out))
+	assert.Equal(t, whole, out)
+}
+
+func TestContent_DoesNotMixTwoVersions(t *testing.T) {
 	f, _ := moving()
 	c := f.client()
 	s, err := c.Stat(t.Context(), "default", "/a", false)
 	require.NoError(t, err)
-	r := &extentReader{
-		ctx: t.Context(), client: c, tenant: "default", path: "/a", id: s.Row.VersionID(),
-		extents: s.Row.Extents, left: 300,
-	}
+	r, err := c.Content(t.Context(), "default", "/a", s.Row, 0, 300)
+	require.NoError(t, err)
 	_, err = io.ReadFull(r, make([]byte, 150))
 	require.NoError(t, err)
 	f.compact()

@@ -28,13 +28,13 @@ const parallelDigestBytes = 2 << 20
 // Put stores one file. It reads the body once, in bounded memory. It stores nothing if the body ends early or has
 // another checksum than announced.
 func (c *Client) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	return c.put(ctx, req, 0, credit.For(req.Size))
+	return c.put(ctx, req, 0, credit.For(c.weigh(req.Size)))
 }
 
 // ExpectPut returns overloaded if the node has no room for a body of size bytes to wait. owner is the tenant, or
 // PutRequest.MemoryOwner.
 func (c *Client) ExpectPut(owner string, size int64) error {
-	if size <= placement.LargeWriteBytes {
+	if c.weigh(size) <= placement.LargeWriteBytes {
 		return nil
 	}
 	return c.backlog.Expect(owner)
@@ -110,7 +110,7 @@ type putting struct {
 	uploads     bool          // an upload was opened
 	parts       uint64
 	flight      []*part // oldest first
-	flightBytes int
+	flightBytes int64
 	awaitHash   func()        // waits until the digest includes the newest part; may be nil
 	activeAt    time.Time     // when the gateway last heard of the upload
 	readTime    time.Duration // see receive
@@ -124,12 +124,13 @@ func (p *putting) read(ctx context.Context) (err error) {
 	if len(p.req.Stored) > 0 {
 		return p.putStored(ctx)
 	}
-	if p.req.Size > placement.LargeWriteBytes {
+	declared := p.client.weigh(p.req.Size)
+	if declared > placement.LargeWriteBytes {
 		if err := p.awaitTurn(ctx); err != nil {
 			return err
 		}
 	}
-	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= parallelDigestBytes {
+	if declared > model.MaxExtentBytes || p.req.Digest != nil && declared >= parallelDigestBytes {
 		// Read nothing of a large body before a master has accepted the upload.
 		guessed := p.partClass(0)
 		if err := p.open(ctx); err != nil {
@@ -139,12 +140,8 @@ func (p *putting) read(ctx context.Context) (err error) {
 			p.granted = p.partClass(0)
 		}
 	}
-	first := classFor(p.req.Size)
-	if p.req.Size < 0 {
-		first = 0
-	}
 	// The client may send less than it declared, or slowly: begin with a small buffer.
-	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(first, headClass)); err != nil {
+	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(classFor(declared), headClass)); err != nil {
 		return err
 	}
 	for {
@@ -165,7 +162,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		p.crc = crc32.Update(p.crc, castagnoli, p.buf.data[at:])
 		p.size += int64(n)
 		if p.turns != nil {
-			p.turns.Received(n)
+			p.turns.Received(p.client.weigh(int64(n)))
 		}
 		if p.req.IdempotencyKey != "" {
 			_, _ = p.fingerprint.Write(p.buf.data[at:]) // it never fails
@@ -246,7 +243,7 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 		}
 		p.describe()
 		if p.turns != nil {
-			ended := p.turns.Send(p.size)
+			ended := p.turns.Send(p.client.weigh(p.size))
 			defer func() { ended(p.finished) }()
 		}
 		reply, err = p.putWhole(ctx)

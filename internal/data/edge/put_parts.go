@@ -9,13 +9,13 @@ import (
 	"tiercel/messages"
 )
 
-// maxFlightBytes limits the parts that one upload has in flight.
+// maxFlightBytes limits the parts that one upload has in flight. Its last part does not wait, and may exceed that.
 const maxFlightBytes = 3 * model.MaxExtentBytes
 
 // part is a part of an upload that is being stored.
 type part struct {
 	task
-	bytes int
+	bytes int64
 	err   error // set by the task
 }
 
@@ -23,7 +23,7 @@ type part struct {
 // while the first part arrives and the last is synced. So parts begin small and double, up to about a quarter of the
 // body.
 func (p *putting) partClass(offset int64) int {
-	size := p.req.Size
+	size, offset := p.client.weigh(p.req.Size), p.client.weigh(offset)
 	switch {
 	case size < 0:
 		return classFor(p.smoothBytes())
@@ -58,7 +58,7 @@ func (p *putting) smoothBytes() int64 {
 	if !p.uploads || p.file.Erasure == 0 {
 		return model.MaxExtentBytes
 	}
-	bytes := p.size / int64(1+p.readTime/burstTime)
+	bytes := p.client.weigh(p.size) / int64(1+p.readTime/burstTime)
 	if p.req.Size < 0 || p.req.Size > hugeFileBytes || p.file.Part != nil {
 		return max(bytes, hugePartBytes)
 	}
@@ -68,7 +68,7 @@ func (p *putting) smoothBytes() int64 {
 // awaitTurn waits until the node's backlog has room for the next part.
 func (p *putting) awaitTurn(ctx context.Context) error {
 	if p.turns == nil {
-		p.turns = p.client.backlog.Open(p.owner(), p.req.Size)
+		p.turns = p.client.backlog.Open(p.owner(), p.client.weigh(p.req.Size))
 	}
 	defer p.client.waitFor(pace.UploadTurn)()
 	bytes, err := p.turns.Await(ctx, int64(classes[p.partClass(p.size)]))
@@ -79,9 +79,9 @@ func (p *putting) awaitTurn(ctx context.Context) error {
 // partBytes returns how many bytes the buffer may take.
 func (p *putting) partBytes() int {
 	if p.turns == nil {
-		return classes[p.buf.class]
+		return p.client.credit.capacity(p.buf.class)
 	}
-	return classes[min(p.buf.class, p.granted)]
+	return p.client.credit.capacity(min(p.buf.class, p.granted))
 }
 
 // makeRoom replaces a full buffer by a larger one, or else sends it as a part.
@@ -171,7 +171,7 @@ func (p *putting) flush(ctx context.Context) error {
 		}
 	}
 	ended := p.client.waitFor(pace.UploadWindow)
-	err := p.await(maxFlightBytes - len(p.buf.data))
+	err := p.await(maxFlightBytes - p.client.weigh(int64(len(p.buf.data))))
 	ended()
 	if err != nil {
 		return err
@@ -193,11 +193,11 @@ func (p *putting) flush(ctx context.Context) error {
 
 // sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
 func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
-	buf, sent := p.buf, &part{bytes: len(p.buf.data)}
+	buf, sent := p.buf, &part{bytes: p.client.weigh(int64(len(p.buf.data)))}
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
 	p.flight, p.flightBytes = append(p.flight, sent), p.flightBytes+sent.bytes
 	p.parts++
-	ended, awaitHash := p.turns.Send(int64(sent.bytes)), p.hash(buf.data)
+	ended, awaitHash := p.turns.Send(sent.bytes), p.hash(buf.data)
 	sent.start(p.client.cfg.Env, func() {
 		if !p.options.Plain() {
 			awaitHash() // encoding overwrites the content
@@ -235,7 +235,7 @@ func (p *putting) storePart(ctx context.Context, msg *messages.UploadPart) (_ *m
 }
 
 // await waits until at most mostBytes are in flight. It returns the error of the first part that has failed.
-func (p *putting) await(mostBytes int) error {
+func (p *putting) await(mostBytes int64) error {
 	for len(p.flight) > 0 {
 		oldest := p.flight[0]
 		if !oldest.finished() && p.flightBytes <= mostBytes {

@@ -139,7 +139,7 @@ func (c *Client) putFrom(
 	defer body.Close()
 	req.Body, req.Inherited = body, row.Encryption.Request()
 	// the content comes from other nodes, perhaps slowly
-	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size)))
+	return c.put(ctx, req, modified, max(credit.Small, credit.For(c.weigh(req.Size))))
 }
 
 // retierFilesPerCall limits one Retier call. The next call continues from Next.

@@ -135,7 +135,7 @@ func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 }
 
 // Received counts bytes that the client has sent.
-func (u *Upload) Received(bytes int) { u.received.Add(int64(bytes)) }
+func (u *Upload) Received(bytes int64) { u.received.Add(bytes) }
 
 // Send records that a part was read and is being stored. Any goroutine calls done when the part has its outcome.
 func (u *Upload) Send(bytes int64) (done func(stored bool)) {

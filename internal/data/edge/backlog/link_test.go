@@ -26,7 +26,7 @@ const (
 
 // carry sends bytes on a connection. Connections that start at the same instant queue by their number. Otherwise Go's
 // scheduler would decide the results.
-func (l *sharedLink) carry(connection int, bytes int64, arrived func(int)) {
+func (l *sharedLink) carry(connection int, bytes int64, arrived func(int64)) {
 	l.elapse(time.Duration(1 + connection))
 	for ; bytes > 0 && l.ctx.Err() == nil; bytes -= packetBytes {
 		l.link <- struct{}{}
@@ -42,7 +42,7 @@ func (l *sharedLink) put(number int, size int64, patience time.Duration) (comple
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	connection := len(l.lanes) + 2*number
-	parts.Go(func() { l.carry(connection, socketBytes, func(int) {}) })
+	parts.Go(func() { l.carry(connection, socketBytes, func(int64) {}) })
 	for left := size; left > 0; {
 		bytes, err := u.Await(l.ctx, min(8*mib, int64(1)<<bits.Len64(uint64(left-1))))
 		if err != nil || time.Now().After(deadline) {
@@ -55,7 +55,7 @@ func (l *sharedLink) put(number int, size int64, patience time.Duration) (comple
 		parts.Go(func() {
 			var copies sync.WaitGroup
 			for i, lane := range l.lanes {
-				copies.Go(func() { lane <- struct{}{}; l.carry(i, bytes, func(int) {}); <-lane })
+				copies.Go(func() { lane <- struct{}{}; l.carry(i, bytes, func(int64) {}); <-lane })
 			}
 			copies.Wait()
 			done(true)

@@ -3,7 +3,6 @@ package fetch
 import (
 	"context"
 	"sync"
-	"time"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/pace"
@@ -64,12 +63,6 @@ func New(cfg Config, send Send) *Fetcher {
 	f.small, f.large = newLane(f, reads.SmallBytes), newLane(f, reads.BlockBytes)
 	return f
 }
-
-// Env returns the environment, through which a simulated caller must wait.
-func (f *Fetcher) Env() env.Env { return f.cfg.Env }
-
-// Now returns the time of Config.Env.
-func (f *Fetcher) Now() time.Time { return f.cfg.Env.Now() }
 
 // Stats returns the current counts.
 func (f *Fetcher) Stats() Stats {

@@ -1,4 +1,4 @@
-package files
+package download
 
 import (
 	"context"
@@ -7,13 +7,24 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/messages"
 )
 
+// Gateway is the part of the edge that a Source needs. *edge.Client implements it, and describes the methods.
+type Gateway interface {
+	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
+	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	PartExtents(
+		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
+	) ([]*messages.Extent, error)
+	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
+	OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser
+	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
+}
+
 // Source reads one version of a file, wherever its extents are moved meanwhile.
 type Source struct {
-	Gateway      backend.Gateway
+	Gateway      Gateway
 	Tenant, Path string
 	Row          *messages.FileRow
 	Part         *messages.MultipartRef // in place of Path; if its content moves, reads return ErrVersionGone
@@ -21,7 +32,8 @@ type Source struct {
 	// Stream is the context of a streamed response, or nil. Its content is read ahead and has no deadline.
 	// Its first read pins the content, unless it is the only one. Each range must be read in order and to its end.
 	Stream  context.Context
-	ranges  bool          // other ranges follow that of the first read
+	NoPin   bool          // not even a stream pins the content
+	Ranges  bool          // other ranges follow that of the first read
 	content io.ReadCloser // the rest of the current range; nil: not open
 	pin     model.Pin     // nil: it has none
 
@@ -29,74 +41,30 @@ type Source struct {
 	start int64 // where its content begins in the file
 }
 
-// ErrVersionGone means that the path has another version now.
+// ErrVersionGone means that the version is no longer at its path.
 var ErrVersionGone = errors.New("the version was replaced while it was read")
 
 // AlignBytes aligns the pieces of an extent, so that checksum blocks are rarely read twice.
 const AlignBytes = 1 << 20
 
 // Read appends to dst content from offset on: up to limit bytes, not beyond to, and within one extent, so at least one
-// byte. A volume that was dropped by compaction gives not_found; the version is then resolved once more.
+// byte.
 func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
-	if f.extents == nil {
-		if err := f.resolve(ctx); err != nil {
+	if _, err := f.Extents(ctx); err != nil {
+		return dst, err
+	}
+	for moves := 0; ; moves++ {
+		out, err := f.readOnce(ctx, offset, to, limit, dst)
+		if err == nil {
+			return out, nil
+		}
+		if moves == maxMoves {
+			return dst, stillMoving(err)
+		}
+		if err := f.follow(ctx, err); err != nil {
 			return dst, err
 		}
 	}
-	out, err := f.readOnce(ctx, offset, to, limit, dst)
-	if model.CodeOf(err) != model.CodeNotFound {
-		return out, err
-	}
-	if f.Part != nil {
-		return dst, ErrVersionGone
-	}
-	stat, err := StatVersion(ctx, f.Gateway, f.Tenant, f.Path, f.Row.VersionID(), false)
-	if model.CodeOf(err) == model.CodeNotFound {
-		return dst, ErrVersionGone
-	}
-	if err != nil {
-		return dst, err
-	}
-	if stat.Row.VersionID() != f.Row.VersionID() {
-		return dst, ErrVersionGone
-	}
-	f.Row = stat.Row
-	if err := f.resolve(ctx); err != nil {
-		return dst, err
-	}
-	if out, err = f.readOnce(ctx, offset, to, limit, dst); model.CodeOf(err) == model.CodeNotFound {
-		return dst, model.Errorf(model.CodeUnavailable, "get", "the volume of the file is not there: %w", err)
-	}
-	return out, err
-}
-
-// resolve finds the extents of the version and checks that they add up.
-func (f *Source) resolve(ctx context.Context) error {
-	extents := f.Row.Extents
-	if f.Row.Manifest != 0 {
-		var err error
-		if f.Part != nil {
-			extents, err = f.Gateway.PartExtents(ctx, f.Tenant, f.Part, f.Row)
-		} else {
-			extents, err = f.Gateway.Extents(ctx, f.Tenant, f.Path, f.Row)
-		}
-		if err != nil {
-			if model.CodeOf(err) == model.CodeNotFound {
-				return ErrVersionGone
-			}
-			return err
-		}
-	}
-	var sum uint64
-	for _, e := range extents {
-		sum += e.ContentBytes()
-	}
-	if sum != f.Row.SizeBytes {
-		return model.Errorf(model.CodeCorrupt, "get",
-			"the extents of the file hold %d bytes and its row says %d", sum, f.Row.SizeBytes)
-	}
-	f.extents, f.at, f.start = extents, 0, 0
-	return nil
 }
 
 func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
@@ -158,8 +126,12 @@ func (f *Source) closeContent() {
 func (f *Source) keep(ctx context.Context, more bool) (err error) {
 	if f.pin != nil {
 		f.pin.Renew(ctx)
-	} else if f.Stream != nil && (more || f.ranges) {
-		f.pin, err = f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, f.extents)
+	} else if f.Stream != nil && !f.NoPin && (more || f.Ranges) {
+		needed := f.extents
+		if !f.Ranges {
+			needed = needed[f.at:]
+		}
+		f.pin, err = f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, needed)
 	}
 	return err
 }
@@ -175,8 +147,8 @@ func (f *Source) Close(ctx context.Context) {
 	}
 }
 
-// readAll appends the whole content to dst.
-func (f *Source) readAll(ctx context.Context, dst []byte) ([]byte, error) {
+// ReadAll appends the whole content to dst.
+func (f *Source) ReadAll(ctx context.Context, dst []byte) ([]byte, error) {
 	size := int64(f.Row.SizeBytes)
 	for offset := int64(0); offset < size; {
 		out, err := f.Read(ctx, offset, size, size, dst)

@@ -1,0 +1,131 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
+)
+
+// readSeed is a world in which clients write marks, and read them on all nodes.
+type readSeed struct {
+	*spaceSeed
+	marks int
+	reads []markedRead // of all acknowledged marks
+	stat  *markedRead  // the newest Stat among them
+}
+
+// writeMark stores the next mark while a catalog may lag, and reads it as soon as it is acknowledged.
+func (s *readSeed) writeMark(n *siteNode) error {
+	s.marks++
+	mark := fmt.Sprintf("mark-%04d", s.marks)
+	if h := s.a.anyHost(); h.node.Up() && h != s.a.master() {
+		h.node.Stall(messages.CatalogPath, s.a.duration(0, 100*time.Millisecond))
+	}
+	requests, err := markWriters[s.marks%len(markWriters)](n, mark)
+	if err != nil {
+		if !s.a.transient(err) {
+			s.a.violate("%s cannot be written: %v", mark, err)
+		}
+		return err
+	}
+	for _, request := range requests {
+		r := markedRead{mark, request}
+		s.reads = append(s.reads, r)
+		if kindOf(request) == "Stat" {
+			s.stat = &r
+		}
+		for _, h := range s.a.hosts {
+			s.readOn(h, r)
+		}
+	}
+	return nil
+}
+
+// readOn reads on a node that is up, even if it is paused, cut off or not ready.
+func (s *readSeed) readOn(h *host, r markedRead) {
+	if n := s.a.nodes[h]; h.node.Up() {
+		n.Go(func() { n.checkFreshness(r) })
+	}
+}
+
+// restartCatalog reads while a catalog goes back to its snapshot and catches up.
+func (s *readSeed) restartCatalog() {
+	h := s.a.anyHost()
+	if !h.node.Up() || s.stat == nil {
+		return
+	}
+	h.node.Fail(messages.CatalogPath)
+	old := h.catalog
+	var poll func()
+	poll = func() {
+		if h.catalog == old && !s.stopped {
+			s.world.At(time.Millisecond, poll)
+			return
+		}
+		for range 10 {
+			s.world.At(s.a.duration(0, 5*time.Millisecond), func() {
+				s.readOn(h, *s.stat)
+				s.readOn(h, s.reads[s.world.Rand().IntN(len(s.reads))])
+			})
+		}
+	}
+	poll()
+}
+
+func playReads(t *testing.T, seed uint64) map[string]int {
+	w := newSpaceWorld(t, spaceParams{
+		seed: seed, nodes: [...]int{3, 1, 3, 2, 4}[seed%5], disk: largeDisk, link: true, shrinkBy: 12, still: true,
+		knobs: seedKnobs(), storedIndex: usesStoredIndex(seed),
+	})
+	w.model.files, w.a.troubled = nil, true
+	s := &readSeed{spaceSeed: &spaceSeed{spaceWorld: w}}
+	for range spaceClients {
+		s.repeat(time.Second, func(then func(error)) { s.call(s.writeMark, then) })
+	}
+	for range 2 {
+		s.startFaults()
+		s.world.At(s.a.duration(0, spaceHorizon), s.restartCatalog)
+	}
+	s.run(spaceHorizon)
+	s.stopped = true
+	s.a.heal()
+	s.run(clientTimeout)
+	return w.a.fired
+}
+
+// readKinds returns all kinds of reads that clients can send, as kindOf names them.
+func readKinds() []string {
+	kinds := []string{"direct Stat"}
+	for _, name := range messages.List_Of_name {
+		kinds = append(kinds, "List "+name)
+	}
+	for _, m := range []proto.Message{&messages.LookupItem{}, &messages.Query{}} {
+		fields := m.ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
+		for i := range fields.Len() {
+			kinds = append(kinds, string(fields.Get(i).Message().Name()))
+		}
+	}
+	return slices.DeleteFunc(kinds, func(kind string) bool {
+		return slices.Contains([]string{
+			"List", "Query", // they count by their kinds
+			"FindExtents", "QuotaStand", "ListTenants", "SurveyUsage", // only the master's actors send them
+			"DueMovesQuery", "RecordsQuery", // they list work for jobs
+			"FindAffected", // it shows faults, not writes
+		}, kind)
+	})
+}
+
+func TestReadSeeds(t *testing.T) {
+	if sum := playSeeds(t, playReads); sum.seeds >= 20 || sum.wholeList {
+		for _, kind := range readKinds() {
+			assert.NotZero(t, sum.fired["fresh "+kind], "no entry of markWriters checks %s", kind)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package simtest
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/messages"
+)
+
+func drawUploads(seed uint64) combination {
+	random := rand.New(rand.NewPCG(seed, 0x75706c64))
+	c := combination{
+		spaceParams: spaceParams{
+			seed: seed, nodes: [...]int{1, 3, 3}[random.IntN(3)], disk: largeDisk, storedIndex: usesStoredIndex(seed),
+			knobs: seedKnobs(), shrinkBy: [...]int{7, 10, 11, 11}[random.IntN(4)], backupKeep: time.Second,
+			dirs: []*directory{
+				{prefix: "/models/", tier: 1}, {prefix: "/sessions/", tier: 2}, {prefix: "/cache/", tier: 3},
+			},
+		},
+		uploadWaves: 3, copies: true, slowReaders: true, faults: random.IntN(4) > 0,
+	}
+	if c.shrinkBy < 10 { // parts have several blocks, and the transport does not copy them
+		c.uploadWaves = 1
+	}
+	if random.IntN(3) > 0 {
+		c.mix = encodingMix{on: true, hosts: 4, encrypt: random.IntN(2) == 0}
+		c.mix.rewrites, c.mix.toggles = c.mix.encrypt, !c.mix.encrypt && random.IntN(2) == 0
+	}
+	return c
+}
+
+// startUploads schedules waves of concurrent uploads and batches. Each wave competes for the backlog and the memory of
+// one node, and may meet a fault.
+func (s *spaceSeed) startUploads() {
+	random := s.world.Rand()
+	for range s.on.uploadWaves {
+		s.world.At(s.a.duration(0, spaceHorizon*3/4), func() {
+			h := s.a.anyHost()
+			for range 1 + random.IntN(12) {
+				s.world.At(s.a.duration(0, 20*time.Millisecond), func() { s.uploadAny(h) })
+			}
+			if s.on.faults {
+				s.world.At(s.a.duration(0, 40*time.Millisecond), func() { s.disturbUploads(h) })
+			}
+		})
+	}
+}
+
+// disturbUploads prefers faults after which a write succeeds elsewhere, while an actor of h still has its buffer.
+func (s *spaceSeed) disturbUploads(h *host) {
+	s.a.troubled = true
+	switch draw := s.world.Rand().IntN(5); {
+	case draw == 0 || !h.node.Up():
+		s.crashSomething()
+	case draw == 1:
+		h.node.Stall(messages.WorkerPath, s.a.duration(0, 3*time.Second))
+	default:
+		h.node.HangDisk(s.a.duration(2*time.Second, 6*time.Second))
+	}
+}
+
+// TestUploadSeeds plays space seeds with shrunk thresholds and waves of uploads. Every sixteenth seed is played twice.
+func TestUploadSeeds(t *testing.T) {
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		w := playSpace(t, drawUploads(seed))
+		if seed%16 == 4 {
+			require.Equal(t, w.world.TraceHash(), playSpace(t, drawUploads(seed)).world.TraceHash(),
+				"the same seed gave two traces")
+		}
+		return w.a.fired
+	})
+	if sum.seeds < 100 && !sum.wholeList {
+		return // too few to meet everything for certain
+	}
+	for _, what := range []string{
+		"upload", "item of a batch", "concurrent part", "compressed part", "encrypted part", "coded manifest",
+		"wait for upload_turn", "wait for body_memory", "wait for upload_window",
+		"body held", "upload dropped", "broken body", "stalled client",
+		"digest checked", "read without the key", "key rotated", "key retired", "outcome unknown",
+	} {
+		assert.NotZero(t, sum.fired[what], "never seen: %s", what)
+	}
+}
