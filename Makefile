@@ -93,7 +93,7 @@ ci:
 	@.ci/run
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and SOAK_SEED repeats a run's random seeds.
-PARTS := sim-random lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
+PARTS := sim-random sweeps lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
 	drill-upgrade drill-oidc kubernetes monitoring dashboard-test ml s3-conformance race fuzz planted
 soak:
 	@.ci/soak $(PARTS)
@@ -142,7 +142,7 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
-SIMS += sim-uploads sim-reads
+SIMS += sim-uploads sim-reads sim-hub
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -155,17 +155,22 @@ sim-uploads:  SUITES := Upload
 sim-reads:    SUITES := Read
 sim-locks:    SUITES := Lock
 sim-access:   SUITES := Access
+sim-hub:      SUITES := Mirror|Lease
 sim-releases: SUITES := Release|SteppedRelease|Commit
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
+
+.PHONY: sweeps
+sweeps:
+	go test -count=1 ./cmd/tiercel/internal/sweep -all-modes
 
 .PHONY: sim-coverage
 sim-coverage:
 	@GOGC=400 .ci/sim-coverage
 
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
-RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 \
+RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
 sim-random:

@@ -53,6 +53,7 @@ type spaceParams struct {
 	still      bool          // nothing is compacted, and no upload expires
 	backupKeep time.Duration // the setting backup.keep_seconds
 	jobLimit   uint64        // the setting background_bytes_per_second
+	expiry     time.Duration // of uploads; 0: uploadExpiry
 
 	knobs       *regexp.Regexp // see Params.Knobs
 	mix         encodingMix
@@ -150,7 +151,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings.MergeBelowBytes, opt.Settings.ScrubBytesPerSecond = 8<<10, 0
 		opt.Settings.BackgroundBytesPerSecond = w.jobLimit
 		opt.Settings.ErasureMinBytes = erasureMinBytes
-		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
+		opt.Settings.UploadExpirySeconds = wholeSeconds(cmp.Or(w.expiry, uploadExpiry))
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
 		if w.still {
 			opt.Settings.CompactDeadShare, opt.Settings.MergeBelowBytes, opt.Settings.UploadExpirySeconds = 0, 0, 3600

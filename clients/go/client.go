@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -44,6 +45,8 @@ type Options struct {
 	Certificate *tls.Certificate // of this client, for servers that ask; nil: none
 	Timeout     time.Duration    // see the package comment; zero: DefaultTimeout
 	Conns       int              // connections kept for reuse; zero: 16
+	// Dial opens the connections; nil: TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// OnRetry is called for each attempt that failed and will be repeated after wait. It may be called concurrently.
 	OnRetry func(err error, wait time.Duration)
 	// AllowStale accepts reads from a node that has no master, which may be out of date. Without it such a read is
@@ -138,6 +141,9 @@ func New(o Options) (*Client, error) {
 		WriteBufferSize:       64 << 10,
 		ReadBufferSize:        64 << 10,
 		TLSClientConfig:       &tls.Config{RootCAs: o.Authorities, MinVersion: tls.VersionTLS12},
+	}
+	if o.Dial != nil {
+		transport.DialContext = o.Dial
 	}
 	if o.Certificate != nil {
 		transport.TLSClientConfig.Certificates = []tls.Certificate{*o.Certificate}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -61,6 +62,27 @@ func TestTag_IsAFurtherNameThatKeepsItsRelease(t *testing.T) {
 	r.refusesFor("tags_full", tagRelease(llm, "latest", "more", false))
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "latest"))
 	assert.Zero(t, r.ix.count("K/"))
+}
+
+func TestTag_MovesWhenAnActivationEnds(t *testing.T) {
+	r := newRig(t)
+	for i, name := range []string{"a", "b"} {
+		r.fill(llm, 0, manyFiles, uint64(i+1))
+		require.True(t, r.inSteps(publishFrom("", llm, name)).Created)
+	}
+	r.mustDo(tagRelease(llm, "b", "best", false))
+	activate := func(tag string) *messages.Command {
+		cmd := changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a")
+		cmd.GetChangeRelease().Tag = tag
+		return cmd
+	}
+	r.refusesFor("bad_field", activate("a/b"))
+	r.refusesFor(model.ReasonTagExists, activate("b"))
+	r.stepTo(messages.ActivationRow_WRITE, activate("best"))
+	assert.Equal(t, "b", r.find(llm, "best").Name)
+	r.finishInBackground()
+	assert.Equal(t, "a", r.find(llm, "best").Name)
+	assert.True(t, r.find(llm, "best").Current)
 }
 
 func TestTag_LinkedSitesAgreeAfterAConflict(t *testing.T) {

@@ -17,6 +17,9 @@ func CheckChange(m *messages.ChangeRelease) error {
 	if m.GetIfCurrent() != "" && model.CheckReleaseRef(m.GetIfCurrent()) != nil {
 		return invalid("if_current must be the name or the id of a release, or empty to require that none is current")
 	}
+	if m.Action == messages.ChangeRelease_ACTIVATE && m.Tag != "" {
+		inDirectory = cmp.Or(inDirectory, model.CheckReleaseTag(m.Tag))
+	}
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH:
 		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
@@ -108,6 +111,9 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
 		Continues: continues,
+	}
+	if m.Action == messages.ChangeRelease_ACTIVATE {
+		next.Tag = m.Tag
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
 		next.From, next.ExpectFiles, next.Keep = m.From, m.ExpectFiles, m.Keep

@@ -16,6 +16,7 @@ type exception struct {
 var exceptions = []exception{
 	{"tools/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
 	{"tools/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
+	{"cmd/tiercel/internal/sweep", []string{"sleep"}, "its time is virtual"},
 	{
 		"actors/runtime/live", []string{"clock", "random", "lock", "file", "network", "goroutine", "future"},
 		"the production runtime: it gives actors the real clock, threads, disk and network",

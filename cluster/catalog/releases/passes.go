@@ -125,6 +125,11 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m, known := a.Request, a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
+		if m.Tag != "" {
+			if _, refused := c.releaseToTag(tagChange(a)); refused != nil {
+				return refused
+			}
+		}
 		switch {
 		case known.Deleted:
 			return noRelease(m.Directory, m.Name)

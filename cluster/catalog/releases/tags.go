@@ -87,6 +87,14 @@ func (c *State) changeTag(e core.Entry, m *messages.ChangeRelease) *messages.Com
 	return &messages.CommandResult{Version: e.Index, Release: r}
 }
 
+// tagChange returns the TAG with which an ACTIVATE that has a tag ends.
+func tagChange(a *activation) *messages.ChangeRelease {
+	return &messages.ChangeRelease{
+		Tenant: a.Request.Tenant, Directory: a.Request.Directory, Action: messages.ChangeRelease_TAG,
+		Name: a.Release.Id, Tag: a.Request.Tag, Move: true,
+	}
+}
+
 func (c *State) setTag(e core.Entry, m *messages.ChangeRelease, r *messages.Release, has bool) {
 	r.Tags = setMember(r.Tags, m.Tag, has)
 	c.StoreRecord(e, m.Tenant, r)

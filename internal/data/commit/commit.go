@@ -175,7 +175,11 @@ func (a *Draft) stageGroup(ctx context.Context) error {
 		content := group[*path]
 		id := pending.OID(sha256.Sum256(content))
 		if !a.changed.Load() {
-			if old, _ := a.Stat(ctx, *path); !id.Describes(old.Row) { // also after an error
+			old, err := a.Stat(ctx, *path)
+			if err != nil {
+				return err
+			}
+			if !id.Describes(old.Row) {
 				a.changed.Store(true)
 			}
 		}

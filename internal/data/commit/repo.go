@@ -15,8 +15,8 @@ import (
 
 const (
 	// Parallel is the number of files on which one request works at a time.
-	Parallel   = 16
-	retryPause = 250 * time.Millisecond
+	Parallel             = 16
+	firstPause, maxPause = 250 * time.Millisecond, 4 * time.Second
 	// A request looks for its objects among minSearched files of the current release, and among one more for each
 	// bytesPerSearched, so that the search costs less than the transfer that it may save.
 	minSearched, bytesPerSearched = 10_000, 4 << 10
@@ -43,14 +43,19 @@ type File struct {
 func Retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
 	ctx, cancel := e.Timeout(ctx, timeout)
 	defer cancel()
-	return retry(ctx, e, timeout, step)
+	err := step(ctx)
+	for isTransient(err) && e.Sleep(ctx, firstPause) {
+		err = step(ctx)
+	}
+	return err
 }
 
-// retry is Retry without a deadline for the step. The timeout begins with the first failure.
+// retry is Retry for a step that may read and write a whole file. The step has no deadline, the timeout begins with the
+// first failure, and the pauses grow.
 func retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
-	err := step(ctx)
-	for failed := e.Now(); isTransient(err) && e.Now().Sub(failed) < timeout && e.Sleep(ctx, retryPause); {
-		err = step(ctx)
+	err, pause := step(ctx), firstPause
+	for failed := e.Now(); isTransient(err) && e.Now().Sub(failed) < timeout && e.Sleep(ctx, pause); {
+		err, pause = step(ctx), min(2*pause, maxPause)
 	}
 	return err
 }

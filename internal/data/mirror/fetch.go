@@ -316,10 +316,11 @@ func (f *Fetch) start(file upstream.File, slots int) <-chan struct{} {
 				defer f.m.mu.Unlock()
 				f.m.downloads -= slots
 			}()
-			defer f.m.cancelOnPanic(f.m.cancel) // before done is closed, which would otherwise mean success
-			if err := f.retry(func() error { return f.transfer(file) }); err != nil {
-				f.fail(err)
-			}
+			f.m.guard(func() { // before done is closed, which would otherwise mean success
+				if err := f.retry(func() error { return f.transfer(file) }); err != nil {
+					f.fail(err)
+				}
+			})
 		})
 	}
 	return f.transfers[file.Path]

@@ -66,8 +66,9 @@ type Mirror struct {
 	upstream upstream.Client
 	id       string // for upstream.HeaderVia
 
-	running atomic.Int64  // goroutines of spawn
-	ended   chan struct{} // signals that one of them has ended
+	running  atomic.Int64  // goroutines of spawn
+	ended    chan struct{} // signals that one of them has ended
+	panicked atomic.Pointer[env.Panic]
 
 	mu sync.Mutex
 	// ctx belongs to the latest Run, whose goroutines read it without the lock.
@@ -211,12 +212,9 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit string) er
 		return err
 	}
 	if current.GetName() != commit {
-		_, err = service.Activate(ctx, dir, commit, new(current.GetId()))
+		_, err = service.ActivateAs(ctx, dir, commit, mirroring.MainTag, new(current.GetId()))
 		m.record(req, commit, "activate", err)
-	} else if slices.Contains(current.Tags, mirroring.MainTag) {
-		return nil
-	}
-	if err == nil {
+	} else if !slices.Contains(current.Tags, mirroring.MainTag) { // an operator has activated it
 		_, err = service.Tag(ctx, dir, commit, mirroring.MainTag, true)
 	}
 	if model.ReasonOf(err) == model.ReasonIfCurrent {

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/upstream"
+	"tiercel/internal/env"
 )
 
 // Hugging Face clients time out after 10 seconds without a byte.
@@ -161,8 +162,7 @@ func (r *Reader) Send(write func([]byte) error) (err error) {
 			reserve = append(reserve[:0], reserve[n:]...)
 		}
 	}
-	wait := r.f.m.env.Go(func() {
-		defer r.f.m.cancelOnPanic(cancel)
+	wait := env.Guard{Env: r.f.m.env, Report: func(*env.Panic) { cancel(errStopped) }}.Go(func() {
 		for r.f.m.env.Sleep(ctx, trickleInterval) {
 			send(nil, 1, 1)
 		}

@@ -2,27 +2,27 @@ package mirror
 
 import (
 	"context"
-	"runtime/debug"
 
-	"tiercel/cluster/model"
+	"tiercel/internal/env"
 )
 
 // Run lets the mirror fetch until ctx ends, and resumes abandoned fetches. It returns when the mirror no longer uses
-// the store; other nodes then continue its fetches. It returns an error if one of its goroutines has panicked, and may
-// be called again.
+// the store; other nodes then continue its fetches. If one of its goroutines panics then so does Run, which may then be
+// called again.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mu.Lock()
 	m.ctx, m.cancel = context.WithCancelCause(ctx)
 	m.fetches, m.lookups, m.inFlight = map[key]*Fetch{}, map[key]*lookup{}, 0
 	m.mu.Unlock()
+	m.panicked.Store(nil)
 	defer m.stop()
 	for m.env.Sleep(m.ctx, sweepInterval) {
 		m.resumeAbandoned()
 	}
-	if ctx.Err() != nil {
-		return nil
+	if p := m.panicked.Load(); p != nil {
+		panic(p)
 	}
-	return context.Cause(m.ctx)
+	return nil
 }
 
 func (m *Mirror) stop() {
@@ -45,15 +45,14 @@ func (m *Mirror) spawn(f func()) (wait func()) {
 			default:
 			}
 		}()
-		defer m.cancelOnPanic(m.cancel)
-		f()
+		m.guard(f)
 	})
 }
 
-// cancelOnPanic recovers from a panic, and makes it the cause of a cancellation. It must be deferred.
-func (m *Mirror) cancelOnPanic(cancel context.CancelCauseFunc) {
-	if r := recover(); r != nil {
-		m.log.Error("mirror panicked", "error", r, "stack", string(debug.Stack()))
-		cancel(model.Errorf(model.CodeInternal, op, "panic: %v", r))
+// guard calls f. If f panics, it ends Run with that panic.
+func (m *Mirror) guard(f func()) {
+	if p := env.Catch(f); p != nil {
+		m.panicked.CompareAndSwap(nil, p)
+		m.cancel(errStopped)
 	}
 }

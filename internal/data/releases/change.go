@@ -94,8 +94,13 @@ func truncate(text string, bytes int) string {
 // Activate makes a release current, and the directory equal to it. ifCurrent is as in Publication; it also holds if the
 // release is current already, so a retry is safe.
 func (s Service) Activate(ctx context.Context, dir, ref string, ifCurrent *string) (*messages.Release, error) {
+	return s.ActivateAs(ctx, dir, ref, "", ifCurrent)
+}
+
+// ActivateAs is Activate, and moves a tag to the release in the log entry that makes it current.
+func (s Service) ActivateAs(ctx context.Context, dir, ref, tag string, ifCurrent *string) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_ACTIVATE, dir,
-		&messages.ChangeRelease{Name: ref, IfCurrent: ifCurrent})
+		&messages.ChangeRelease{Name: ref, Tag: tag, IfCurrent: ifCurrent})
 	return res.GetRelease(), err
 }
 

@@ -46,6 +46,8 @@ type importer struct {
 	releases      []api.Release // newest first
 	same, current api.Release   // of the commit, and of main; zero: none
 	kept          []api.File    // the files of same
+	replaced      api.Release   // the deleted release of the commit; zero: none
+	savedArea     string        // has the description of replaced; empty: none
 	sent          atomic.Int64
 }
 
@@ -74,6 +76,9 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	}
 	res.SentBytes = m.sent.Load()
 	res.Release, err = m.setRefs(ctx, res.Release)
+	if err == nil && m.savedArea != "" {
+		err = c.Discard(ctx, m.savedArea)
+	}
 	return res, err
 }
 
@@ -92,7 +97,12 @@ func (m *importer) inspect(ctx context.Context) error {
 			m.current = r
 		}
 	}
-	if len(m.releases) == 0 {
+	if m.Extend {
+		if err := m.loadReplaced(ctx); err != nil {
+			return err
+		}
+	}
+	if len(m.releases) == 0 && m.replaced.ID == "" {
 		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); holds || err != nil {
 			return cmp.Or(err, fmt.Errorf("the import would replace the files in %s; delete them, "+
 				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))
@@ -116,25 +126,39 @@ func (m *importer) inspect(ctx context.Context) error {
 	return nil
 }
 
-// openArea finds the staging area of an earlier attempt, or creates one. An empty upload marks it with the commit.
+// openArea finds the staging area of an earlier attempt, or creates one.
 func (m *importer) openArea(ctx context.Context) (err error) {
-	marker := ".import-" + m.Commit
+	const marker = ".import-"
+	if m.area, err = m.findArea(ctx, marker); m.area == "" && err == nil {
+		m.area, err = m.createArea(ctx, marker)
+	}
+	return err
+}
+
+// findArea returns the staging area that createArea has made for a marker, or "".
+func (m *importer) findArea(ctx context.Context, marker string) (string, error) {
 	for u, err := range m.c.Uploads(ctx) {
 		if err != nil {
-			return err
+			return "", err
 		}
-		if m.area = model.StagingOf(u.Path); m.area != "" && model.Destination(u.Path) == m.dir+marker {
-			return nil
+		if area := model.StagingOf(u.Path); area != "" && model.Destination(u.Path) == m.dir+marker+m.Commit {
+			return area, nil
 		}
 	}
+	return "", nil
+}
+
+// createArea creates a staging area. An empty upload marks it with the commit.
+func (m *importer) createArea(ctx context.Context, marker string) (string, error) {
 	req := api.StagingRequest{Directory: m.dir}
 	if m.same.ID == "" {
 		req.Name = m.Commit // checks the name and the permission before the upload
 	}
-	if m.area, err = m.c.Stage(ctx, req); err == nil {
-		_, err = m.c.BeginUpload(ctx, m.area+marker, "", tiercel.PutOptions{})
+	area, err := m.c.Stage(ctx, req)
+	if err == nil {
+		_, err = m.c.BeginUpload(ctx, area+marker+m.Commit, "", tiercel.PutOptions{})
 	}
-	return err
+	return area, err
 }
 
 // publish creates the release from all staged files. Those of earlier attempts belong to the commit, too.
@@ -149,9 +173,13 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	if staged < int64(len(m.files)+len(m.kept)) {
 		return api.Release{}, errors.New("another process has changed the staging area; run the command again")
 	}
+	old := m.same
+	if old.ID == "" {
+		old = m.replaced
+	}
 	req := api.PublishRequest{
-		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Keep: m.same.Keep,
-		Inactive: !m.same.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
+		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Keep: old.Keep,
+		Inactive: !old.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
 	}
 	if staged < int64(m.total) {
 		req.Message += fmt.Sprintf(" (%d of %d files)", staged, m.total)
@@ -159,29 +187,19 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	if m.same.ID == "" {
 		return m.c.Publish(ctx, req)
 	}
-	ctx = context.WithoutCancel(ctx) // the commit has no release between these two calls
-	if err := m.c.DeleteRelease(ctx, m.dir, m.same.ID); err != nil {
-		return api.Release{}, err
-	}
-	r, err := m.c.Publish(ctx, req)
-	if err != nil {
-		return r, fmt.Errorf("the old release was deleted, and the new one is still staged; publish it with "+
-			"'tiercel release publish %s %s --from %s' (its tags were: %q): %w",
-			m.dir, m.Commit, m.area, m.same.Tags, err)
-	}
-	return r, nil
+	return m.replace(ctx, req)
 }
 
 // becomesMain reports whether the import activates its release. It never displaces a local release, and a repeated
 // import does not undo a rollback.
 func (m *importer) becomesMain() bool {
 	return slices.Contains(m.refs, mirroring.Main) &&
-		(m.current.ID == "" || m.same.ID == "" && model.IsReleaseID(m.current.Name))
+		(m.current.ID == "" || m.same.ID == "" && m.replaced.ID == "" && model.IsReleaseID(m.current.Name))
 }
 
 // setRefs makes the snapshot's revisions mean its release, and returns the updated release.
 func (m *importer) setRefs(ctx context.Context, r api.Release) (_ api.Release, err error) {
-	tags := slices.Clone(m.same.Tags)
+	tags := slices.Clone(m.replaced.Tags)
 	for _, ref := range m.refs {
 		if ref = strings.TrimPrefix(ref, "refs/tags/"); mirroring.IsTag(ref, m.Commit) {
 			tags = append(tags, ref)

@@ -30,12 +30,27 @@ type Hub struct {
 	handlers  map[string]http.HandlerFunc
 }
 
-// New starts a hub that ends with the test.
-func New(t *testing.T) *Hub {
-	h := &Hub{
+// InMemory returns a hub that clients reach only by using it as their transport.
+func InMemory() *Hub {
+	return &Hub{
+		URL: "http://hub.test", CDNHost: "cdn.test",
 		revisions: map[string]map[string]string{}, commits: map[string]map[string]string{},
 		objects: map[string]string{}, handlers: map[string]http.HandlerFunc{},
 	}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (h *Hub) RoundTrip(req *http.Request) (*http.Response, error) {
+	recorder := httptest.NewRecorder()
+	h.ServeHTTP(recorder, req.Clone(req.Context()))
+	resp := recorder.Result()
+	resp.Request = req
+	return resp, nil
+}
+
+// New starts a hub that ends with the test.
+func New(t *testing.T) *Hub {
+	h := InMemory()
 	hub, cdn := httptest.NewServer(h), httptest.NewServer(h)
 	t.Cleanup(hub.Close)
 	t.Cleanup(cdn.Close)

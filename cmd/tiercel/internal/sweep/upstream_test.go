@@ -1,0 +1,96 @@
+package sweep
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/mirroring"
+	"tiercel/cmd/tiercel/internal/hubimport"
+	"tiercel/httpapi/api"
+)
+
+// Two commits of an upstream. The mirror stores the changed file in two parts.
+var (
+	firstCommit  = files{"same": "same", "a.bin": "old"}
+	secondCommit = files{"same": "same", "a.bin": content(1, 20<<10)}
+)
+
+type noProgress struct{}
+
+func (noProgress) Found(_, _ int64) {}
+func (noProgress) Moved(int64)      {}
+func (noProgress) Done()            {}
+
+func (r *run) importRevision(revision string, o hubimport.Options) error {
+	found, err := hubimport.FromUpstream(r.ctx, r.upstream, r.repo, revision)
+	require.NoError(r.t, err)
+	o.Jobs, o.Progress = 1, noProgress{}
+	_, err = hubimport.Import(r.ctx, r.client, found[0], o)
+	return err
+}
+
+func TestSweep_Import(t *testing.T) {
+	prepare := func(r *run) {
+		r.hub.Commit(r.repo.Name, "main", firstCommit)
+		require.NoError(r.t, r.importRevision("main", hubimport.Options{}))
+		r.hub.Commit(r.repo.Name, "main", secondCommit)
+		r.hub.Commit(r.repo.Name, "v2", secondCommit)
+	}
+	t.Run("of main", func(t *testing.T) {
+		sweep(t, operation{
+			prepare: prepare, want: published(secondCommit, firstCommit),
+			do: func(r *run) error { return r.importRevision("main", hubimport.Options{}) },
+		})
+	})
+	t.Run("of a tag", func(t *testing.T) {
+		tagged := func(tags ...string) state {
+			return state{firstCommit, []release{{secondCommit, false, tags}, {firstCommit, true, nil}}}
+		}
+		sweep(t, operation{
+			prepare: prepare, want: tagged("v2"), between: []state{tagged()},
+			do: func(r *run) error { return r.importRevision("v2", hubimport.Options{}) },
+		})
+	})
+	t.Run("that extends a release", func(t *testing.T) {
+		tagged := func(tags ...string) state { return state{firstCommit, []release{{firstCommit, true, tags}}} }
+		sweep(t, operation{
+			prepare: func(r *run) {
+				commit := r.hub.Commit(r.repo.Name, "main", firstCommit)
+				require.NoError(r.t, r.importRevision("main", hubimport.Options{Include: []string{"same"}}))
+				_, err := r.client.TagRelease(r.ctx, api.TagRequest{Directory: r.dir, Name: commit, Tag: "ours"})
+				require.NoError(r.t, err)
+			},
+			do:   func(r *run) error { return r.importRevision("main", hubimport.Options{Extend: true}) },
+			want: tagged("ours"), between: []state{{Plain: files{"same": "same"}}, tagged()},
+		})
+	})
+}
+
+// download reads a file through the mirror, and gives the fetch time to end.
+func (r *run) download(revision string, commit files) error {
+	body, _, err := r.send(r.request("GET", hubURL+r.dir+"resolve/"+revision+"/a.bin", ""))
+	if err == nil {
+		require.True(r.t, commit["a.bin"] == string(body), "the mirror has served other content")
+	}
+	time.Sleep(retryPause)
+	return err
+}
+
+func TestSweep_Mirror(t *testing.T) {
+	old := release{Files: firstCommit, Tags: []string{"v1"}}
+	sweep(t, operation{
+		prepare: func(r *run) {
+			r.repo.Kind = "datasets"
+			r.dir = r.repo.Directory()
+			r.hub.Commit(r.repo.String(), "v1", firstCommit)
+			r.hub.Commit(r.repo.String(), "main", secondCommit)
+			require.NoError(r.t, r.download("v1", firstCommit))
+		},
+		do:         func(r *run) error { return r.download("main", secondCommit) },
+		want:       state{secondCommit, []release{{secondCommit, true, []string{mirroring.MainTag}}, old}},
+		between:    []state{{Releases: []release{{Files: secondCommit}, old}}},
+		background: true, costly: true,
+	})
+}
