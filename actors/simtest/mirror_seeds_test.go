@@ -70,6 +70,7 @@ type mirrorSeed struct {
 	head      string                       // the commit of main
 	forged    string                       // a commit with a file that never has its hash
 	begun     []string                     // the commits whose fetch has begun
+	stuck     *siteNode                    // its listings stall
 }
 
 // mirrorStore notes the fetches whose record is created.
@@ -164,7 +165,7 @@ func (w *mirrorSeed) download(n *siteNode) error {
 	return err
 }
 
-func playMirror(t *testing.T, seed uint64) *spaceSeed {
+func newMirrorSeed(t *testing.T, seed uint64) *mirrorSeed {
 	w := &mirrorSeed{
 		spaceSeed: newHubSeed(t, seed, fetchExpiry), hub: upstreamtest.InMemory(),
 		mirrors: map[*siteNode]*mirror.Mirror{}, commits: map[string]map[string]string{},
@@ -181,6 +182,11 @@ func playMirror(t *testing.T, seed uint64) *spaceSeed {
 		w.startMirror(w.a.nodes[h])
 	}
 	w.head = w.commit(mirroring.Main)
+	return w
+}
+
+func playMirror(t *testing.T, seed uint64) *spaceSeed {
+	w := newMirrorSeed(t, seed)
 	w.commit("v1")
 	if seed%2 == 1 {
 		w.forge()
@@ -197,6 +203,7 @@ func playMirror(t *testing.T, seed uint64) *spaceSeed {
 	}
 	w.checkFetchesFinish()
 	w.retry(w.checkFollows)
+	w.run(40 * time.Second) // a stalled listing may yet begin a fetch
 	w.checkFetchesFinish()
 	w.retry(w.checkMirroredContent)
 	w.checkRepoIsFreed()
@@ -220,4 +227,20 @@ func playHubSeeds(t *testing.T, play func(*testing.T, uint64) *spaceSeed, events
 func TestMirrorSeeds(t *testing.T) {
 	playHubSeeds(t, playMirror, "upstream stalled", "upstream disconnected", "upstream failed", "content forged",
 		"fetch panicked", "download resumed", "served during a fetch", "fetch left unfinished")
+}
+
+func TestStory_AFetchWhoseListingStalledDoesNotMoveMainBack(t *testing.T) {
+	w := newMirrorSeed(t, 4)
+	w.stopped, w.stuck = true, w.a.nodes[w.a.hosts[0]]
+	follow := func(n *siteNode) string {
+		return problemOf(w.await(func(then func(error)) { n.Go(func() { then(w.checkFollows(n)) }) }))
+	}
+	require.NotEmpty(t, follow(w.stuck))
+	other := w.a.nodes[w.a.hosts[1]]
+	w.eventually(time.Minute, func() string { return follow(other) })
+	w.head = w.commit(mirroring.Main)
+	w.eventually(time.Minute, func() string { return follow(other) })
+	w.stuck = nil
+	w.run(40 * time.Second)
+	require.Empty(t, follow(other))
 }

@@ -41,6 +41,9 @@ func (l upstreamLink) transmit(ctx context.Context) error {
 }
 
 func (l upstreamLink) RoundTrip(req *http.Request) (*http.Response, error) {
+	if l.n == l.stuck && strings.Contains(req.URL.Path, "/tree/") {
+		return nil, l.n.Wait(req.Context(), nil)
+	}
 	if err := l.transmit(req.Context()); err != nil {
 		return nil, err
 	}

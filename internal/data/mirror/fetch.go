@@ -38,6 +38,7 @@ type Fetch struct {
 
 	m         *Mirror
 	req       Request // the first one
+	beganMs   int64   // Unix time
 	record    record
 	baselines []*messages.Release // whose unchanged files are reused
 	listed    bool                // the fields above are set
@@ -71,7 +72,7 @@ func (m *Mirror) join(req Request, commit string) (*Fetch, error) {
 		}
 		f = &Fetch{
 			Commit: commit, m: m, req: req, opened: make(chan struct{}), done: make(chan struct{}),
-			revisions: map[string]Request{}, transfers: map[string]chan struct{}{},
+			revisions: map[string]Request{}, transfers: map[string]chan struct{}{}, beganMs: m.env.Now().UnixMilli(),
 		}
 		f.ctx, f.fail = context.WithCancelCause(m.ctx)
 		m.fetches[k] = f
@@ -146,21 +147,28 @@ func (f *Fetch) finish(err error) {
 }
 
 // setRevisions applies the revisions that this node's clients have requested, and the one that began the fetch, whose
-// node may have died. A fetch that a later one has overtaken does not move main.
+// node may have died.
 func (f *Fetch) setRevisions() {
 	if row := f.record.Row; row != nil {
 		first := f.req
 		first.Revision = f.record.revision()
 		f.revisions[first.Revision] = first
-		current, _ := f.m.release(f.m.ctx, f.req, mirroring.Main) // setRevision reports an error
-		if current.GetName() != f.Commit && current.GetCreatedUnixMs() > row.File.ModifiedUnixMs {
-			delete(f.revisions, mirroring.Main)
-		}
+		f.beganMs = min(f.beganMs, row.File.ModifiedUnixMs)
+	}
+	if !f.mayMoveMain() {
+		delete(f.revisions, mirroring.Main)
 	}
 	for _, revision := range slices.Sorted(maps.Keys(f.revisions)) {
 		req := f.revisions[revision]
 		f.m.report(req, f.m.setRevision(f.m.ctx, req, f.Commit))
 	}
+}
+
+// mayMoveMain reports false if a later fetch has overtaken this one, or if that is unknown. A later request then
+// resolves main again.
+func (f *Fetch) mayMoveMain() bool {
+	current, err := f.m.release(f.m.ctx, f.req, mirroring.Main)
+	return err == nil && (current.GetName() == f.Commit || current.GetCreatedUnixMs() <= f.beganMs)
 }
 
 // isTransient reports whether a retry may succeed without a change by the operator or the upstream.
@@ -233,13 +241,17 @@ func (f *Fetch) begin(ctx context.Context) error {
 	if err := f.list(ctx); err != nil {
 		return err
 	}
+	revision := f.req.Revision
+	if revision == mirroring.Main && !f.mayMoveMain() { // the listing may have taken minutes
+		revision = f.Commit
+	}
 	service := f.m.releases(f.req.Tenant)
 	area, err := service.StagePrivately(ctx, f.req.Repo.Directory())
 	if err != nil {
 		return err
 	}
 	err = f.beginUpload(ctx, f.record.Upload, area+op,
-		map[string]string{"repository": f.req.Repo.String(), "revision": f.req.Revision})
+		map[string]string{"repository": f.req.Repo.String(), "revision": revision})
 	if err == nil && f.record.area() == area {
 		f.m.record(f.req, f.Commit, "begin", nil)
 	} else if err := cmp.Or(err, service.Discard(ctx, area)); err != nil {
