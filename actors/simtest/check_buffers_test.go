@@ -52,6 +52,15 @@ func (s *site) heldCredit() string {
 	return ""
 }
 
+// checkBodies checks an append on arrival, even if its volume will reject it.
+func (o *observer) checkBodies(m *messages.AppendRecords) {
+	for _, item := range m.Items {
+		if bytes.Contains(item.Body, []byte(runtime.ReleasedPattern)) {
+			o.story.violate("%s receives a released buffer for %s", o.name, item.Path)
+		}
+	}
+}
+
 // screenedDisk checks all writes to a disk, even of records to which no file will refer.
 type screenedDisk struct {
 	vfs.FS

@@ -79,6 +79,8 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 		o.repeatOrder(self, from, m)
 	}
 	switch m := msg.(type) {
+	case *messages.AppendRecords:
+		o.checkBodies(m)
 	case *messages.OpenVolume:
 		o.members[stream{m.Volume, m.Generation}] = m.Members
 	case *messages.ReplicateRecords:

@@ -79,7 +79,8 @@ func markEncoding(n *siteNode, mark string) ([]messages.Headed, error) {
 	}
 	_, err := n.edge.SetEncoding(n.ctx, compress(markedDir(mark)))
 	return []messages.Headed{
-		tenantQuery(&messages.EncodingQuery{}), tenantQuery(&messages.EncodingPreviewQuery{Change: compress("/other/")}),
+		tenantQuery(&messages.EncodingQuery{}),
+		tenantQuery(&messages.EncodingPreviewQuery{Change: compress("/other/")}),
 	}, err
 }
 

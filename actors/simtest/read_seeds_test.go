@@ -26,7 +26,8 @@ func (s *readSeed) writeMark(n *siteNode) error {
 	s.marks++
 	mark := fmt.Sprintf("mark-%04d", s.marks)
 	if h := s.a.anyHost(); h.node.Up() && h != s.a.master() {
-		h.node.Stall(messages.CatalogPath, s.a.duration(0, 100*time.Millisecond))
+		lagging := [...]string{messages.CatalogPath, messages.LogPath}[s.world.Rand().IntN(2)]
+		h.node.Stall(lagging, s.a.duration(0, 100*time.Millisecond))
 	}
 	requests, err := markWriters[s.marks%len(markWriters)](n, mark)
 	if err != nil {
@@ -65,7 +66,11 @@ func (s *readSeed) restartCatalog() {
 	old := h.catalog
 	var poll func()
 	poll = func() {
-		if h.catalog == old && !s.stopped {
+		if s.stopped || !h.node.Up() {
+			return
+		}
+		if h.catalog == old || h.catalog == nil {
+			h.node.Stall(messages.LogPath, 5*time.Millisecond) // it has the entries after the snapshot
 			s.world.At(time.Millisecond, poll)
 			return
 		}

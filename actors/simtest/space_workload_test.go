@@ -119,7 +119,9 @@ func (s *spaceSeed) startClients() {
 			s.repeat(longestPause, func(then func(error)) { s.call(f, then) })
 		}
 	}
-	for _, read := range []func(*siteNode, string, int, time.Duration) error{s.readSlowly, s.readSlowly, s.readUnpinned} {
+	for _, read := range []func(*siteNode, string, int, time.Duration) error{
+		s.readSlowly, s.readSlowly, s.readUnpinned,
+	} {
 		onNode(s.on.slowReaders, 2*time.Second, func(n *siteNode) error {
 			if f := s.idleFile(); f != nil {
 				return read(n, f.path, 4, s.a.duration(0, 7*time.Second))

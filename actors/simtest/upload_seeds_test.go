@@ -1,7 +1,10 @@
 package simtest
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,10 +59,19 @@ func (s *spaceSeed) disturbUploads(h *host) {
 	switch draw := s.world.Rand().IntN(5); {
 	case draw == 0 || !h.node.Up():
 		s.crashSomething()
-	case draw == 1:
-		h.node.Stall(messages.WorkerPath, s.a.duration(0, 3*time.Second))
+	case draw <= 2:
+		h.stallWorker(s.a.duration(2*time.Second, 8*time.Second))
 	default:
 		h.node.HangDisk(s.a.duration(2*time.Second, 6*time.Second))
+	}
+}
+
+// stallWorker stalls the worker and all its children.
+func (h *host) stallWorker(d time.Duration) {
+	for _, path := range h.node.Actors() {
+		if strings.HasPrefix(path, messages.WorkerPath) {
+			h.node.Stall(path, d)
+		}
 	}
 }
 
@@ -84,4 +96,44 @@ func TestUploadSeeds(t *testing.T) {
 	} {
 		assert.NotZero(t, sum.fired[what], "never seen: %s", what)
 	}
+}
+
+// Each write is acknowledged while a slow link or a stalled worker has yet to read its body.
+func TestUpload_ABufferIsNotReusedWhileAnActorHoldsIt(t *testing.T) {
+	seed := uint64(1)
+	for !sharesMessages(2 * seed) {
+		seed++
+	}
+	held := 0
+	for i := range 3 { // one of them is a primary
+		s := &spaceSeed{spaceWorld: newSpaceWorld(t, spaceParams{
+			seed: seed, nodes: 3, disk: largeDisk, dirs: []*directory{{prefix: "/sessions/", tier: 2}},
+			knobs: regexp.MustCompile("none"), shrinkBy: 7,
+		})}
+		h := s.a.hosts[i]
+		put := func(size int) {
+			r, began := s.put(fmt.Sprint("/sessions/", len(s.model.files)), size), s.now()
+			r.files[0].changedAt = forever
+			s.callOn(h, func(n *siteNode) error {
+				result, err := r.send(n)
+				s.recordOutcome(r, began, result, err)
+				return err
+			}, nil)
+		}
+		s.a.troubled = true
+		h.node.SetBandwidth(1 << 20)
+		for range 4 {
+			put(60 << 10)
+			s.run(time.Second)
+		}
+		h.stallWorker(12 * time.Second)
+		for range 3 {
+			put(1 << 10)
+			put(70 << 10)
+			s.sendBatch(h)
+		}
+		s.run(15 * time.Second)
+		held += s.a.fired["body held"]
+	}
+	require.NotZero(t, held)
 }
