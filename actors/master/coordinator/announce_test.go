@@ -92,7 +92,8 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	assert.EqualValues(t, 10, m.Capacity[0].TotalBytes)
 	assert.False(t, m.Capacity[0].AcceptsWrites)
 	assert.EqualValues(t, 150, m.Capacity[1].TotalBytes)
-	assert.EqualValues(t, 95, m.Capacity[1].FreeBytes, "what can be written")
+	assert.EqualValues(t, 95, m.Capacity[1].WritableBytes, "what tier 1 can write")
+	assert.EqualValues(t, 82, m.Capacity[1].FreeBytes, "what every tier can write")
 	assert.True(t, m.Capacity[1].AcceptsWrites)
 	assert.Equal(t, []string{"m"}, m.Capacity[0].BeyondWarning, "all of its disk is used")
 	assert.Empty(t, m.Capacity[1].BeyondWarning)
@@ -125,7 +126,7 @@ func TestCoordinator_CapacityCountsADiskOnceAndTheDeadNever(t *testing.T) {
 		}
 		r.World.Run(2*r.cfg.MasterInterval + r.cfg.ReconcileTick)
 		for _, c := range (*other)[len(*other)-1].Capacity {
-			total, free = total+c.TotalBytes, free+c.FreeBytes
+			total, free = total+c.TotalBytes, free+c.WritableBytes
 		}
 		return total, free
 	}
