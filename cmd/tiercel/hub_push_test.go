@@ -29,6 +29,7 @@ func TestHubPush_FollowsTheProtocol(t *testing.T) {
 		"hints": errorsReachTheUser, "stray": aStrayFileIsNamedToReaders, "commands": commandsShowPushes,
 		"tickets": aTicketServesOneObject, "parts": partsAreVerifiedInAnyOrder, "quota": aPushIsChargedOnce,
 		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap, "xet": aRecordedXetUploadIsCommitted,
+		"race": aCommitThatLosesARaceKeepsItsUploads,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pusher{t: t, admin: &shell{t: t, environ: environ}, node: node, name: name}.
@@ -91,6 +92,14 @@ func aFailedPushChangesNothing(t *testing.T, p pusher) {
 	p.read(404, "main", "a")
 	assert.Empty(t, p.urlFor("weights"), "a finished file is not sent again")
 	p.commit(200, "", good)
+}
+
+func aCommitThatLosesARaceKeepsItsUploads(_ *testing.T, p pusher) {
+	parent := p.commit(200, "", smallLine("c", "1"))
+	p.do(200, "PUT", p.urlFor("weights"), "weights")
+	winner := p.commit(200, parent, smallLine("c", "2"))
+	p.commit(412, parent, largeLine("w", "weights"))
+	p.commit(200, winner, largeLine("w", "weights"))
 }
 
 func aHashGivesNoContent(t *testing.T, p pusher) {

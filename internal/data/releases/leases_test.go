@@ -59,3 +59,15 @@ func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
 	assert.True(t, IsGone(hold("b")))
 	assert.True(t, IsGone(hold("b")))
 }
+
+func TestLeases_ACancelledRequestLeavesTheLeaseToTheNext(t *testing.T) {
+	now, log := time.Unix(1e9, 0), &leaseLog{err: context.Canceled}
+	l, s, r := NewLeases(setClock{now: &now}), Service{Store: log}, &messages.Release{Id: "1"}
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.Error(t, l.Hold(cancelled, s, r))
+
+	log.entries, log.err = nil, nil
+	assert.NoError(t, l.Hold(t.Context(), s, r))
+	assert.Len(t, log.entries, 1, "the release is read without a lease")
+}

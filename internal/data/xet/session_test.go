@@ -3,6 +3,7 @@ package xet
 import (
 	"bytes"
 	"hash/crc32"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -52,6 +53,19 @@ func TestASessionLastsUntilShardsHaveDescribedAllXorbs(t *testing.T) {
 	c.requireStored(f)
 	assert.True(t, c.isEmpty(c.scratch.Area))
 	assert.Len(t, termsOf(c.query(commit.Repo{}, f.firstChunk())), 2, "the list combines both shards")
+}
+
+func TestASessionLastsUntilAllItsShardsAreFinished(t *testing.T) {
+	c := startNode(t).client(t, "ann", repo, "1")
+	x := c.sendXorb(2)
+	slow, fast := file{}.with(x, 0, 1), file{}.with(x, 1, 2)
+	shard := shardOf(nil, slow)
+	name, err := c.PutShard(t.Context(), int64(len(shard)), bytes.NewReader(shard))
+	require.NoError(t, err)
+	require.NoError(t, c.sendShard(shardOf([]xorb{x}, fast)))
+	require.NoError(t, c.StoreFiles(t.Context(), name, unlimited, slog.New(slog.DiscardHandler)))
+	c.requireStored(slow, fast)
+	assert.True(t, c.isEmpty(c.scratch.Area))
 }
 
 func TestAFalseShardStoresNothingAndEndsItsSession(t *testing.T) {

@@ -220,3 +220,30 @@ func TestRetireUnused_SparesWhatContentNodesOrBackupsNeed(t *testing.T) {
 		assert.Empty(t, s.follow("b"))
 	})
 }
+
+// cancelledPoll is a site whose caller gives up during the poll. Like the edge, it still sends later changes.
+type cancelledPoll struct {
+	*site
+	cancel context.CancelFunc
+}
+
+func (c cancelledPoll) ListKeys(context.Context, string) (*messages.ListKeysReply, error) {
+	c.cancel()
+	return nil, context.Canceled
+}
+
+func TestPoll_DecidesNothingIfItIsCancelled(t *testing.T) {
+	for name, decide := range map[string]func(*Live, context.Context) error{
+		"b lacks the new version": (*Live).ActivateAll,
+		"b still holds lab":       (*Live).RetireUnused,
+	} {
+		text := first + line("lab", 1, "c", "*")
+		s := newSite(t, text, text)
+		s.follow("a")
+		a, before := s.start("a", first+second), proto.CloneOf(s.status.Cluster)
+		ctx, cancel := context.WithCancel(t.Context())
+		a.Cluster = cancelledPoll{s, cancel}
+		assert.Error(t, decide(a, ctx), name)
+		assert.True(t, proto.Equal(before, s.status.Cluster), "%s: %v", name, s.status.Cluster)
+	}
+}

@@ -229,3 +229,23 @@ func TestASlowClientDoesNotHoldTheWindowBeforeAnythingWasStored(t *testing.T) {
 		assert.True(t, n.put(client{size: 2 * mib, timeout: 3 * time.Second}))
 	})
 }
+
+func TestAFailedPartLeavesTheWindow(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		failed := n.Open("", baseBytes)
+		_, err := failed.Await(n.ctx, baseBytes)
+		assert.NoError(t, err)
+		done := failed.Send(baseBytes)
+		other := n.Open("", mib) // keeps the queue alive, and the next upload from being the only one
+		defer other.Close(false)
+		done(false)
+		failed.Close(false)
+
+		next := n.Open("", mib)
+		defer next.Close(false)
+		ctx, cancel := context.WithTimeout(n.ctx, time.Second)
+		defer cancel()
+		_, err = next.Await(ctx, mib)
+		assert.NoError(t, err)
+	})
+}
