@@ -75,6 +75,10 @@ var fileOperations = map[string]string{
 	`POST /releases/keep {$R,"keep":false}`: "$D* publish PutObject copies; $X",
 	`DELETE /releases?directory=$D&name=v1`: "$X",
 
+	`POST /releases {$R,"tags":["t"]}`:             "$D* publish PutObject copies",
+	`POST /releases {$R,"tags":["t"],"move":true}`: "$D* publish PutObject copies; $X",
+	`POST /releases {$R,"replaces":"1"}`:           "$D* publish PutObject copies; $X",
+
 	`POST /releases/tags {$R,"tag":"t"}`:             "$D* publish PutObject copies",
 	`POST /releases/tags {$R,"tag":"t","move":true}`: "$D* publish PutObject copies; $X",
 	`DELETE /releases/tags?directory=$D&tag=t`:       "$D* publish PutObject copies; $X",

@@ -2022,6 +2022,7 @@ type ReleasesPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Releases      []*Release             `protobuf:"bytes,1,rep,name=releases,proto3" json:"releases,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Publishing    bool                   `protobuf:"varint,3,opt,name=publishing,proto3" json:"publishing,omitempty"` // of ReleasesQuery: an unfinished PUBLISH has begun its visible changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2068,6 +2069,13 @@ func (x *ReleasesPage) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *ReleasesPage) GetPublishing() bool {
+	if x != nil {
+		return x.Publishing
+	}
+	return false
 }
 
 // The first directories with the prefix that have a release, even a deleted or an unfinished one.
@@ -2579,10 +2587,13 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\tR\x05after\"D\n" +
 	"\x14CurrentReleasesQuery\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\"S\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"s\n" +
 	"\fReleasesPage\x12/\n" +
 	"\breleases\x18\x01 \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"G\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x1e\n" +
+	"\n" +
+	"publishing\x18\x03 \x01(\bR\n" +
+	"publishing\"G\n" +
 	"\x17ReleaseDirectoriesQuery\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"6\n" +

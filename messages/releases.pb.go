@@ -584,25 +584,28 @@ func (x *SharedChargeRow) GetBytes() int64 {
 
 // Acts on the releases of a directory. The result has the release, except for STAGE, DISCARD and END_LEASE.
 type ChangeRelease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end; not used by DISCARD
-	Action        ChangeRelease_Action   `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeRelease_Action" json:"action,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id; except for DELETE, a tag or a short id
-	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // of PUBLISH: the staging directory; empty: the directory's present content
-	ExpectFiles   *uint64                `protobuf:"varint,6,opt,name=expect_files,json=expectFiles,proto3,oneof" json:"expect_files,omitempty"`
-	IfCurrent     *string                `protobuf:"bytes,7,opt,name=if_current,json=ifCurrent,proto3,oneof" json:"if_current,omitempty"` // name or id of the current release; empty: there must be none
-	Keep          bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
-	Lease         uint64                 `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
-	LeaseSeconds  uint32                 `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
-	Continues     string                 `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
-	Message       string                 `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
-	Author        string                 `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
-	Inactive      bool                   `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
-	Commit        bool                   `protobuf:"varint,15,opt,name=commit,proto3" json:"commit,omitempty"`     // of PUBLISH: the release inherits the files of the current one that `from` lacks
-	Delete        []string               `protobuf:"bytes,16,rep,name=delete,proto3" json:"delete,omitempty"`      // of a commit's first step: sorted relative files, and folders with "/", not to inherit
-	Tag           string                 `protobuf:"bytes,17,opt,name=tag,proto3" json:"tag,omitempty"`
-	Move          bool                   `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"` // of TAG: takes the tag from another release
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Directory    string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end; not used by DISCARD
+	Action       ChangeRelease_Action   `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeRelease_Action" json:"action,omitempty"`
+	Name         string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id; except for DELETE, a tag or a short id
+	From         string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // of PUBLISH: the staging directory; empty: the directory's present content
+	ExpectFiles  *uint64                `protobuf:"varint,6,opt,name=expect_files,json=expectFiles,proto3,oneof" json:"expect_files,omitempty"`
+	IfCurrent    *string                `protobuf:"bytes,7,opt,name=if_current,json=ifCurrent,proto3,oneof" json:"if_current,omitempty"` // name or id of the current release; empty: there must be none
+	Keep         bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
+	Lease        uint64                 `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
+	LeaseSeconds uint32                 `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
+	Continues    string                 `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
+	Message      string                 `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
+	Author       string                 `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
+	Inactive     bool                   `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
+	Commit       bool                   `protobuf:"varint,15,opt,name=commit,proto3" json:"commit,omitempty"`     // of PUBLISH: the release inherits the files of the current one that `from` lacks
+	Delete       []string               `protobuf:"bytes,16,rep,name=delete,proto3" json:"delete,omitempty"`      // of a commit's first step: sorted relative files, and folders with "/", not to inherit
+	Tag          string                 `protobuf:"bytes,17,opt,name=tag,proto3" json:"tag,omitempty"`            // of TAG and UNTAG
+	Move         bool                   `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"`         // `tag` and `tags` may be taken from other releases
+	Tags         []string               `protobuf:"bytes,19,rep,name=tags,proto3" json:"tags,omitempty"`          // of PUBLISH and ACTIVATE: the release gets them in the last step. A repeat sets none
+	// Of PUBLISH: id of the release that has the name. The last step deletes it; the new one gets its tags and `keep`.
+	Replaces      string `protobuf:"bytes,20,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -763,6 +766,20 @@ func (x *ChangeRelease) GetMove() bool {
 	return false
 }
 
+func (x *ChangeRelease) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *ChangeRelease) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -920,7 +937,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xc2\x05\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xf2\x05\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -941,7 +958,9 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06commit\x18\x0f \x01(\bR\x06commit\x12\x16\n" +
 	"\x06delete\x18\x10 \x03(\tR\x06delete\x12\x10\n" +
 	"\x03tag\x18\x11 \x01(\tR\x03tag\x12\x12\n" +
-	"\x04move\x18\x12 \x01(\bR\x04move\"\x9b\x01\n" +
+	"\x04move\x18\x12 \x01(\bR\x04move\x12\x12\n" +
+	"\x04tags\x18\x13 \x03(\tR\x04tags\x12\x1a\n" +
+	"\breplaces\x18\x14 \x01(\tR\breplaces\"\x9b\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +

@@ -229,6 +229,12 @@ func (s *randomSite) releases() {
 	} else if dir, id, ok := strings.Cut(s.anyKey("L/"+s.tenant+"\x00"), "\x00"); ok {
 		m.Directory, m.Name = dir, oneOf(s, id, id, m.Name, model.LatestRelease)
 	}
+	m.Tags = []string{m.Tag, "t3"}[:s.index%3]
+	for _, r := range s.c.Releases(s.tenant, m.Directory) {
+		if r.Name == m.Name && s.index%2 == 0 {
+			m.Replaces = r.Id
+		}
+	}
 	s.send(m)
 }
 

@@ -47,12 +47,16 @@ func (t tree) indexTags(dir string, tags ...string) {
 	}
 }
 
-// changeTag may edit the tags of the resulting release, and of those that have the tag.
-func (t tree) changeTag(m *messages.ChangeRelease) {
-	t.indexTags(m.Directory, m.Tag)
+func (t tree) changeTag(m *messages.ChangeRelease) { t.changeTags(m, m.Tag) }
+
+// changeTags may edit the tags of the resulting release, and of those that have one of these.
+func (t tree) changeTags(m *messages.ChangeRelease, tags ...string) {
+	t.indexTags(m.Directory, tags...)
 	for name, row := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(m.Directory, "")) {
-		if name == t.res.Release.GetName() || slices.Contains(row.Release.Tags, m.Tag) {
-			t.editRecord(t.release(m.Directory, name), "release.tags")
+		for _, tag := range tags {
+			if name == t.res.Release.GetName() || slices.Contains(row.Release.Tags, tag) {
+				t.editRecord(t.release(m.Directory, name), "release.tags")
+			}
 		}
 	}
 }
@@ -75,10 +79,15 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		}
 		t.endStaging(from)
 	}
-	if known := t.release(m.Directory, m.Name); known != nil {
+	if known := t.release(m.Directory, m.Name); known != nil && known.Id != m.Replaces {
 		t.editRecord(known, "release.staged")
 		return
+	} else if known != nil {
+		t.editRecord(known, "release")
+		t.may(t.idKey(known.Directory, known.Id), "deleted deleted_ms")
+		t.dropUnleased(known, nil)
 	}
+	t.changeTags(m, m.Tags...)
 	stored := release.FilesDir(m.Directory, r.Id)
 	files := t.below(from)
 	if base := t.release(m.Directory, model.LatestRelease); m.Commit && base != nil {

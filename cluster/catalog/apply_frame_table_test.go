@@ -104,6 +104,7 @@ var frames = map[string]func(*frame){
 	"change_release/PUBLISH": treeFrame(tree.publish),
 	"change_release/ACTIVATE": releaseFrame(func(t tree, r *messages.Release) {
 		t.activate(r, release.FilesDir(r.Directory, r.Id))
+		t.changeTags(t.cmd.GetChangeRelease(), t.cmd.GetChangeRelease().Tags...)
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),

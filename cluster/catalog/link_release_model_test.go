@@ -163,7 +163,8 @@ func (w *twoSites) promote(i int) {
 // activate publishes or activates a release. It replaces the files that the directory has when it begins.
 func (w *twoSites) activate(r *rig, dir, name string) {
 	cmd := publishFrom("", dir, name)
-	if slices.ContainsFunc(r.c.Releases("default", dir), func(x *messages.Release) bool { return x.Name == name }) {
+	old := r.find(dir, name)
+	if old.GetName() == name && w.rnd.IntN(3) > 0 {
 		cmd = changeRelease(messages.ChangeRelease_ACTIVATE, dir, name)
 	} else if w.rnd.IntN(3) > 0 {
 		cmd = publishFrom(fmt.Sprint("/s/", w.now, "/"), dir, name)
@@ -174,6 +175,15 @@ func (w *twoSites) activate(r *rig, dir, name string) {
 	}
 	m := cmd.GetChangeRelease()
 	m.Inactive = m.Action == messages.ChangeRelease_PUBLISH && w.rnd.IntN(4) == 0
+	if w.rnd.IntN(3) == 0 {
+		m.Tags, m.Move = []string{"moving"}, true
+	}
+	if m.Action == messages.ChangeRelease_PUBLISH && old.GetName() == name {
+		m.Replaces = old.Id
+		for _, f := range r.releaseFiles(dir, name).Files {
+			delete(w.owed, f.Row.SizeBytes)
+		}
+	}
 	if w.running(r) == nil && !m.Inactive {
 		w.forgive(w.files(r, dir))
 	}

@@ -24,6 +24,14 @@ func untag(dir, tag string) *messages.Command {
 	return changeRelease(messages.ChangeRelease_UNTAG, dir, "", func(m *messages.ChangeRelease) { m.Tag = tag })
 }
 
+func tagged(move bool, tags ...string) releaseEdit {
+	return func(m *messages.ChangeRelease) { m.Tags, m.Move = tags, move }
+}
+
+func replacing(old *messages.Release, inactive bool) releaseEdit {
+	return func(m *messages.ChangeRelease) { m.Replaces, m.Inactive = old.Id, inactive }
+}
+
 // find returns the release that a client gets for a ref, or nil.
 func (r *rig) find(dir, ref string) *messages.Release {
 	return r.c.Query(messages.NewQuery("default", &messages.ReleaseQuery{Directory: dir, Ref: ref})).Release
@@ -72,9 +80,7 @@ func TestTag_MovesWhenAnActivationEnds(t *testing.T) {
 	}
 	r.mustDo(tagRelease(llm, "b", "best", false))
 	activate := func(tag string) *messages.Command {
-		cmd := changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a")
-		cmd.GetChangeRelease().Tag = tag
-		return cmd
+		return changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a", tagged(true, tag))
 	}
 	r.refusesFor("bad_field", activate("a/b"))
 	r.refusesFor(model.ReasonTagExists, activate("b"))
@@ -83,6 +89,69 @@ func TestTag_MovesWhenAnActivationEnds(t *testing.T) {
 	r.finishInBackground()
 	assert.Equal(t, "a", r.find(llm, "best").Name)
 	assert.True(t, r.find(llm, "best").Current)
+}
+
+func TestTag_APublishChecksItsTagsAndItsReplacementFirst(t *testing.T) {
+	r := newRig(t)
+	a, b := r.published("a", 1), r.published("b", 2)
+	r.mustDo(tagRelease(llm, "a", "best", false))
+	from, ten := r.areaWith(llm, 3, "w"), strings.Split("0123456789", "")
+	r.refusesFor("bad_field", publishFrom(from, llm, "c", tagged(false, append(ten, "x")...)))
+	r.refusesFor("tags_full", publishFrom(from, llm, "a", tagged(false, ten...), replacing(a, false)))
+	r.refusesFor(model.ReasonTagExists, publishFrom(from, llm, "c", tagged(false, "new", "best")))
+	r.refusesFor(model.ReasonTagExists, publishFrom(from, llm, "c", tagged(true, "c")))
+	r.refusesFor(model.ReasonNoRelease, publishFrom(from, llm, "c", replacing(a, false)))
+	r.refusesFor(model.ReasonReleaseExists, publishFrom(from, llm, "b", replacing(a, false)))
+	r.refusesFor("replaces_current", publishFrom(from, llm, "b", replacing(b, true)))
+
+	cmd := publishFrom(from, llm, "b", tagged(true, "new", "best"), replacing(b, false))
+	created := r.mustDo(cmd).Release
+	assert.Equal(t, []string{"best", "new"}, created.Tags)
+	assert.Nil(t, r.find(llm, b.Id))
+	r.mustDo(tagRelease(llm, "a", "best", true))
+	assert.Equal(t, created.Id, r.mustDo(cmd).Release.Id)
+	assert.Equal(t, "a", r.find(llm, "best").Name, "a repeat does not undo a move")
+}
+
+func TestTag_StaysWhenAReleaseIsReplacedInSteps(t *testing.T) {
+	r := newRig(t)
+	old := r.published("a", 1)
+	r.mustDo(tagRelease(llm, "a", "ours", false))
+	r.mustDo(changeRelease(messages.ChangeRelease_LEASE, llm, "a", leaseOf(0, 300)))
+	from := r.staging(llm)
+	r.fill(from, 0, manyFiles, 2)
+	r.stepTo(messages.ActivationRow_WRITE, publishFrom(from, llm, "a", tagged(false, "new"), replacing(old, false)))
+	r.refusesFor("directory_busy", tagRelease(llm, "a", "late", false))
+	r.inBudget(changeRelease(messages.ChangeRelease_SET_KEEP, llm, "a", func(m *messages.ChangeRelease) {
+		m.Keep = true
+	}))
+	list := messages.NewQuery("default", &messages.ReleasesQuery{Directory: llm})
+	assert.True(t, r.c.Query(list).GetReleases().GetPublishing())
+	assert.Equal(t, old.Id, r.find(llm, "ours").Id)
+	assert.Nil(t, r.find(llm, "new"))
+	r.finishInBackground()
+	assert.False(t, r.c.Query(list).GetReleases().GetPublishing())
+	assert.Equal(t, []string{"new", "ours"}, r.find(llm, "latest").Tags)
+	assert.True(t, r.find(llm, "a").Keep)
+	assert.Equal(t, map[uint64]int{2: manyFiles}, r.bySize(llm, "ours"))
+	assert.Equal(t, map[uint64]int{1: 1}, r.bySize(llm, old.Id), "the lease holds it")
+}
+
+func TestTag_AReplacementCrossesALinkWithoutAConflict(t *testing.T) {
+	for _, inactive := range []bool{false, true} {
+		a, b := releaseRigs(t, false)
+		old := a.published("x", 10)
+		a.published("y", 20)
+		a.mustDo(tagRelease(llm, "y", "best", false))
+		shipReleases(a, b)
+		a.mustDo(masterStarted("n-1", 99)) // another origin, so the new stamp must name the old one
+		cmd := publishFrom(a.areaWith(llm, 30, "w"), llm, "x", tagged(true, "best"), replacing(old, inactive))
+		id := a.mustDo(cmd).Release.Id
+		shipReleases(a, b)
+		assert.Equal(t, id, b.find(llm, "best").GetId())
+		assert.Equal(t, !inactive, b.find(llm, "x").Current)
+		assert.Equal(t, a.ix.keysBelow("f/"), b.ix.keysBelow("f/"))
+	}
 }
 
 func TestTag_LinkedSitesAgreeAfterAConflict(t *testing.T) {

@@ -17,13 +17,12 @@ func CheckChange(m *messages.ChangeRelease) error {
 	if m.GetIfCurrent() != "" && model.CheckReleaseRef(m.GetIfCurrent()) != nil {
 		return invalid("if_current must be the name or the id of a release, or empty to require that none is current")
 	}
-	if m.Action == messages.ChangeRelease_ACTIVATE && m.Tag != "" {
-		inDirectory = cmp.Or(inDirectory, model.CheckReleaseTag(m.Tag))
-	}
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH:
 		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
-			checkDescription(m.Message, m.Author), checkCommit(m))
+			checkDescription(m.Message, m.Author), checkCommit(m), checkTags(m.Tags), checkReplaces(m))
+	case messages.ChangeRelease_ACTIVATE:
+		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), checkTags(m.Tags))
 	case messages.ChangeRelease_TAG:
 		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), model.CheckReleaseTag(m.Tag))
 	case messages.ChangeRelease_UNTAG:
@@ -33,8 +32,7 @@ func CheckChange(m *messages.ChangeRelease) error {
 			return invalid("a lease lasts 1 to %d seconds; renew it to keep it longer", model.MaxLeaseSeconds)
 		}
 		fallthrough
-	case messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_DELETE, messages.ChangeRelease_SET_KEEP,
-		messages.ChangeRelease_END_LEASE:
+	case messages.ChangeRelease_DELETE, messages.ChangeRelease_SET_KEEP, messages.ChangeRelease_END_LEASE:
 		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name))
 	case messages.ChangeRelease_STAGE:
 		if inDirectory == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
@@ -55,6 +53,23 @@ func CheckChange(m *messages.ChangeRelease) error {
 		return model.CheckDirectory(m.From)
 	}
 	return invalid("the action is not known")
+}
+
+func checkTags(tags []string) (err error) {
+	if len(tags) > model.MaxReleaseTags {
+		return invalid("a release has at most %d tags", model.MaxReleaseTags)
+	}
+	for _, tag := range tags {
+		err = cmp.Or(err, model.CheckReleaseTag(tag))
+	}
+	return err
+}
+
+func checkReplaces(m *messages.ChangeRelease) error {
+	if m.Replaces != "" && (m.Commit || !model.IsReleaseID(m.Replaces)) {
+		return invalid("replaces must be the full id of a release, and a commit cannot replace one")
+	}
+	return nil
 }
 
 func checkDescription(message, author string) error {
@@ -110,13 +125,10 @@ func invalid(format string, args ...any) error {
 func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRelease {
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
-		Continues: continues,
-	}
-	if m.Action == messages.ChangeRelease_ACTIVATE {
-		next.Tag = m.Tag
+		Tags: m.Tags, Move: m.Move, Continues: continues,
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
-		next.From, next.ExpectFiles, next.Keep = m.From, m.ExpectFiles, m.Keep
+		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces
 		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
 	}
 	return next

@@ -47,6 +47,11 @@ type PublishRequest struct {
 	Keep      bool    `json:"keep,omitempty"`
 	Message   string  `json:"message,omitempty"`  // truncated to 1,024 bytes
 	Inactive  bool    `json:"inactive,omitempty"` // the current release and the plain files stay as they are
+
+	Tags []string `json:"tags,omitempty"` // a repeat does not set them
+	Move bool     `json:"move,omitempty"` // take the tags from other releases
+	// Replaces is the id of the release that has the name. It is deleted, and the new one gets its tags and Keep.
+	Replaces string `json:"replaces,omitempty"`
 }
 
 // TagRequest gives a release a further name.

@@ -71,11 +71,17 @@ func ifCurrent(f *parse.Fields) *string {
 
 // Publish answers POST /releases: 201 with the release, also for a repeat.
 func Publish(c *request.Call) error {
-	f := c.ReadObject("directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive")
+	text, err := c.ReadJSON()
+	if err != nil {
+		return err
+	}
+	f := parse.FieldsOf(parse.DecodeJSON(text, parse.FieldsWithList("tags",
+		"directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive", "move", "replaces")))
 	p := releases.Publication{
 		Directory: requiredText(f, "directory"), Name: requiredText(f, "name"), From: f.Text("from"),
 		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"), Inactive: f.Flag("inactive"),
 		Message: f.Text("message"), Author: c.Who.Name,
+		Tags: f.Texts("tags"), Move: f.Flag("move"), Replaces: f.Text("replaces"),
 	}
 	f.Require(p.From != "" || !f.Has("from"), `the field "from" is empty; omit it to publish the present content`)
 	if f.Has("expect_files") {
@@ -86,6 +92,11 @@ func Publish(c *request.Call) error {
 	}
 	if err := authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From)); err != nil {
 		return err
+	}
+	if p.Move || p.Replaces != "" { // a new tag needs only the right to publish
+		if err := c.Authorize(access.Destroy, access.Tree, model.AsDirectory(p.Directory)); err != nil {
+			return err
+		}
 	}
 	r, err := Releases(c).Publish(c.BaseContext(), p)
 	return answerRelease(c, fasthttp.StatusCreated, r, err)

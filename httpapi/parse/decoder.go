@@ -61,6 +61,17 @@ func PlainFields(known ...string) FieldReader {
 	}
 }
 
+// FieldsWithList is PlainFields with one further field, which may be a list.
+func FieldsWithList(list string, plain ...string) FieldReader {
+	others := PlainFields(append([]string{list}, plain...)...)
+	return func(d Decoder, key string) (any, error) {
+		if key == list {
+			return d.value(1)
+		}
+		return others(d, key)
+	}
+}
+
 // anyFields accepts every field of an object at the given depth.
 func anyFields(depth int) FieldReader {
 	return func(d Decoder, _ string) (any, error) { return d.value(depth) }

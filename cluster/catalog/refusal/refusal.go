@@ -162,6 +162,10 @@ var refusals = map[Reason]refusal{
 	model.ReasonReleasesFull: {model.CodeConflict,
 		"the directory has {releases} releases, which is the limit; delete some with 'tiercel release rm', or keep " +
 			"only the newest and the tagged ones with 'tiercel lifecycle set {directory} --keep-releases 100'"},
+	"replaces_current": {model.CodeConflict,
+		"the release {release} is current, so an inactive release cannot replace it"},
+	"tags_contested": {model.CodeConflict,
+		"too many releases have these tags; move them one at a time with 'tiercel release tag --move'"},
 	model.ReasonTagExists: {model.CodeConflict,
 		"{release} is already the name, a tag or a short id of a release; choose another one, or move the tag with " +
 			"'tiercel release tag --move'"},

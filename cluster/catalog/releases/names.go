@@ -24,6 +24,19 @@ func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult 
 	return nil
 }
 
+// checkName returns a refusal unless a PUBLISH can use its name. replaced is the release that has it, or nil.
+func (c *State) checkName(m *messages.ChangeRelease, replaced *messages.Release) *messages.CommandResult {
+	switch {
+	case m.Replaces == "":
+		return c.checkNewName(m)
+	case replaced == nil:
+		return noRelease(m.Directory, m.Name)
+	case replaced.Current && m.Inactive:
+		return refusal.New("replaces_current", "release", m.Name)
+	}
+	return nil
+}
+
 // checkAnnounced rejects a STAGE that names a release which could not be published now.
 func (c *State) checkAnnounced(m *messages.ChangeRelease) *messages.CommandResult {
 	switch {

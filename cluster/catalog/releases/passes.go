@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"fmt"
 
 	"tiercel/cluster/catalog/core"
@@ -125,18 +126,13 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m, known := a.Request, a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
-		if m.Tag != "" {
-			if _, refused := c.releaseToTag(tagChange(a)); refused != nil {
-				return refused
-			}
-		}
 		switch {
 		case known.Deleted:
 			return noRelease(m.Directory, m.Name)
 		case known.Current:
-			return nil
+			return c.checkRequestedTags(a, known)
 		}
-		return c.checkCurrent(m)
+		return cmp.Or(c.checkCurrent(m), c.checkRequestedTags(a, known))
 	}
 	a.Release = &messages.Release{
 		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author,
@@ -151,14 +147,14 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		a.Release.Id = release.NewID(hash, c.ClusterRow.ClusterId, m.Tenant)
 	}
 	ended := c.CheckStaging(m.Tenant, sourceOf(a))
-	if known != nil {
+	if known != nil && known.Id != m.Replaces {
 		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Id
 		if ended != nil || m.Commit { // only the staging area identifies a commit
 			return c.endCompare(e, a)
 		}
 		return nil
 	}
-	if refused := c.checkNewName(m); refused != nil {
+	if refused := cmp.Or(c.checkName(m, known), c.checkRequestedTags(a, known)); refused != nil {
 		return refused
 	}
 	if ended == nil && m.Commit {
@@ -275,19 +271,30 @@ func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	}
 }
 
-// finish makes the release visible and current.
+// finish makes the release visible and current, gives it its tags, and deletes the release that it replaces.
 func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	tenant, r, created := a.Request.Tenant, a.Release, a.Request.Action == messages.ChangeRelease_PUBLISH
 	if a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND {
 		c.Linker.FinishActivation(e, a)
 		return &messages.CommandResult{Version: e.Index}
 	}
+	known := c.NamedRelease(tenant, r.Directory, r.Name)
 	if created {
 		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, 1
 		if all := c.Releases(tenant, r.Directory); len(all) > 0 {
 			r.Order = all[0].Order + 1
 		}
-		c.StoreRecord(e, tenant, r)
+		r.Tags, r.Keep = known.GetTags(), r.Keep || known.GetKeep()
+	} else {
+		r = known // its keep may have changed between the steps
+	}
+	if created || len(a.Request.Tags) > 0 {
+		c.takeTags(e, a)
+		r.Tags = withTags(r.Tags, a.Request.Tags)
+		c.StoreRecord(e, tenant, r) // keeps the stamp of a replaced record, from which a link derives the next one
+	}
+	if created && known != nil {
+		c.retire(e, tenant, known)
 	}
 	if !a.Request.Inactive {
 		c.SetCurrent(e, tenant, r.Directory, r.Name)

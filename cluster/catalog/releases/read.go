@@ -65,6 +65,8 @@ func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages
 		r.Current = r.Name == current
 		c.hideLostTags(tenant, m.Directory, r)
 	}
+	a := c.Activation(tenant, m.Directory)
+	reply.Publishing = Committed(a) && a.Request.Action == messages.ChangeRelease_PUBLISH
 	return reply
 }
 

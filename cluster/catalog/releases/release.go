@@ -93,15 +93,21 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 
 // DeleteRelease removes the name and the tags of a release, and its files unless a lease holds them.
 func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) {
+	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
+	tags := r.Tags
+	r.Tags = nil
+	c.indexTags(tenant, r, tags)
+	c.retire(e, tenant, r)
+}
+
+// retire completes the deletion of a release whose record was removed or overwritten.
+func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
 	current := c.CurrentName(tenant, r.Directory)
 	if current == r.Name {
 		current = ""
 	}
-	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
 	c.SetCurrent(e, tenant, r.Directory, current)
-	tags := r.Tags
 	r.Current, r.Deleted, r.Tags = false, true, nil
-	c.indexTags(tenant, r, tags)
 	row := c.IDRow(tenant, r.Directory, r.Id)
 	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs
 	c.SetRow(IDKey(tenant, r.Directory, r.Id), row)

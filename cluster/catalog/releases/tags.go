@@ -63,7 +63,7 @@ func setMember(set []string, text string, member bool) []string {
 // changeTag applies a TAG or an UNTAG.
 func (c *State) changeTag(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	a, tagged := c.Activation(m.Tenant, m.Directory), c.Tagged(m.Tenant, m.Directory, m.Tag)
-	if a != nil && (a.Kind != messages.ActivationRow_UNLINKED || a.Release.Name == m.Tag) {
+	if a != nil && (a.Kind != messages.ActivationRow_UNLINKED || a.Release.Name == m.Tag || len(a.Request.Tags) > 0) {
 		return busy(a)
 	}
 	var r *messages.Release
@@ -79,24 +79,51 @@ func (c *State) changeTag(e core.Entry, m *messages.ChangeRelease) *messages.Com
 		if i > 1 && c.Exhausted() { // only a faulty peer gives one tag to so many releases
 			return refusal.New("tag_remains", "release", m.Tag)
 		}
-		c.setTag(e, m, c.NamedRelease(m.Tenant, m.Directory, name), false)
+		c.setTag(e, m, c.NamedRelease(m.Tenant, m.Directory, name), m.Tag, false)
 	}
 	if r != nil && !slices.Contains(r.Tags, m.Tag) {
-		c.setTag(e, m, r, true)
+		c.setTag(e, m, r, m.Tag, true)
 	}
 	return &messages.CommandResult{Version: e.Index, Release: r}
 }
 
-// tagChange returns the TAG with which an ACTIVATE that has a tag ends.
-func tagChange(a *activation) *messages.ChangeRelease {
-	return &messages.ChangeRelease{
-		Tenant: a.Request.Tenant, Directory: a.Request.Directory, Action: messages.ChangeRelease_TAG,
-		Name: a.Release.Id, Tag: a.Request.Tag, Move: true,
+// withTags returns the union of a sorted set and further tags.
+func withTags(set, tags []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(set, tags))))
+}
+
+// maxTakenTags limits the records that takeTags edits. After a conflict in a link, two releases have the same tag.
+const maxTakenTags = 2 * model.MaxReleaseTags
+
+// checkRequestedTags rejects an activation whose release cannot get the tags of the request. known is the stored
+// release of its name, or nil. The tags of the directory do not change until the activation ends.
+func (c *State) checkRequestedTags(a *activation, known *messages.Release) *messages.CommandResult {
+	m, taken := a.Request, 0
+	for _, tag := range m.Tags {
+		taken += len(c.Tagged(m.Tenant, m.Directory, tag))
+	}
+	switch {
+	case taken > maxTakenTags:
+		return refusal.New("tags_contested")
+	case slices.Contains(m.Tags, a.Release.Name):
+		return refusal.New(model.ReasonTagExists, "release", a.Release.Name)
+	}
+	return c.checkTags(m, known, m.Tags...)
+}
+
+// takeTags removes the tags that an activation requests from all other releases.
+func (c *State) takeTags(e core.Entry, a *activation) {
+	m := a.Request
+	for _, tag := range m.Tags {
+		for _, name := range setMember(c.Tagged(m.Tenant, m.Directory, tag), a.Release.Name, false) {
+			c.StoreActivation(a) // keep_releases then waits, and does not read all records after each edit
+			c.setTag(e, m, c.NamedRelease(m.Tenant, m.Directory, name), tag, false)
+		}
 	}
 }
 
-func (c *State) setTag(e core.Entry, m *messages.ChangeRelease, r *messages.Release, has bool) {
-	r.Tags = setMember(r.Tags, m.Tag, has)
+func (c *State) setTag(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
+	r.Tags = setMember(r.Tags, tag, has)
 	c.StoreRecord(e, m.Tenant, r)
 	c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	c.NoteRemoval(e, m.Tenant)
@@ -110,10 +137,22 @@ func (c *State) releaseToTag(m *messages.ChangeRelease) (*messages.Release, *mes
 		return nil, refused
 	case r.Deleted:
 		return nil, noRelease(m.Directory, m.Name)
-	case len(r.Tags) >= model.MaxReleaseTags && !slices.Contains(r.Tags, m.Tag):
-		return nil, refusal.New("tags_full", "limit", strconv.Itoa(model.MaxReleaseTags))
 	}
-	return r, c.checkUnused(m.Tenant, m.Directory, m.Tag, func(owner *messages.Release) bool {
-		return owner.Name != m.Tag && (owner.Id == r.Id || m.Move && slices.Contains(owner.Tags, m.Tag))
-	})
+	return r, c.checkTags(m, r, m.Tag)
+}
+
+// checkTags returns a refusal unless a command can give tags to a release. r is nil for a new release.
+func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags ...string) *messages.CommandResult {
+	if len(withTags(r.GetTags(), tags)) > model.MaxReleaseTags {
+		return refusal.New("tags_full", "limit", strconv.Itoa(model.MaxReleaseTags))
+	}
+	for _, tag := range tags {
+		yields := func(owner *messages.Release) bool {
+			return owner.Name != tag && (owner.Id == r.GetId() || m.Move && slices.Contains(owner.Tags, tag))
+		}
+		if refused := c.checkUnused(m.Tenant, m.Directory, tag, yields); refused != nil {
+			return refused
+		}
+	}
+	return nil
 }

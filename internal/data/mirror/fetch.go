@@ -14,7 +14,6 @@ import (
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
-	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
@@ -112,8 +111,8 @@ func (f *Fetch) wake() {
 }
 
 func (f *Fetch) published() bool {
-	r, _ := f.m.release(f.m.ctx, f.req, f.Commit) // nil after an error
-	return r != nil
+	all, _ := f.m.awaitReleases(f.m.ctx, f.req.Tenant, f.req.Repo) // nil after an error
+	return slices.ContainsFunc(all, func(r *messages.Release) bool { return r.Name == f.Commit })
 }
 
 // finish ends the node's part. A transient failure keeps the staged content for the next attempt.
@@ -144,31 +143,6 @@ func (f *Fetch) finish(err error) {
 		return
 	}
 	f.setRevisions()
-}
-
-// setRevisions applies the revisions that this node's clients have requested, and the one that began the fetch, whose
-// node may have died.
-func (f *Fetch) setRevisions() {
-	if row := f.record.Row; row != nil {
-		first := f.req
-		first.Revision = f.record.revision()
-		f.revisions[first.Revision] = first
-		f.beganMs = min(f.beganMs, row.File.ModifiedUnixMs)
-	}
-	if !f.mayMoveMain() {
-		delete(f.revisions, mirroring.Main)
-	}
-	for _, revision := range slices.Sorted(maps.Keys(f.revisions)) {
-		req := f.revisions[revision]
-		f.m.report(req, f.m.setRevision(f.m.ctx, req, f.Commit))
-	}
-}
-
-// mayMoveMain reports false if a later fetch has overtaken this one, or if that is unknown. A later request then
-// resolves main again.
-func (f *Fetch) mayMoveMain() bool {
-	current, err := f.m.release(f.m.ctx, f.req, mirroring.Main)
-	return err == nil && (current.GetName() == f.Commit || current.GetCreatedUnixMs() <= f.beganMs)
 }
 
 // isTransient reports whether a retry may succeed without a change by the operator or the upstream.
@@ -242,8 +216,14 @@ func (f *Fetch) begin(ctx context.Context) error {
 		return err
 	}
 	revision := f.req.Revision
-	if revision == mirroring.Main && !f.mayMoveMain() { // the listing may have taken minutes
-		revision = f.Commit
+	if revision == mirroring.Main {
+		current, err := f.m.release(ctx, f.req, mirroring.Main)
+		if err != nil {
+			return err
+		}
+		if f.overtakenBy(current) { // the listing may have taken minutes
+			revision = f.Commit
+		}
 	}
 	service := f.m.releases(f.req.Tenant)
 	area, err := service.StagePrivately(ctx, f.req.Repo.Directory())
@@ -289,14 +269,7 @@ func (f *Fetch) drive(ctx context.Context) error {
 		return cmp.Or[error](err, model.Errorf(model.CodePermissionDenied, op,
 			"%s has received local content, so it is no longer mirrored", f.req.Repo.Directory()))
 	}
-	// The lock ends with the area, so its context does not apply.
-	_, err = service.Publish(f.ctx, releases.Publication{
-		Directory: f.req.Repo.Directory(), Name: f.Commit, From: f.record.area(), Inactive: true,
-		ExpectFiles: new(uint64(len(f.Files))), Author: mirroring.Author,
-		Message: "Mirror of " + f.m.settings.Upstream.URL.String() + "/" + f.req.Repo.String(),
-	})
-	f.m.record(f.req, f.Commit, "publish", err)
-	return err
+	return f.publish(f.ctx) // the lock ends with the area, so its context does not apply
 }
 
 // stage transfers files in their order, so many at a time. It returns when they are staged, or ctx has ended.

@@ -138,15 +138,30 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 	if !m.Allows(tenant, repo) {
 		return false, nil
 	}
-	// Files are read first: those of a concurrent fetch appear only after its release.
+	// Files are read first: those of a concurrent fetch appear only while its release is being published.
 	files, unlisted := m.store.List(ctx,
 		&messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: repo.Directory(), Limit: 1})
 	below, unknown := m.releases(tenant).Directories(ctx, repo.Directory())
-	all, err := m.releases(tenant).List(ctx, repo.Directory())
+	all, err := m.awaitReleases(ctx, tenant, repo)
 	if err := cmp.Or(unlisted, unknown, err); err != nil {
 		return false, err
 	}
 	return len(below) == 0 && !mirroring.IsLocal(all, len(files.Files) > 0), nil
+}
+
+// awaitReleases returns the releases of a repository. Unless it has local ones, it waits for a publish in steps, which
+// removes the record of its fetch and writes the plain files before the release appears.
+func (m *Mirror) awaitReleases(ctx context.Context, tenant string, repo mirroring.Repo) ([]*messages.Release, error) {
+	for range retryAfter / pollInterval {
+		page, err := messages.AskAll(ctx, m.store, tenant, &messages.ReleasesQuery{Directory: repo.Directory()})
+		if err != nil || !page.Publishing || mirroring.IsLocal(page.Releases, false) {
+			return page.GetReleases(), err
+		}
+		if !m.env.Sleep(ctx, pollInterval) {
+			break
+		}
+	}
+	return nil, busy("a release of %s is being published", repo)
 }
 
 // Find returns the running fetch that serves a request, and starts it if necessary. It returns nil if the cluster's
@@ -212,7 +227,7 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit string) er
 		return err
 	}
 	if current.GetName() != commit {
-		_, err = service.ActivateAs(ctx, dir, commit, mirroring.MainTag, new(current.GetId()))
+		_, err = service.Activate(ctx, dir, commit, new(current.GetId()), mirroring.MainTag)
 		m.record(req, commit, "activate", err)
 	} else if !slices.Contains(current.Tags, mirroring.MainTag) { // an operator has activated it
 		_, err = service.Tag(ctx, dir, commit, mirroring.MainTag, true)

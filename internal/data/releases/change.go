@@ -45,6 +45,10 @@ type Publication struct {
 	Keep            bool
 	Message, Author string // truncated to model.MaxReleaseMessageBytes and model.MaxReleaseAuthorBytes
 	Inactive        bool   // the current release and the plain files stay as they are
+
+	Tags     []string // a repeat does not set them
+	Move     bool     // the tags may be taken from other releases
+	Replaces string   // id of the release that has the name. It is deleted, and the new one gets its tags and Keep
 }
 
 func (s Service) change(
@@ -77,12 +81,12 @@ func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages
 //
 // Errors: conflict (release_exists, name_taken_above, staged_tier, releases_full, file_unreadable, directory_changed),
 // overloaded (directory_busy), precondition_failed (expect_files, if_current),
-// not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded.
+// not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded, and those of Tag.
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{
 		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
 		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive,
-		Author: truncate(p.Author, model.MaxReleaseAuthorBytes),
+		Author: truncate(p.Author, model.MaxReleaseAuthorBytes), Tags: p.Tags, Move: p.Move, Replaces: p.Replaces,
 	})
 	return res.GetRelease(), err
 }
@@ -92,15 +96,12 @@ func truncate(text string, bytes int) string {
 }
 
 // Activate makes a release current, and the directory equal to it. ifCurrent is as in Publication; it also holds if the
-// release is current already, so a retry is safe.
-func (s Service) Activate(ctx context.Context, dir, ref string, ifCurrent *string) (*messages.Release, error) {
-	return s.ActivateAs(ctx, dir, ref, "", ifCurrent)
-}
-
-// ActivateAs is Activate, and moves a tag to the release in the log entry that makes it current.
-func (s Service) ActivateAs(ctx context.Context, dir, ref, tag string, ifCurrent *string) (*messages.Release, error) {
+// release is current already, so a retry is safe. The tags move to the release in the entry that makes it current.
+func (s Service) Activate(
+	ctx context.Context, dir, ref string, ifCurrent *string, tags ...string,
+) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_ACTIVATE, dir,
-		&messages.ChangeRelease{Name: ref, Tag: tag, IfCurrent: ifCurrent})
+		&messages.ChangeRelease{Name: ref, Tags: tags, Move: true, IfCurrent: ifCurrent})
 	return res.GetRelease(), err
 }
 

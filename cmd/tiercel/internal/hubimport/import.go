@@ -46,8 +46,6 @@ type importer struct {
 	releases      []api.Release // newest first
 	same, current api.Release   // of the commit, and of main; zero: none
 	kept          []api.File    // the files of same
-	replaced      api.Release   // the deleted release of the commit; zero: none
-	savedArea     string        // has the description of replaced; empty: none
 	sent          atomic.Int64
 }
 
@@ -76,9 +74,6 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	}
 	res.SentBytes = m.sent.Load()
 	res.Release, err = m.setRefs(ctx, res.Release)
-	if err == nil && m.savedArea != "" {
-		err = c.Discard(ctx, m.savedArea)
-	}
 	return res, err
 }
 
@@ -97,12 +92,7 @@ func (m *importer) inspect(ctx context.Context) error {
 			m.current = r
 		}
 	}
-	if m.Extend {
-		if err := m.loadReplaced(ctx); err != nil {
-			return err
-		}
-	}
-	if len(m.releases) == 0 && m.replaced.ID == "" {
+	if len(m.releases) == 0 {
 		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); holds || err != nil {
 			return cmp.Or(err, fmt.Errorf("the import would replace the files in %s; delete them, "+
 				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))
@@ -126,39 +116,26 @@ func (m *importer) inspect(ctx context.Context) error {
 	return nil
 }
 
-// openArea finds the staging area of an earlier attempt, or creates one.
+// openArea finds the staging area of an earlier attempt, or creates one. An empty upload marks it with the commit.
 func (m *importer) openArea(ctx context.Context) (err error) {
-	const marker = ".import-"
-	if m.area, err = m.findArea(ctx, marker); m.area == "" && err == nil {
-		m.area, err = m.createArea(ctx, marker)
-	}
-	return err
-}
-
-// findArea returns the staging area that createArea has made for a marker, or "".
-func (m *importer) findArea(ctx context.Context, marker string) (string, error) {
+	marker := ".import-" + m.Commit
 	for u, err := range m.c.Uploads(ctx) {
 		if err != nil {
-			return "", err
+			return err
 		}
-		if area := model.StagingOf(u.Path); area != "" && model.Destination(u.Path) == m.dir+marker+m.Commit {
-			return area, nil
+		if area := model.StagingOf(u.Path); area != "" && model.Destination(u.Path) == m.dir+marker {
+			m.area = area
+			return nil
 		}
 	}
-	return "", nil
-}
-
-// createArea creates a staging area. An empty upload marks it with the commit.
-func (m *importer) createArea(ctx context.Context, marker string) (string, error) {
 	req := api.StagingRequest{Directory: m.dir}
 	if m.same.ID == "" {
 		req.Name = m.Commit // checks the name and the permission before the upload
 	}
-	area, err := m.c.Stage(ctx, req)
-	if err == nil {
-		_, err = m.c.BeginUpload(ctx, area+marker+m.Commit, "", tiercel.PutOptions{})
+	if m.area, err = m.c.Stage(ctx, req); err == nil {
+		_, err = m.c.BeginUpload(ctx, m.area+marker, "", tiercel.PutOptions{})
 	}
-	return area, err
+	return err
 }
 
 // publish creates the release from all staged files. Those of earlier attempts belong to the commit, too.
@@ -173,44 +150,55 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	if staged < int64(len(m.files)+len(m.kept)) {
 		return api.Release{}, errors.New("another process has changed the staging area; run the command again")
 	}
-	old := m.same
-	if old.ID == "" {
-		old = m.replaced
-	}
+	tags := m.missingTags(m.same)
 	req := api.PublishRequest{
-		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Keep: old.Keep,
-		Inactive: !old.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
+		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Replaces: m.same.ID,
+		Tags: tags, Move: m.moves(tags...),
+		Inactive: !m.same.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
 	}
 	if staged < int64(m.total) {
 		req.Message += fmt.Sprintf(" (%d of %d files)", staged, m.total)
 	}
-	if m.same.ID == "" {
-		return m.c.Publish(ctx, req)
-	}
-	return m.replace(ctx, req)
+	return m.c.Publish(ctx, req)
 }
 
 // becomesMain reports whether the import activates its release. It never displaces a local release, and a repeated
 // import does not undo a rollback.
 func (m *importer) becomesMain() bool {
 	return slices.Contains(m.refs, mirroring.Main) &&
-		(m.current.ID == "" || m.same.ID == "" && m.replaced.ID == "" && model.IsReleaseID(m.current.Name))
+		(m.current.ID == "" || m.same.ID == "" && model.IsReleaseID(m.current.Name))
 }
 
-// setRefs makes the snapshot's revisions mean its release, and returns the updated release.
-func (m *importer) setRefs(ctx context.Context, r api.Release) (_ api.Release, err error) {
-	tags := slices.Clone(m.replaced.Tags)
+// missingTags returns the snapshot's revisions that become tags, and that a release lacks.
+func (m *importer) missingTags(r api.Release) (tags []string) {
 	for _, ref := range m.refs {
-		if ref = strings.TrimPrefix(ref, "refs/tags/"); mirroring.IsTag(ref, m.Commit) {
+		ref = strings.TrimPrefix(ref, "refs/tags/")
+		if mirroring.IsTag(ref, m.Commit) && !slices.Contains(r.Tags, ref) {
 			tags = append(tags, ref)
 		}
 	}
-	for _, tag := range tags {
-		move := slices.ContainsFunc(m.releases, func(old api.Release) bool {
-			return model.IsReleaseID(old.Name) && slices.Contains(old.Tags, tag)
-		})
-		if err == nil && !slices.Contains(r.Tags, tag) {
-			r, err = m.c.TagRelease(ctx, api.TagRequest{Directory: m.dir, Name: r.ID, Tag: tag, Move: move})
+	return tags
+}
+
+// moves reports whether the import takes tags from other commits. It never takes one from a local release.
+func (m *importer) moves(tags ...string) (move bool) {
+	for _, r := range m.releases {
+		if slices.ContainsFunc(tags, func(tag string) bool { return slices.Contains(r.Tags, tag) }) {
+			if !model.IsReleaseID(r.Name) {
+				return false
+			}
+			move = true
+		}
+	}
+	return move
+}
+
+// setRefs makes the snapshot's revisions mean a release that another import has published, and returns the updated
+// release. It does nothing to one that this import has created.
+func (m *importer) setRefs(ctx context.Context, r api.Release) (_ api.Release, err error) {
+	for _, tag := range m.missingTags(r) {
+		if err == nil {
+			r, err = m.c.TagRelease(ctx, api.TagRequest{Directory: m.dir, Name: r.ID, Tag: tag, Move: m.moves(tag)})
 		}
 	}
 	if err == nil && !r.Current && m.becomesMain() {

@@ -30,8 +30,6 @@ type operation struct {
 	prepare func(*run) // without faults; may be nil
 	do      func(*run) error
 	want    state // the whole effect
-	// between has the documented states that an error may leave, besides no effect and the whole effect.
-	between []state
 	// background means that the effect follows the response, so success does not promise it.
 	background bool
 	costly     bool // without -all-modes, only the basic modes are tried
@@ -131,8 +129,7 @@ func (c *cluster) try(op operation, f fault) []call {
 	if err != nil || fired && op.background {
 		assert.True(c.t, err == nil || invitesRetry(err, f), "%v: the error blames the request: %v", f, err)
 		got := r.observe().String()
-		allowed := append([]state{c.before, op.want}, op.between...)
-		if !slices.ContainsFunc(allowed, func(s state) bool { return s.String() == got }) {
+		if got != c.before.String() && got != op.want.String() {
 			c.t.Errorf("%v: an error left a partial effect: %v\n%s", f, err, got)
 		}
 		time.Sleep(retryPause)

@@ -45,16 +45,13 @@ func TestSweep_Import(t *testing.T) {
 		})
 	})
 	t.Run("of a tag", func(t *testing.T) {
-		tagged := func(tags ...string) state {
-			return state{firstCommit, []release{{secondCommit, false, tags}, {firstCommit, true, nil}}}
-		}
 		sweep(t, operation{
-			prepare: prepare, want: tagged("v2"), between: []state{tagged()},
-			do: func(r *run) error { return r.importRevision("v2", hubimport.Options{}) },
+			prepare: prepare,
+			want:    state{firstCommit, []release{{secondCommit, false, []string{"v2"}}, {firstCommit, true, nil}}},
+			do:      func(r *run) error { return r.importRevision("v2", hubimport.Options{}) },
 		})
 	})
 	t.Run("that extends a release", func(t *testing.T) {
-		tagged := func(tags ...string) state { return state{firstCommit, []release{{firstCommit, true, tags}}} }
 		sweep(t, operation{
 			prepare: func(r *run) {
 				commit := r.hub.Commit(r.repo.Name, "main", firstCommit)
@@ -63,7 +60,7 @@ func TestSweep_Import(t *testing.T) {
 				require.NoError(r.t, err)
 			},
 			do:   func(r *run) error { return r.importRevision("main", hubimport.Options{Extend: true}) },
-			want: tagged("ours"), between: []state{{Plain: files{"same": "same"}}, tagged()},
+			want: state{firstCommit, []release{{firstCommit, true, []string{"ours"}}}},
 		})
 	})
 }
@@ -90,7 +87,6 @@ func TestSweep_Mirror(t *testing.T) {
 		},
 		do:         func(r *run) error { return r.download("main", secondCommit) },
 		want:       state{secondCommit, []release{{secondCommit, true, []string{mirroring.MainTag}}, old}},
-		between:    []state{{Releases: []release{{Files: secondCommit}, old}}},
 		background: true, costly: true,
 	})
 }
