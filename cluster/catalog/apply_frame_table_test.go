@@ -102,8 +102,12 @@ var frames = map[string]func(*frame){
 
 	// Releases.
 	"change_release/PUBLISH": treeFrame(tree.publish),
-	"change_release/ACTIVATE": releaseFrame(func(t tree, r *messages.Release) {
+	"change_release/ACTIVATE": treeFrame(func(t tree, m *messages.ChangeRelease) {
+		r := t.res.Release
 		t.activate(r, release.FilesDir(r.Directory, r.Id))
+		if m.Tag != "" {
+			t.changeTag(m)
+		}
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),

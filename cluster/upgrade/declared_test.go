@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "20 4abbe550dd930878"
+const recordedSchema = "21 987eda80d48c0018"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

@@ -77,7 +77,8 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 			t.Errorf("%s: %v", s.name, err)
 		}
 	}
-	assert.Empty(t, equalFields(reflect.ValueOf(before), reflect.ValueOf(after), ""))
+	injected := []string{"Hub.Upstream.Env", "Hub.Upstream.Transport"} // dependencies, not settings
+	assert.Equal(t, injected, equalFields(reflect.ValueOf(before), reflect.ValueOf(after), ""))
 }
 
 // equalFields names the fields of two structures that hold the same.

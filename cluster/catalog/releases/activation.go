@@ -206,7 +206,7 @@ func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *
 	if res.Code != "" && a.Pass == messages.ActivationRow_COPY {
 		c.DropReleaseFiles(tenant, a.Release)
 	}
-	if res.Code == "" && a.Request.Tag != "" {
+	if res.Code == "" && a.Request.Action == messages.ChangeRelease_ACTIVATE && a.Request.Tag != "" {
 		c.changeTag(e, tagChange(a)) // begin has checked it; a refusal now could not undo the activation
 		res.Release = c.NamedRelease(tenant, a.Request.Directory, a.Release.Name)
 	}
