@@ -66,12 +66,20 @@ func (l *Live) Follow(ctx context.Context) error {
 	return err
 }
 
-// pending returns the versions that should become active. A keyring of another cluster has none.
-func (r Ring) pending(versions []*messages.KeyVersion) (out []*messages.KeyVersion) {
+// conflict returns an unretired version for which the keyring has a different secret, or nil.
+func (r Ring) conflict(versions []*messages.KeyVersion) *messages.KeyVersion {
 	for _, v := range versions {
 		if _, held := r.byID(model.KeyID(v.Id)); !held && v.RetiredAt == 0 && r.has(v.Name, v.Version) {
-			return nil
+			return v
 		}
+	}
+	return nil
+}
+
+// pending returns the versions that should become active. A keyring of another cluster has none.
+func (r Ring) pending(versions []*messages.KeyVersion) (out []*messages.KeyVersion) {
+	if r.conflict(versions) != nil {
+		return nil
 	}
 	for _, v := range r {
 		if v.Number > keys.Active(versions, v.Name).GetVersion() && v.Number == r.Newest(v.Name).Number {
@@ -162,6 +170,9 @@ func (l *Live) ActivateAll(ctx context.Context) error {
 	now, err := l.refresh(ctx, true)
 	if err != nil {
 		return err
+	}
+	if v := l.ring().conflict(now.versions); v != nil {
+		return missing(l.lacks(v))
 	}
 	if now.waiting != "" {
 		return missing(now.waiting)

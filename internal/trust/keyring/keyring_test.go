@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -246,4 +247,54 @@ func TestPoll_DecidesNothingIfItIsCancelled(t *testing.T) {
 		assert.Error(t, decide(a, ctx), name)
 		assert.True(t, proto.Equal(before, s.status.Cluster), "%s: %v", name, s.status.Cluster)
 	}
+}
+
+func TestActivateAll_RejectsAWrongKeyring(t *testing.T) {
+	for text, want := range map[string]string{
+		line("default", 1, "x"):          "different secret for key default version 1",
+		line("default", 1, "x") + second: "different secret for key default version 1",
+		"damaged":                        "must be a list",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, first, first)
+			s.follow("a")
+			s.texts["a"] = text
+			err := s.nodes["a"].ActivateAll(t.Context())
+			assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
+			assert.ErrorContains(t, err, want)
+			assert.Len(t, s.status.Cluster.Keys, 1)
+		})
+	}
+}
+
+func TestActivateAll_WaitsOnceForAnActivationToSpread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := newSite(t, first, first), time.Now()
+		for range 2 {
+			require.NoError(t, s.nodes["a"].ActivateAll(t.Context()))
+			assert.Equal(t, spreadTime, time.Since(began))
+		}
+	})
+}
+
+// rejectingLog is a site that rejects all changes.
+type rejectingLog struct {
+	*site
+	code model.Code
+}
+
+func (r rejectingLog) ChangeKey(context.Context, *messages.ChangeKey) error {
+	return model.Errorf(r.code, "change key", "rejected")
+}
+
+func TestChange_IsReportedIfItFails(t *testing.T) {
+	s := newSite(t, first, first+second)
+	s.follow("a")
+	a := s.start("a", first+second)
+	a.Cluster = rejectingLog{s, model.CodeNoMaster}
+	assert.ErrorContains(t, a.ActivateAll(t.Context()), "rejected")
+	s.follow("b")
+	assert.ErrorContains(t, a.RetireUnused(t.Context()), "rejected")
+	a.Cluster = rejectingLog{s, model.CodeConflict}
+	assert.NoError(t, a.RetireUnused(t.Context()), "a version that is in use again merely stays")
 }
