@@ -3,6 +3,7 @@ package credit
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -82,4 +83,48 @@ func TestPool_AWaiterHoldsUpOnlyItsOwner(t *testing.T) {
 	assert.Equal(t, int64(100), p.free)
 	assert.Empty(t, p.held)
 	assert.Empty(t, p.waiting)
+}
+
+func TestPool_ACancelledWaiterUnblocksTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(env.Live{}, 100)
+		require.True(t, p.Try("a", 50))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go func() { assert.Error(t, p.Wait(ctx, "a", 50)) }()
+		synctest.Wait()
+		require.NoError(t, p.Wait(t.Context(), "a", 1))
+		assert.Error(t, ctx.Err(), "it does not overtake")
+	})
+}
+
+// cancelledWait always sees the cancellation before the signal.
+type cancelledWait struct{ env.Live }
+
+func (cancelledWait) Wait(ctx context.Context, _ <-chan struct{}) error { return ctx.Err() }
+
+func TestPool_AGrantThatRacesWithACancellationDoesNotLeak(t *testing.T) {
+	p := NewPool(cancelledWait{}, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	err := p.Wait(ctx, "a", 1)
+	held, _ := p.Use()
+	assert.Equal(t, err == nil, held == 1)
+}
+
+func TestPool_ServesTheOwnerThatHoldsLeastAndThenTheOldest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, served := NewPool(env.Live{}, 100), make(chan string)
+		require.True(t, p.Try("a", 1) && p.Try("z", 99))
+		for _, owner := range []string{"a", "c", "b"} {
+			go func() {
+				assert.NoError(t, p.Wait(t.Context(), owner, 60))
+				served <- owner
+				p.Release(owner, 60)
+			}()
+			synctest.Wait()
+		}
+		p.Release("z", 99)
+		assert.Equal(t, "cba", <-served+<-served+<-served)
+	})
 }

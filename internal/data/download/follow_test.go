@@ -2,7 +2,11 @@ package download
 
 import (
 	"context"
+	"io"
+	"strings"
 	"testing"
+	"testing/iotest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -48,4 +52,106 @@ func TestRead_FollowsContentIntoExtentsOfOtherSizes(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, content, string(got), "extents of %v bytes", sizes)
 	}
+}
+
+// failingGateway cannot read all of volume 1, and counts the pins of each volume.
+type failingGateway struct {
+	Gateway
+	code   model.Code
+	moved  *messages.FileRow
+	pins   [3]countedPin
+	pinErr error
+}
+
+type countedPin struct{ held, renewals int }
+
+func (p *countedPin) Renew(context.Context)                  { p.renewals++ }
+func (p *countedPin) Release(context.Context, time.Duration) { p.held-- }
+
+func (g *failingGateway) Pin(
+	_ context.Context, _ messages.PinKind, _, _ string, extents []*messages.Extent,
+) (model.Pin, error) {
+	if g.pinErr != nil {
+		return nil, g.pinErr
+	}
+	pin := &g.pins[extents[0].Volume]
+	pin.held++
+	return pin, nil
+}
+
+func (g *failingGateway) StatVersion(context.Context, string, string, uint64, bool) (*messages.StatReply, error) {
+	return &messages.StatReply{Row: g.moved}, nil
+}
+
+func (*failingGateway) Extents(context.Context, string, string, *messages.FileRow) ([]*messages.Extent, error) {
+	return nil, model.Errorf(model.CodeNotFound, "extents", "the manifest was replaced")
+}
+
+// OpenExtents fails in the middle of the second extent.
+func (g *failingGateway) OpenExtents(_ context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
+	if extents[0].Volume != 1 {
+		return io.NopCloser(strings.NewReader(content[from:to]))
+	}
+	failure := iotest.ErrReader(model.Errorf(g.code, "read", "failed"))
+	return io.NopCloser(io.MultiReader(strings.NewReader(content[from:6]), failure))
+}
+
+func movedTo(row *messages.FileRow, code model.Code) *failingGateway {
+	return &failingGateway{code: code, moved: row}
+}
+
+func TestRead_AStreamAndItsPinFollowTheContent(t *testing.T) {
+	for _, code := range []model.Code{model.CodeNotFound, model.CodeUnavailable, model.CodeCorrupt} {
+		g := movedTo(rowIn(2, 8, 4), code)
+		f := &Source{Gateway: g, Row: rowIn(1, 4, 4, 4), Stream: t.Context()}
+		for range 2 { // a later range may begin before an earlier one
+			got, err := f.ReadAll(t.Context(), nil)
+			require.NoError(t, err, code)
+			assert.Equal(t, content, string(got))
+		}
+		assert.Equal(t, []int{0, 1}, []int{g.pins[1].held, g.pins[2].held})
+		assert.Positive(t, g.pins[2].renewals)
+		f.Close(t.Context())
+		assert.Zero(t, g.pins[2].held)
+	}
+}
+
+func TestRead_SaysWhyItCannotFollow(t *testing.T) {
+	replaced, short := rowIn(2, 12), rowIn(2, 8)
+	replaced.Version, short.SizeBytes = 2, 12
+	for _, c := range []struct {
+		row  *messages.FileRow
+		code model.Code
+		want string
+	}{
+		{replaced, model.CodeNotFound, ErrVersionGone.Error()},
+		{replaced, model.CodeCorrupt, "failed"},
+		{short, model.CodeNotFound, "hold 8 bytes"},
+		{rowIn(1, 4, 4, 4), model.CodeNotFound, "is being moved"},
+		{&messages.FileRow{Version: 1, Manifest: 1}, model.CodeNotFound, "is being moved"},
+	} {
+		f := &Source{Gateway: movedTo(c.row, c.code), Row: rowIn(1, 4, 4, 4), Stream: t.Context()}
+		got, err := f.ReadAll(t.Context(), nil)
+		assert.ErrorContains(t, err, c.want)
+		assert.NotEqual(t, model.CodeNotFound, model.CodeOf(err), "a client would take the file for deleted")
+		assert.Equal(t, content[:4], string(got))
+	}
+}
+
+func TestRead_KeepsItsPinIfItGetsNoNewOne(t *testing.T) {
+	g := movedTo(rowIn(2, 12), model.CodeNotFound)
+	f := &Source{Gateway: g, Row: rowIn(1, 4, 4, 4), Stream: t.Context()}
+	_, err := f.Read(t.Context(), 0, 12, 4, nil)
+	require.NoError(t, err)
+	g.pinErr = assert.AnError
+	_, err = f.Read(t.Context(), 4, 12, 4, nil)
+	assert.ErrorIs(t, err, g.pinErr)
+	assert.Equal(t, 1, g.pins[1].held)
+}
+
+func TestExtents_FollowsAReplacedManifest(t *testing.T) {
+	f := &Source{Gateway: movedTo(rowIn(2, 8, 4), ""), Row: &messages.FileRow{Version: 1, Manifest: 1}}
+	extents, err := f.Extents(t.Context())
+	require.NoError(t, err)
+	assert.Len(t, extents, 2)
 }

@@ -168,3 +168,45 @@ func TestPut_CodedPartsFollowTheRateOfTheClient(t *testing.T) {
 		assert.Equal(t, hugePartBytes, classes[p.partClass(p.size)])
 	}
 }
+
+// rejectingGateway rejects one part, and records how the upload ends.
+type rejectingGateway struct {
+	outdated
+	part              int
+	finished, dropped atomic.Bool
+}
+
+func (g *rejectingGateway) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
+	switch m := msg.(type) {
+	case *messages.UploadPart:
+		if int(m.Part) == g.part {
+			return &messages.UploadPartReply{Error: &messages.Error{Code: string(model.CodeClusterFull)}}, nil
+		}
+	case *messages.FinishUpload:
+		g.finished.Store(true)
+	case *messages.DropUpload:
+		g.dropped.Store(true)
+	}
+	return g.outdated.Ask(ctx, to, msg)
+}
+
+func TestPut_AnyFailedPartDropsTheUploadAndFreesItsMemory(t *testing.T) {
+	body := make([]byte, 9*mib)
+	for part, sent := 0, true; sent; part++ {
+		synctest.Test(t, func(t *testing.T) {
+			g := &rejectingGateway{part: part}
+			c := New(Config{Asker: g, StepTimeout: time.Hour, BodyCredit: 256 * mib, Ready: ready})
+			err := upload(t, c, body)
+			synctest.Wait()
+			stored := 0
+			for _, m := range g.wrote {
+				stored += len(m.(*messages.UploadPart).Body)
+			}
+			sent = stored < len(body)
+			require.Equal(t, sent, model.CodeOf(err) == model.CodeClusterFull, "part %d: %v", part, err)
+			assert.Equal(t, []bool{sent, !sent}, []bool{g.dropped.Load(), g.finished.Load()}, "part %d", part)
+			held, _ := c.BodyMemory()
+			assert.Zero(t, held, "part %d", part)
+		})
+	}
+}

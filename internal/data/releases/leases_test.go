@@ -2,8 +2,11 @@ package releases
 
 import (
 	"context"
+	"errors"
+	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -70,4 +73,50 @@ func TestLeases_ACancelledRequestLeavesTheLeaseToTheNext(t *testing.T) {
 	log.entries, log.err = nil, nil
 	assert.NoError(t, l.Hold(t.Context(), s, r))
 	assert.Len(t, log.entries, 1, "the release is read without a lease")
+}
+
+// slowLeases resolves each request to a new release, and takes the result of each lease from a channel.
+type slowLeases struct {
+	Store
+	resolved int
+	results  chan error
+}
+
+func (s *slowLeases) Query(context.Context, *messages.Query) (*messages.QueryReply, error) {
+	s.resolved++
+	return &messages.QueryReply{Release: &messages.Release{Id: strconv.Itoa(s.resolved)}}, nil
+}
+
+func (s *slowLeases) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {
+	return &messages.CommandResult{}, <-s.results
+}
+
+func TestLeases_NoResponsePrecedesTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, store, done := NewLeases(env.Live{}), &slowLeases{results: make(chan error)}, make(chan error, 2)
+		for range 2 {
+			go func() { done <- l.Hold(t.Context(), Service{Store: store}, &messages.Release{Id: "1"}) }()
+		}
+		synctest.Wait()
+		assert.Empty(t, done)
+		store.results <- nil
+		assert.NoError(t, errors.Join(<-done, <-done))
+	})
+}
+
+func TestLeases_GetResolvesAgainIfTheReleaseIsDeleted(t *testing.T) {
+	gone := model.Errorf(model.CodeNotFound, "lease", "gone").With(model.DetailReason, model.ReasonNoRelease)
+	get := func(deletions int) (*messages.Release, error) {
+		store := &slowLeases{results: make(chan error, deletions)}
+		for range deletions {
+			store.results <- gone
+		}
+		close(store.results)
+		return NewLeases(env.Live{}).Get(t.Context(), Service{Store: store}, "/m/", model.LatestRelease)
+	}
+	r, err := get(1)
+	assert.NoError(t, err)
+	assert.Equal(t, "2", r.GetId())
+	_, err = get(readAttempts)
+	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err), "a client would not retry not_found")
 }

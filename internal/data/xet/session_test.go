@@ -2,10 +2,12 @@ package xet
 
 import (
 	"bytes"
+	"context"
 	"hash/crc32"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -199,4 +201,46 @@ func TestPlan_CoversTheFileWithinTheLimitAndSharesOnlyWholeExtents(t *testing.T)
 		}
 		require.True(t, slices.Equal(units(spans), units(got)))
 	}
+}
+
+func TestASessionSurvivesALackOfMemoryAtAnyStep(t *testing.T) {
+	c := startNode(t).client(t, "ann", repo, "1")
+	x := c.sendXorb(2)
+	f := file{}.with(x, 1, 2)
+	shard := shardOf([]xorb{x}, f)
+	name, err := c.PutShard(t.Context(), int64(len(shard)), bytes.NewReader(shard))
+	require.NoError(t, err)
+	for allowed := int64(0); c.isEmpty(c.objects.Area); allowed++ {
+		var calls atomic.Int64
+		err := c.StoreFiles(t.Context(), name, func(int64) error {
+			if calls.Add(1) > allowed {
+				return assert.AnError
+			}
+			return nil
+		}, slog.New(slog.DiscardHandler))
+		require.True(t, Retryable(err), "%v", err)
+		require.Equal(t, err != nil, c.isEmpty(c.objects.Area))
+	}
+	c.requireStored(f)
+}
+
+// shortPages lists one file on each page.
+type shortPages struct{ *node }
+
+func (s shortPages) List(ctx context.Context, m *messages.List) (*messages.ListReply, error) {
+	m.Limit = 1
+	return s.node.List(ctx, m)
+}
+
+func TestASessionLastsForAXorbOnALaterPage(t *testing.T) {
+	n := startNode(t)
+	c := n.client(t, "ann", repo, "1")
+	c.scratch.Store = shortPages{n}
+	a, b := c.sendXorb(1), c.sendXorb(1)
+	if a.name.String() > b.name.String() {
+		a, b = b, a
+	}
+	require.NoError(t, c.sendShard(shardOf([]xorb{a})))
+	require.NoError(t, c.sendShard(shardOf([]xorb{b}, file{}.with(b, 0, 1))))
+	assert.True(t, c.isEmpty(c.scratch.Area))
 }
