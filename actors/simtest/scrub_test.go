@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/volume"
@@ -73,6 +74,11 @@ func TestStory_AScrubJobChecksEveryCopyAndSaysHowFarItIs(t *testing.T) {
 		c.seal(h, testVolume+i, 100, 150_000)
 	}
 	c.spoil(h, testVolume+3, 100_000)
+	var granted uint64
+	c.grant = func(ctx *runtime.Context, m *messages.AskBandwidth) {
+		granted += m.Bytes
+		ctx.Reply(&messages.BandwidthGranted{Header: messages.ReplyHeader(m.Header), Bytes: m.Bytes})
+	}
 	order := &messages.ScrubCopies{Job: 3, BytesPerSecond: 200_000}
 	next := func() *messages.ScrubCopiesReply {
 		m := proto.Clone(order).(*messages.ScrubCopies)
@@ -89,6 +95,7 @@ func TestStory_AScrubJobChecksEveryCopyAndSaysHowFarItIs(t *testing.T) {
 	assert.GreaterOrEqual(t, r.Checked, uint64(5))
 	assert.Equal(t, r.TotalBytes, r.DoneBytes)
 	assert.GreaterOrEqual(t, c.story.world.Now().Sub(began), 3*time.Second, "within its limit")
+	assert.GreaterOrEqual(t, granted, uint64(4*150_000), "the cluster's limit counts the intact copies")
 	assert.NotEmpty(t, c.report(testVolume+3).Damage)
 
 	// Found by a newcomer: a scrub that was paused had ended, and all was said to be checked.
