@@ -200,3 +200,20 @@ func TestWithLock_DoesNoWorkDuringAQuarantine(t *testing.T) {
 		assert.Equal(t, works, err == nil)
 	}
 }
+
+func TestStart_FreesItsDownloadSlotAfterSuccessOrFailure(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, f := stagedFetch(t)
+			file := upstream.File{Path: "other", ID: "id"}
+			if fails {
+				s.part.Path, s.part.Row.ModifiedUnixMs = partRejected, time.Now().UnixMilli()
+			} else {
+				s.whole.Store(&messages.FileRow{Meta: map[string]string{upstream.MetaID: file.ID}})
+			}
+			<-f.start(file, 1)
+			require.Equal(t, fails, f.ctx.Err() != nil)
+			assert.Zero(t, f.m.downloads, "fails: %v", fails)
+		})
+	}
+}

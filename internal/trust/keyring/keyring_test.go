@@ -298,3 +298,17 @@ func TestChange_IsReportedIfItFails(t *testing.T) {
 	a.Cluster = rejectingLog{s, model.CodeConflict}
 	assert.NoError(t, a.RetireUnused(t.Context()), "a version that is in use again merely stays")
 }
+
+func TestActive_DoesNotShareARoundThatActivatesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, first, first)
+		turn := s.nodes["a"].turn
+		<-turn // both requests queue behind a running round
+		go func() { assert.Equal(t, model.ReasonNoKey, s.active("a", "any", "unknown")) }()
+		synctest.Wait()
+		go func() { assert.Equal(t, "a", s.active("a", "any", "")) }()
+		synctest.Wait()
+		turn <- struct{}{}
+		synctest.Wait()
+	})
+}
