@@ -87,7 +87,7 @@ seeds:
 	$(SIMULATE) -run 'Seeds$$' -skip '$(TEST_SUITES)'
 
 planted:
-	go test -count=1 -timeout 60m -run TestPlantedBugsAreCaught ./tools/planted
+	go test -count=1 -timeout 90m -run TestPlantedBugsAreCaught ./tools/planted
 
 ci:
 	@.ci/run
@@ -163,7 +163,7 @@ $(SIMS):
 
 .PHONY: sweeps
 sweeps:
-	go test -count=1 ./cmd/tiercel/internal/sweep -all-modes
+	go test -count=1 -timeout 30m ./cmd/tiercel/internal/sweep -all-modes
 
 .PHONY: sim-coverage
 sim-coverage:

@@ -105,7 +105,7 @@ func playReads(t *testing.T, seed uint64) map[string]int {
 	return w.a.fired
 }
 
-// readKinds returns all kinds of reads that clients can send, as kindOf names them.
+// readKinds returns all kinds of reads that clients can send, in the form of kindOf.
 func readKinds() []string {
 	kinds := []string{"direct Stat"}
 	for _, name := range messages.List_Of_name {

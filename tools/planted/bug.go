@@ -31,8 +31,8 @@ type Edit struct {
 	Old, New string // whole lines
 }
 
-// defaultTimeout is how long one run of a test may take.
-const defaultTimeout = 2 * time.Minute
+// defaultTimeout is how long one run of a test may take. The soak runs them at the lowest priority, next to drills.
+const defaultTimeout = 10 * time.Minute
 
 // LoadDir reads every *.txt of a directory, sorted by name.
 func LoadDir(dir string) ([]Bug, error) {

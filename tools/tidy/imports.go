@@ -38,7 +38,7 @@ var (
 	belowActors = []string{"cluster", "messages", "store"}
 	protoOnly   = []string{"google.golang.org/protobuf", "github.com/cespare/xxhash"}
 	frameless   = []string{"github.com/asynkron/protoactor-go"}
-	// actorless packages reach the cluster through an interface of their own.
+	// actorless packages reach the cluster through a separate interface.
 	actorless = append([]string{module + "/internal/data/edge"}, frameless...)
 	// belowStore lists the imports allowed to every package that writes files.
 	belowStore = []string{"cluster/model", "store/vfs", "store/internal/files"}
