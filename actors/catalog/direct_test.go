@@ -28,3 +28,17 @@ func TestDirect_AnswersOnlyFromACompleteStateAtTheReadIndex(t *testing.T) {
 	r.until("the node did not halt", func() bool { return !m.node.Up() })
 	require.Nil(t, m.direct.Stat(stat), "the actor failed in the middle of a change")
 }
+
+func TestDirect_DoesNotAnswerFromAViewOlderThanAnEarlierOne(t *testing.T) {
+	r, older := newRig(t, 1, 0), newRig(t, 1, 0)
+	ahead, behind, stat := r.members[0], older.members[0], &messages.Stat{Tenant: "t", Path: "/a"}
+	behind.catchUp()
+	ahead.direct.SetReadIndex(r.last())
+	r.sessions(1)
+	ahead.catchUp()
+	require.NotNil(t, ahead.direct.Stat(stat))
+	require.EqualValues(t, 1, ahead.direct.view.Load().users.Load(), "a lookup releases its view")
+
+	ahead.direct.view.Swap(behind.direct.acquire()).release() // as when a restarted actor replays the log
+	require.Nil(t, ahead.direct.Stat(stat))
+}

@@ -19,11 +19,21 @@ func TestStory_ALoneVoterReadsNothingOldWhileItsCatalogReplaysTheLog(t *testing.
 	p.putMany("earlier", 300) // more than the catalog applies in a row
 	require.Nil(t, p.put("/b", "b", nil).Error)
 	applied := p.host.catalog.Applied()
-	p.inside().send(messages.CatalogPath, &messages.RebuildIndex{Cause: "test"})
+	inside := p.inside()
+	inside.send(messages.CatalogPath, &messages.RebuildIndex{Cause: "test"})
 	require.True(t, p.story.world.RunUntil(func() bool {
 		return p.host.catalog == nil || p.host.catalog.Applied() < applied
 	}, time.Second))
 	require.Equal(t, "b", p.value("/b"), "stale read")
+
+	inside.send(messages.CatalogPath, &messages.RebuildIndex{Cause: "test"})
+	replaying := false
+	require.True(t, p.story.world.RunUntil(func() bool {
+		direct := p.host.data.Lookups.Stat(&messages.Stat{Tenant: clientTenant, Path: "/b"})
+		require.Nil(t, direct.GetError(), "stale direct read")
+		replaying = replaying || direct == nil
+		return replaying && direct != nil
+	}, time.Minute))
 }
 
 func TestStory_ALoneVoterReadsAfterItRebuiltAnIndexThatWasAheadOfItsLog(t *testing.T) {

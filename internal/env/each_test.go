@@ -51,3 +51,25 @@ func TestGuard_WaitDoesNotReturnAfterAPanic(t *testing.T) {
 	require.NotNil(t, caught)
 	assert.Same(t, reported, caught)
 }
+
+func TestEach_StartsNoCallAfterAPanicAndWaitsForTheRunningOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var finished atomic.Int64
+		assert.Panics(t, func() {
+			Each(Live{}, 10, 3, func(i int) {
+				<-time.After(time.Duration(1+i) * time.Second)
+				if i == 0 {
+					panic("bug")
+				}
+				finished.Add(1)
+			})
+		})
+		assert.EqualValues(t, 2, finished.Load())
+	})
+}
+
+func TestAll_DoesNotReportSuccessForCallsThatACancellationPrevented(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.Error(t, All(ctx, Live{}, 3, 1, func(ctx context.Context, _ int) error { return ctx.Err() }))
+}

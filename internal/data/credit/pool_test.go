@@ -128,3 +128,23 @@ func TestPool_ServesTheOwnerThatHoldsLeastAndThenTheOldest(t *testing.T) {
 		assert.Equal(t, "cba", <-served+<-served+<-served)
 	})
 }
+
+func TestPool_OneReleaseServesAllWaitersThatFitAndNoCancelledOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(env.Live{}, 100)
+		require.True(t, p.Try("z", 99))
+		cancelled, cancel := context.WithCancel(t.Context())
+		for i, ctx := range []context.Context{t.Context(), cancelled, t.Context()} {
+			go func() { assert.Equal(t, ctx == cancelled, p.Wait(ctx, "a", 2<<i) != nil) }()
+			synctest.Wait()
+		}
+		assert.False(t, p.Has("a", 1), "spare memory does not overtake a waiter")
+		assert.True(t, p.Has("b", 1))
+		cancel()
+		synctest.Wait()
+		p.Release("z", 99)
+		synctest.Wait()
+		held, _ := p.Use()
+		assert.EqualValues(t, 2+8, held)
+	})
+}

@@ -260,13 +260,13 @@ func (b *batching) flush() (err error) {
 		b.class = min(g.buf.class, pieceClass)
 	}
 	b.underWay, b.items, b.bytes = append(b.underWay, g), b.items+len(g.items), b.bytes+g.size()
+	for _, it := range g.items { // also if nothing is sent, because await removes them
+		b.paths[it.path] = struct{}{}
+	}
 	writes := g.writes(b.req.Tenant)
 	if err != nil || len(writes) == 0 {
 		g.outcome = groupOutcome{err: err} // there is nothing to store, or a group before failed
 		return err
-	}
-	for _, it := range g.items {
-		b.paths[it.path] = struct{}{}
 	}
 	g.start(b.client.cfg.Env, func() {
 		replies, err := b.client.putAll(b.ctx, writes)

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"tiercel/cluster/model"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,4 +22,28 @@ func TestDelays_AFileThatAlwaysFailsIsRetriedRarely(t *testing.T) {
 		d.endPass()
 	}
 	require.InDelta(t, 20, attempts, 2)
+}
+
+func TestDelays_ApplyOnlyToAFileThatIsStillDueAndUnchanged(t *testing.T) {
+	for name, c := range map[string]struct {
+		err              error
+		passes, attempts int
+	}{
+		"damaged":            {errors.New("damaged"), 1, 1},
+		"not due for a pass": {errors.New("damaged"), 2, 2},
+		"replaced":           {model.Errorf(model.CodeConflict, "move", "replaced"), 1, 2},
+	} {
+		var d delays
+		now, attempts := time.Unix(0, 0), 0
+		for range 2 {
+			_ = d.try(fileID{}, func() time.Time { return now }, func() error {
+				now, attempts = now.Add(time.Minute), attempts+1
+				return c.err
+			})
+			for range c.passes {
+				d.endPass()
+			}
+		}
+		require.Equal(t, c.attempts, attempts, name)
+	}
 }

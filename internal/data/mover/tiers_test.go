@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
@@ -105,4 +107,39 @@ func TestTierMove_ContinuesWithTheFileAtWhichItWasCancelled(t *testing.T) {
 		assert.Empty(t, r.Blockers)
 		assert.EqualValues(t, 7, r.TotalBytes)
 	}
+}
+
+// runBlocked runs a job for an hour in which each attempt to move a file takes some time, and then fails.
+func runBlocked(t *testing.T, sizes []uint64, takes time.Duration, err error) *dueCluster {
+	c := &dueCluster{sizes: sizes, fail: func(step string) error {
+		if strings.HasPrefix(step, "page") {
+			return nil
+		}
+		<-time.After(takes)
+		return err
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.ErrorIs(t, c.job("")(ctx, env.Live{}), context.DeadlineExceeded)
+	})
+	return c
+}
+
+func TestTierMove_BacksOffAndRetriesLargeFilesMoreRarely(t *testing.T) {
+	assert.InDelta(t, 95, len(runBlocked(t, []uint64{1}, 10*time.Second, assert.AnError).tried), 5)
+	assert.InDelta(t, 9, len(runBlocked(t, []uint64{1 << 30}, 10*time.Second, assert.AnError).tried), 2)
+}
+
+func TestTierMove_ReportsWhatItWaitsForWithinLimits(t *testing.T) {
+	full := model.Errorf(model.CodeClusterFull, "move", "%s", strings.Repeat("€", maxTextBytes))
+	c := runBlocked(t, make([]uint64, maxListed+2), time.Millisecond, full)
+	last := c.reports[len(c.reports)-1]
+	assert.True(t, last.Walk.AwaitsSpace)
+	assert.EqualValues(t, maxListed+2, last.TotalItems)
+	require.Len(t, last.Blockers, maxListed+1)
+	assert.Equal(t, "2 further files", last.Blockers[maxListed])
+	assert.Less(t, len(last.Blockers[0]), 2*maxTextBytes)
+	assert.True(t, utf8.ValidString(clip(strings.Repeat("€", maxTextBytes))), "protobuf rejects other strings")
+	assert.Zero(t, c.reports[0].Walk.SkippedFiles, "a report does not change after it was sent")
 }
