@@ -88,10 +88,10 @@ func (s *Session) OfferAll(
 func (s *Session) offer(ctx context.Context, b Base, reserve func(int64) error) ([]byte, error) {
 	name := baseName(b.id[:])
 	// A rewritten base would add to the quota that the push needs, even if none of its chunks is used.
-	if err := keepEarlier(copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false)); err != nil {
+	if err := copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false); err != nil {
 		return nil, err
 	}
-	if err := keepEarlier(copyTo(ctx, s.scratch, s.index.lists.Area+b.name, s.path(listsDir+name))); err != nil {
+	if err := copyTo(ctx, s.scratch, s.index.lists.Area+b.name, s.path(listsDir+name)); err != nil {
 		return nil, err
 	}
 	list, err := openSource(ctx, s.scratch, s.path(listsDir+name))
@@ -110,14 +110,6 @@ func (s *Session) offer(ctx context.Context, b Base, reserve func(int64) error) 
 
 // ErrUnknownChunk means that the client must send the file.
 var ErrUnknownChunk = model.Errorf(model.CodeNotFound, "find chunk", "no known file begins with this chunk")
-
-// keepEarlier ignores that the target of a copy exists. The client may rely on that earlier copy.
-func keepEarlier(err error) error {
-	if code := model.CodeOf(err); code == model.CodeConflict || code == model.CodePreconditionFailed {
-		return nil
-	}
-	return err
-}
 
 // saveList stores the chunk list of a file, unless a shard that describes some of its chunks has not arrived.
 func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]place) error {

@@ -96,7 +96,7 @@ func (m *Comparison) check(ctx context.Context, e *entry, may Budget) error {
 			return err
 		}
 	}
-	if err := keepEarlier(copyVerified(ctx, m.index.objects, e.id.String(), Base{e, file}, true)); err != nil {
+	if err := copyVerified(ctx, m.index.objects, e.id.String(), Base{e, file}, true); err != nil {
 		return err
 	}
 	m.lock.Lock()

@@ -9,8 +9,11 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -38,15 +41,49 @@ type node struct {
 	written      atomic.Int64 // bytes of content, without copies that share records
 	read         atomic.Int64
 	savedEntries atomic.Int64
-	failsCompose atomic.Bool // once
 	overQuota    atomic.Bool
 	cannotShare  atomic.Bool // as after a change of the encryption rule
 	may          Budget
+	faults       sync.Map // for a text, a func() error that precedes the next call whose description contains it
 }
 
-var errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
+func (n *node) failOnce(text string, err error) { n.faults.Store(text, func() error { return err }) }
+
+func (n *node) fault(call string) error {
+	for text := range n.faults.Range {
+		if strings.Contains(call, text.(string)) {
+			if f, ok := n.faults.LoadAndDelete(text); ok {
+				return f.(func() error)()
+			}
+		}
+	}
+	return nil
+}
+
+func (n *node) Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error) {
+	if err := n.fault("copy"); err != nil {
+		return nil, err
+	}
+	return n.Client.Copy(ctx, tenant, from, to, overwrite)
+}
+
+func (n *node) ChangeRelease(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	if err := n.fault(m.Action.String()); err != nil {
+		return nil, err
+	}
+	return n.Client.ChangeRelease(ctx, m)
+}
+
+var (
+	errOverQuota = model.Errorf(model.CodeQuotaExceeded, "put", "the quota is full")
+	errNoMaster  = model.Errorf(model.CodeNoMaster, "call", "there is no master")
+	errMoved     = model.Errorf(model.CodeNotFound, "read", "the volume is gone")
+)
 
 func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	if err := n.fault("put " + req.Path); err != nil {
+		return nil, err
+	}
 	if n.overQuota.Load() {
 		return nil, errOverQuota
 	}
@@ -61,6 +98,9 @@ func (n *node) Put(ctx context.Context, req *model.PutRequest) (*messages.PutRep
 }
 
 func (n *node) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
+	if err := n.fault("read"); err != nil {
+		return io.NopCloser(iotest.ErrReader(err))
+	}
 	n.read.Add(int64(to - from))
 	return n.Client.OpenExtents(ctx, extents, from, to)
 }
@@ -71,8 +111,8 @@ func (n *node) SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
 }
 
 func (n *node) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
-	if n.failsCompose.Swap(false) {
-		return nil, model.Errorf(model.CodeNoMaster, "compose", "there is no master")
+	if err := n.fault("compose"); err != nil {
+		return nil, err
 	}
 	return n.Client.Compose(ctx, m)
 }
@@ -121,7 +161,11 @@ func startNode(t *testing.T) *node {
 	require.Eventually(t, ready.Load, 2*time.Minute, 10*time.Millisecond)
 	var held atomic.Int64
 	may := Budget{func() Memory { return &countedMemory{all: &held} }, credit.NewPool(env.Live{}, 1)}
-	t.Cleanup(func() { assert.Zero(t, held.Load()) })
+	t.Cleanup(func() {
+		turns, _ := may.Turns.Use()
+		assert.Zero(t, turns)
+		assert.Zero(t, held.Load())
+	})
 	return &node{may: may, Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,

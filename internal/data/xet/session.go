@@ -86,13 +86,20 @@ func (s *Session) each(ctx context.Context, dir string, visit func(name string) 
 	}
 }
 
-// copyTo copies a file to a new path in an area. The copy shares the records if the rules allow it.
+// copyTo copies a file to a path in an area. The copy shares the records if the rules allow it. If the path has an
+// earlier copy, copyTo keeps it and succeeds, because the client may rely on it.
 func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 	if err := area.Open(ctx); err != nil {
 		return err
 	}
 	reply, err := area.Store.Copy(ctx, area.Tenant, from, to, false)
-	return cmp.Or(err, reply.GetResult().Err("copy"))
+	err = cmp.Or(err, reply.GetResult().Err("copy"))
+	if model.CodeOf(err) == model.CodeConflict { // an earlier copy is only one of its causes
+		if _, earlier := openSource(ctx, area, to); model.CodeOf(earlier) != model.CodeNotFound {
+			return earlier
+		}
+	}
+	return err
 }
 
 // copyVerified is copyTo for a base whose SHA-256 the server has computed. The row of the copy has that hash, even if
@@ -116,7 +123,10 @@ func copyVerified(ctx context.Context, area pending.Objects, name string, from B
 	if !mayRewrite {
 		req.Body = unshared{}
 	}
-	return area.PutFile(ctx, name, req)
+	if err := area.PutFile(ctx, name, req); model.CodeOf(err) != model.CodePreconditionFailed {
+		return err
+	}
+	return nil
 }
 
 // unshared is the body of a copy that must not be written.

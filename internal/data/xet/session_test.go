@@ -37,7 +37,7 @@ func TestFilesShareWholeRecordsAndSurviveRepeatsOfTheirShard(t *testing.T) {
 	tied, small := file{}.with(b, 1, 2).with(a, 0, 32).with(a, 0, 32).with(b, 4, 5), file{}.with(b, 2, 4)
 	shard := shardOf([]xorb{a, b}, tied, small)
 	n.written.Store(0)
-	n.failsCompose.Store(true)
+	n.failOnce("compose", errNoMaster)
 	for range 2 { // the first response is lost
 		require.NoError(t, c.sendShard(shard))
 		c.requireStored(tied, small)

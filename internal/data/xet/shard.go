@@ -177,7 +177,7 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 	}
 	for _, s := range spans {
 		if id.Describes(s.row) { // the file is unchanged
-			return keepEarlier(copyTo(ctx, j.objects, s.path, j.objects.Path(id)))
+			return copyTo(ctx, j.objects, s.path, j.objects.Path(id))
 		}
 	}
 	if err := j.admit(f.Bytes); err != nil {
