@@ -103,6 +103,13 @@ var layers = []layer{
 		dir: "internal/data/xet", may: []string{"internal", "cluster", "messages"}, outside: anyModule,
 		never: frameless, tests: order, // they start a node
 	},
+	{
+		dir: "internal/data/mirror", outside: anyModule, never: frameless, tests: order, // they start a node
+		may: []string{
+			"internal/data/multipart", "internal/data/releases", "internal/data/upstream", "internal/env",
+			"cluster", "messages",
+		},
+	},
 	{dir: "internal", may: append([]string{"internal"}, belowActors...), outside: anyModule, never: actorless},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{

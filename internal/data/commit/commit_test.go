@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,9 +37,11 @@ type fakeStore struct {
 	files     map[string]*messages.FileRow // by stored path
 	older     []*messages.Release
 	pages     map[string]*messages.ListReply // by release id and cursor
-	fails     map[string]error               // by action, or by the source of a copy
+	fails     map[string]error               // by action, call or listed release, or by the source of a copy
 	area      string                         // of the commit; empty once it has ended
 	published *messages.FileRow              // the file "f" of the new release
+	command   *messages.ChangeRelease        // that published it
+	puts      sync.Mutex
 }
 
 func newStore() *fakeStore {
@@ -62,7 +65,7 @@ func (s *fakeStore) ChangeRelease(ctx context.Context, m *messages.ChangeRelease
 	case m.Action == messages.ChangeRelease_STAGE:
 		s.area = m.From
 	case m.Action == messages.ChangeRelease_PUBLISH:
-		s.published, s.area = s.files[m.From+"f"], ""
+		s.published, s.area, s.command = s.files[m.From+"f"], "", m
 	case m.From == s.area:
 		s.area = ""
 	case m.ExpectFiles == nil:
@@ -79,6 +82,9 @@ func (s *fakeStore) List(_ context.Context, m *messages.List) (*messages.ListRep
 	if m.Release == "" {
 		return &messages.ListReply{Files: []*messages.ListedFile{{Path: m.Prefix, Row: s.files[m.Prefix]}}}, nil
 	}
+	if err := s.fails[m.Release]; err != nil {
+		return nil, err
+	}
 	if page := s.pages[m.Release+m.After]; page != nil {
 		return page, nil
 	}
@@ -86,10 +92,15 @@ func (s *fakeStore) List(_ context.Context, m *messages.List) (*messages.ListRep
 }
 
 func (s *fakeStore) Stat(_ context.Context, _, path string, _ bool) (*messages.StatReply, error) {
-	return &messages.StatReply{Row: s.files[path]}, nil
+	return &messages.StatReply{Row: s.files[path]}, s.fails["stat"]
 }
 
 func (s *fakeStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	if err := s.fails["put"]; err != nil {
+		return nil, err
+	}
+	s.puts.Lock()
+	defer s.puts.Unlock()
 	s.files[req.Path] = rowOf(pending.OID(req.Digests.SHA256))
 	return &messages.PutReply{Row: s.files[req.Path]}, nil
 }
@@ -204,5 +215,35 @@ func TestEach_RetriesForALimitedTimeAfterTheFirstFailure(t *testing.T) {
 			assert.Equal(t, code, model.CodeOf(err))
 			assert.WithinDuration(t, failsAt.Add(want), time.Now(), maxPause)
 		})
+	}
+}
+
+func TestCreate_PublishesOnlyAFirstReleaseAndLeavesNoArea(t *testing.T) {
+	for _, step := range []string{"STAGE", "put", "PUBLISH"} {
+		s := newStore()
+		s.fails[step] = errRejected
+		require.ErrorIs(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann"), errRejected, step)
+		assert.Empty(t, s.area, step)
+
+		clear(s.fails)
+		require.NoError(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann"))
+		assert.Equal(t, new(""), s.command.IfCurrent)
+		assert.Equal(t, "ann", s.command.Author)
+		assert.Contains(t, s.files, s.command.From+initialFile)
+	}
+}
+
+func TestApply_AnEmptyFileNeedsNoUpload(t *testing.T) {
+	s := newStore()
+	add := func(ctx context.Context, d *Draft) error { return d.AddReference(ctx, "f", emptyOID, nil) }
+	require.NoError(t, s.apply(t.Context(), add))
+	assert.True(t, emptyOID.Describes(s.published))
+}
+
+func TestApply_ReportsWhyAnUnchangedFileCannotBeStaged(t *testing.T) {
+	for _, step := range []string{"stat", newStore().currentPath()} {
+		s := newStore()
+		s.files, s.fails[step] = map[string]*messages.FileRow{s.currentPath(): rowOf(weights)}, errRejected
+		assert.ErrorIs(t, s.apply(t.Context(), addWeights), errRejected, step)
 	}
 }

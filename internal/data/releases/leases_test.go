@@ -120,3 +120,24 @@ func TestLeases_GetResolvesAgainIfTheReleaseIsDeleted(t *testing.T) {
 	_, err = get(readAttempts)
 	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err), "a client would not retry not_found")
 }
+
+func TestLeases_LeaseEachReleaseAndRememberALimitedNumber(t *testing.T) {
+	l, log := NewLeases(env.Live{}), new(leaseLog)
+	for i := range maxLeased + 1 {
+		assert.NoError(t, l.Hold(t.Context(), Service{Store: log}, &messages.Release{Id: strconv.Itoa(i)}))
+	}
+	assert.Equal(t, maxLeased+1, len(log.entries))
+	assert.LessOrEqual(t, len(l.leased), maxLeased)
+}
+
+func TestLeases_ALeaseThatTimesOutDelaysOnlyOneRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, store := NewLeases(env.Live{}), &script{outcomes: []outcome{{code: model.CodeDeadlineExceeded}}}
+		for range 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*retryInterval)
+			assert.NoError(t, l.Hold(ctx, Service{Store: store}, &messages.Release{Id: "1"}))
+			cancel()
+		}
+		assert.Equal(t, 1, store.calls)
+	})
+}

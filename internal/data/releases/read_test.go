@@ -2,6 +2,7 @@ package releases
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -93,4 +94,88 @@ func TestDirectories_AreThoseBelowThatHaveReleases(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"/m/a/b/"}, dirs)
 	assert.Equal(t, "/m/", store.asked.Prefix)
+}
+
+func TestRead_NeverReportsAListedFileAsMissing(t *testing.T) {
+	err := Service{Store: newShelf()}.Read(t.Context(), "/m/a", "old", func(*messages.Release, string) error {
+		return model.Errorf(model.CodeNotFound, "read", "moved")
+	})
+	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
+}
+
+// pagedShelf begins each listing with an empty page.
+type pagedShelf struct {
+	*shelf
+	err error // of the second page
+}
+
+func (s pagedShelf) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.After == "" {
+		return &messages.ListReply{Next: "/m/"}, nil
+	}
+	return &messages.ListReply{Files: s.files[req.Release]}, s.err
+}
+
+func TestDiff_IsCompleteOrFails(t *testing.T) {
+	store := newShelf()
+	d, err := Service{Store: pagedShelf{store, nil}}.Diff(t.Context(), "/m", "old", "new")
+	require.NoError(t, err)
+	assert.Len(t, d.Changes, 3)
+	_, err = Service{Store: pagedShelf{store, assert.AnError}}.Diff(t.Context(), "/m", "old", "new")
+	assert.ErrorIs(t, err, assert.AnError)
+	store.files["new"] = slices.Repeat(store.files["new"][:1], maxChanges+1)
+	_, err = Service{Store: store}.Diff(t.Context(), "/m", "old", "new")
+	assert.Equal(t, model.CodeTooLarge, model.CodeOf(err))
+}
+
+// replies answers queries in turn, each with a *messages.QueryReply or an error.
+type replies struct {
+	Store
+	left []any
+}
+
+func (s *replies) Query(context.Context, *messages.Query) (*messages.QueryReply, error) {
+	reply, _ := s.left[0].(*messages.QueryReply)
+	err, _ := s.left[0].(error)
+	s.left = s.left[1:]
+	return reply, err
+}
+
+func TestList_HasOneCurrentReleaseAfterAnActivationBetweenItsPages(t *testing.T) {
+	page := func(name, next string) any {
+		current := []*messages.Release{{Name: name, Current: true}}
+		return &messages.QueryReply{Releases: &messages.ReleasesPage{Releases: current, Next: next}}
+	}
+	all, err := Service{Store: &replies{left: []any{page("a", "a"), page("b", "")}}}.List(t.Context(), "/m/")
+	require.NoError(t, err)
+	require.Len(t, all, 2)
+	for _, r := range all {
+		assert.Equal(t, r.Name == "b", r.Current)
+	}
+}
+
+func TestAddressOf_ReportsAPlainPathOnlyIfThatIsCertain(t *testing.T) {
+	gone := model.Errorf(model.CodeNotFound, "get", "gone").With(model.DetailReason, model.ReasonNoRelease)
+	found := &messages.QueryReply{Release: &messages.Release{Name: "v1", Tags: []string{"best"}}}
+	releasesIn := func(dir string) any {
+		return &messages.QueryReply{ReleaseDirectories: &messages.ReleaseDirectories{Directories: []string{dir}}}
+	}
+	for _, c := range []struct {
+		ref     string
+		replies []any
+		address bool
+		err     error
+	}{
+		{"best", []any{found}, true, nil},
+		{"0123abcd", []any{found}, false, nil},
+		{"v2", []any{gone}, false, nil},
+		{"latest", []any{gone, releasesIn("/m/")}, true, nil},
+		{"latest", []any{gone, releasesIn("/m/below/")}, false, nil},
+		{"v1", []any{assert.AnError}, false, assert.AnError},
+		{"latest", []any{gone, assert.AnError}, false, assert.AnError},
+	} {
+		a, err := Service{Store: &replies{left: c.replies}}.AddressOf(t.Context(), "/m@"+c.ref+"/f")
+		assert.Equal(t, c.address, a != nil, c)
+		assert.Equal(t, c.err, err, c)
+	}
 }

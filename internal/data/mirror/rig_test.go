@@ -1,0 +1,232 @@
+package mirror
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"net/http"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors"
+	"tiercel/actors/runtime/live"
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/internal/data/edge"
+	"tiercel/internal/data/releases"
+	"tiercel/internal/data/upstream"
+	"tiercel/internal/data/upstream/upstreamtest"
+	"tiercel/internal/env"
+	"tiercel/messages"
+	"tiercel/store/kv"
+	"tiercel/store/vfs"
+)
+
+const tenant = model.DefaultTenant
+
+var (
+	repo  = mirroring.Repo{Kind: "models", Name: "o/n"}
+	quiet = slog.New(slog.DiscardHandler)
+)
+
+type files = map[string]string
+
+// world is a cluster of one node and an upstream, in virtual time. It is the store and the transport of its mirrors.
+type world struct {
+	*edge.Client
+	t        *testing.T
+	hub      *upstreamtest.Hub
+	releases releases.Service
+	settings Settings // of the next mirror
+	clock    clock    // of the next mirror
+
+	stalls sync.Map // for a text in the paths of upstream requests, the channel for which they wait
+	faults sync.Map // for the name of a call, a func() error that precedes its next use
+}
+
+// clock runs ahead of the cluster's.
+type clock struct {
+	env.Live
+	ahead time.Duration
+}
+
+func (c clock) Now() time.Time { return time.Now().Add(c.ahead) }
+
+// pass lets virtual time pass.
+func pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+// givenIndex is a kv.Store with one index from outside the bubble, because its goroutine outlives the node.
+type givenIndex struct {
+	kv.Memory
+	index kv.Stored
+}
+
+func (g givenIndex) Create(fill func(kv.Stored) error) error { return fill(g.index) }
+
+func startNode(t *testing.T, index kv.Stored) *edge.Client {
+	fs := vfs.NewMemFS(1)
+	data, err := actors.OpenData(fs, rand.Reader, false)
+	require.NoError(t, err)
+	id := data.Dir.Identity()
+	node, err := live.New(live.Config{
+		Node: id.NodeID, Incarnation: id.Incarnation, FS: fs, Log: quiet, OnHalt: func(err error) { t.Error(err) },
+	})
+	require.NoError(t, err)
+	var ready atomic.Bool
+	opt := actors.DefaultOptions()
+	opt.Tick, opt.ReportEvery, opt.ArchiveEvery, opt.ReserveBytes = time.Second, 10*time.Second, 0, 0
+	opt.Indexes = func() kv.Store { return givenIndex{index: index} }
+	opt.Announced = func(ok bool, _ string) { ready.Store(ok) }
+	_, err = actors.Start(node, data, opt)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		assert.NoError(t, node.Stop())
+		assert.NoError(t, data.Close())
+		pass(time.Minute) // idle goroutines end
+	})
+	require.Eventually(t, ready.Load, time.Hour, time.Second)
+	return edge.New(edge.Config{
+		Node: string(node.Node()), Asker: node.Edge(), Gateway: node.Local(messages.GatewayPath),
+		Catalog: actors.Catalog(node), Volumes: data.Volumes, BodyCredit: 256 << 20, StepTimeout: time.Minute,
+		Ready: func() (bool, string) { return true, "" },
+	})
+}
+
+func inWorld(t *testing.T, test func(*testing.T, *world)) {
+	// Two collections empty all pools, whose timers and channels belong to the previous bubble.
+	runtime.GC()
+	runtime.GC()
+	index := kv.NewIndex()
+	synctest.Test(t, func(t *testing.T) {
+		hang := time.AfterFunc(time.Hour, func() { panic("the test hangs") }) // the node keeps the bubble busy
+		t.Cleanup(func() { hang.Stop() })
+		w := &world{Client: startNode(t, index), t: t, hub: upstreamtest.InMemory()}
+		hubURL, err := upstream.ParseURL(w.hub.URL)
+		require.NoError(t, err)
+		w.releases, w.settings = releases.Service{Store: w.Client, Tenant: tenant}, Settings{
+			Upstream: upstream.Config{URL: hubURL, Transport: w}, Allow: mirroring.AllowList{"o/*"},
+			Tenants: []string{"other", tenant}, MaxBytes: 1 << 30,
+		}
+		test(t, w)
+	})
+}
+
+// start runs a mirror until its stop, or the end of the test.
+func (w *world) start() *Mirror {
+	m := New(w.clock, w.settings, w, quiet, func(api.AuditRecord) {})
+	w.t.Cleanup(w.clock.Go(func() { assert.NoError(w.t, m.Run(w.t.Context())) }))
+	synctest.Wait()
+	return m
+}
+
+func stop(m *Mirror) {
+	m.cancel(nil)
+	pass(time.Second)
+}
+
+// stall delays the upstream requests whose paths contain a text. resume gives them a second to take effect.
+func (w *world) stall(text string) (resume func()) {
+	resumed := make(chan struct{})
+	w.stalls.Store(text, resumed)
+	return func() {
+		close(resumed)
+		pass(time.Second)
+	}
+}
+
+func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := w.hub.RoundTrip(req)
+	for text, resumed := range w.stalls.Range {
+		if strings.Contains(req.URL.Path, text.(string)) {
+			if err := (env.Live{}).Wait(req.Context(), resumed.(chan struct{})); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return resp, err
+}
+
+func respond(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+}
+
+func (w *world) failOnce(call string, err error) { w.faults.Store(call, func() error { return err }) }
+
+func (w *world) fault(call string) error {
+	if f, ok := w.faults.LoadAndDelete(call); ok {
+		return f.(func() error)()
+	}
+	return nil
+}
+
+func (w *world) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	if err := w.fault("put " + req.Part.Name); err != nil {
+		return nil, err
+	}
+	return w.Client.Put(ctx, req)
+}
+
+func (w *world) Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error) {
+	if err := w.fault("copy"); err != nil {
+		return nil, err
+	}
+	return w.Client.Copy(ctx, tenant, from, to, overwrite)
+}
+
+func (w *world) Compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	if err := w.fault("compose"); err != nil {
+		return nil, err
+	}
+	return w.Client.Compose(ctx, m)
+}
+
+func (w *world) ChangeRelease(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	if err := w.fault(m.Action.String()); err != nil {
+		return nil, err
+	}
+	return w.Client.ChangeRelease(ctx, m)
+}
+
+func (w *world) commit(revision, content string) string {
+	return w.hub.Commit(repo.Name, revision, files{"f": content})
+}
+
+// find requests a revision, and gives the fetch a second.
+func (w *world) find(m *Mirror, revision string) (*Fetch, error) {
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
+	defer cancel()
+	defer pass(time.Second)
+	return m.Find(ctx, Request{Tenant: tenant, Repo: repo, Revision: revision})
+}
+
+func (w *world) fetch(m *Mirror, revision string) *Fetch {
+	w.t.Helper()
+	f, err := w.find(m, revision)
+	require.NoError(w.t, err)
+	return f
+}
+
+// resolve returns the name of a release, or "".
+func (w *world) resolve(ref string) string {
+	r, err := w.releases.Get(w.t.Context(), repo.Directory(), ref)
+	require.True(w.t, err == nil || releases.IsGone(err), "%v", err)
+	return r.GetName()
+}
+
+func (w *world) areas() []string {
+	areas, err := w.releases.Stagings(w.t.Context())
+	require.NoError(w.t, err)
+	return areas
+}
