@@ -14,7 +14,10 @@ const (
 
 // Precedence keeps jobs that move whole records from starving a repair. A Budget grants in turn, and one record can be
 // worth hundreds of a repair's pieces. The zero value is ready for use.
-type Precedence struct{ contendedUntil, nextRecord time.Time }
+type Precedence struct {
+	contendedUntil time.Time
+	records        Bucket
+}
 
 // RepairWaits notes how long a repair must wait for bandwidth.
 func (p *Precedence) RepairWaits(now time.Time, wait time.Duration) {
@@ -23,18 +26,16 @@ func (p *Precedence) RepairWaits(now time.Time, wait time.Duration) {
 	}
 }
 
-// AdmitRecord reports whether a record of that many bytes may ask for bandwidth now, and counts it if so.
-func (p *Precedence) AdmitRecord(now time.Time, rates Rates, bytes uint64) bool {
+// HoldsRecords reports whether records have used up their share, so that the next one may not take bandwidth yet.
+func (p *Precedence) HoldsRecords(now time.Time, rates Rates) bool {
 	rate := min(cmp.Or(rates.Cluster, rates.Node), cmp.Or(rates.Node, rates.Cluster))
-	if rate == 0 || bytes == 0 || now.After(p.contendedUntil) {
-		return true
+	p.records.SetRate(now, rate/recordShare)
+	return now.Before(p.contendedUntil) && p.records.Take(now, 0) > time.Second // small records may come in a burst
+}
+
+// RecordGranted charges a record to that share.
+func (p *Precedence) RecordGranted(now time.Time, bytes uint64) {
+	if now.Before(p.contendedUntil) {
+		p.records.Take(now, bytes)
 	}
-	if p.nextRecord.Sub(now) > time.Second { // small records may come in a burst
-		return false
-	}
-	if p.nextRecord.Before(now) {
-		p.nextRecord = now
-	}
-	p.nextRecord = p.nextRecord.Add(time.Duration(recordShare * float64(bytes) / float64(rate) * float64(time.Second)))
-	return true
 }

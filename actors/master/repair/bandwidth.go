@@ -12,11 +12,20 @@ import (
 	"tiercel/messages"
 )
 
+// holdInterval is how often a request that yields to a repair is decided again.
+const holdInterval = 500 * time.Millisecond
+
+// bandwidthRequest is an unanswered AskBandwidth. It is also the message that ends a holdInterval.
+type bandwidthRequest struct {
+	to      *actor.PID
+	m       *messages.AskBandwidth
+	key     bandwidthKey
+	arrived time.Time
+}
+
 // grantDue fires when a delayed grant of bandwidth is due.
 type grantDue struct {
-	to    *actor.PID
-	m     *messages.AskBandwidth
-	key   bandwidthKey
+	bandwidthRequest
 	bytes uint64
 }
 
@@ -26,26 +35,31 @@ type bandwidthKey struct {
 	request        uint64
 }
 
-// onAskBandwidth grants bytes to a job as soon as the limits of the cluster, the job and the receiving nodes allow it.
-// It refuses a job that is paused or aborted. A finished job may still have a late copy, which continues.
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
 	if a := r.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]; a != nil {
 		a.copied = m.CopiedBytes
 	}
-	j := r.job(m.Job)
+	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
+	if r.waiting[key] && !r.isSuspended(m.Job) {
+		return // a duplicate; the reply is already scheduled
+	}
+	r.waiting[key] = true
+	r.decideBandwidth(ctx, bandwidthRequest{ctx.Sender(), m, key, ctx.Now()})
+}
+
+// decideBandwidth grants bytes to a job as soon as the limits of the cluster, the job and the receiving nodes allow it.
+// It refuses a job that is paused or aborted. A finished job may still have a late copy, which continues.
+func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
+	m, j := q.m, r.job(q.m.Job)
 	switch {
 	case r.status == nil:
-		r.refuseBandwidth(ctx, m,
+		r.refuseBandwidth(ctx, q,
 			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the master has just started; ask again"))
 		return
 	case r.isSuspended(m.Job):
-		r.refuseBandwidth(ctx, m,
+		r.refuseBandwidth(ctx, q,
 			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "job %d is paused or was aborted", m.Job))
 		return
-	}
-	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
-	if r.waiting[key] {
-		return // a duplicate; the grant is already scheduled
 	}
 	settings, bytes := r.cluster().GetSettings(), m.Bytes
 	rates := pace.Rates{
@@ -57,8 +71,8 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	}
 	kind := j.GetKind()
 	movesRecords := kind == messages.JobKind_COMPACTION || kind == messages.JobKind_CONVERSION
-	if movesRecords && !r.precedence.AdmitRecord(ctx.Now(), rates, bytes) {
-		r.refuseBandwidth(ctx, m, model.Errorf(model.CodeOverloaded, "ask for bandwidth", "a repair goes first"))
+	if movesRecords && bytes > 0 && r.precedence.HoldsRecords(ctx.Now(), rates) {
+		r.yieldToRepair(ctx, q)
 		return
 	}
 	var received map[string]uint64
@@ -70,18 +84,30 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 		r.precedence.RepairWaits(ctx.Now(), wait)
 	}
 	if !ok {
-		r.refuseBandwidth(ctx, m,
+		r.refuseBandwidth(ctx, q,
 			model.Errorf(model.CodeOverloaded, "ask for bandwidth", "the limit is used up for %v",
 				wait.Round(time.Second)))
 		return
 	}
-	due := grantDue{to: ctx.Sender(), m: m, key: key, bytes: bytes}
+	if movesRecords {
+		r.precedence.RecordGranted(ctx.Now(), bytes)
+	}
+	due := grantDue{q, bytes}
 	if wait > 0 {
-		r.waiting[key] = true
 		ctx.After(wait, due)
 		return
 	}
 	r.onGrantDue(ctx, due)
+}
+
+// yieldToRepair holds a request for up to pace.MaxWait. After an immediate refusal, the compactor would ask for all
+// other records of its volumes without a pause.
+func (r *Repair) yieldToRepair(ctx *runtime.Context, q bandwidthRequest) {
+	if ctx.Now().Sub(q.arrived) < pace.MaxWait {
+		ctx.After(holdInterval, q)
+		return
+	}
+	r.refuseBandwidth(ctx, q, model.Errorf(model.CodeOverloaded, "ask for bandwidth", "a repair goes first"))
 }
 
 // receivers returns how many bytes each node may receive under a grant.
@@ -99,9 +125,10 @@ func (r *Repair) receivers(m *messages.AskBandwidth, bytes uint64) map[string]ui
 	return all
 }
 
-func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth, err error) {
-	ctx.Reply(&messages.BandwidthGranted{
-		Header: messages.ReplyHeader(m.Header), Job: m.Job, Volume: m.Volume, Error: messages.FromError(err),
+func (r *Repair) refuseBandwidth(ctx *runtime.Context, q bandwidthRequest, err error) {
+	delete(r.waiting, q.key)
+	ctx.Send(q.to, &messages.BandwidthGranted{
+		Header: messages.ReplyHeader(q.m.Header), Job: q.m.Job, Volume: q.m.Volume, Error: messages.FromError(err),
 	})
 }
 

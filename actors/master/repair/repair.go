@@ -129,6 +129,8 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onDropped(ctx, m)
 	case *messages.AskBandwidth:
 		r.onAskBandwidth(ctx, m)
+	case bandwidthRequest:
+		r.decideBandwidth(ctx, m)
 	case grantDue:
 		r.onGrantDue(ctx, m)
 	case *messages.DescribeReplicationReply:
