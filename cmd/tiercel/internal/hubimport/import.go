@@ -77,17 +77,14 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	return res, err
 }
 
-// inspect reads the releases of the directory, and drops the files that the commit's release already has.
-func (m *importer) inspect(ctx context.Context) error {
+// readReleases reads the releases of the directory. It fails if there are only plain files.
+func (m *importer) readReleases(ctx context.Context) error {
 	list, err := m.c.Releases(ctx, m.dir)
 	if err != nil {
 		return err
 	}
-	m.releases = list.Releases
+	m.releases, m.current = list.Releases, api.Release{}
 	for _, r := range m.releases {
-		if r.Name == m.Commit {
-			m.same = r
-		}
 		if r.Current {
 			m.current = r
 		}
@@ -98,9 +95,19 @@ func (m *importer) inspect(ctx context.Context) error {
 				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))
 		}
 	}
-	if m.same.ID == "" {
+	return nil
+}
+
+// inspect finds the commit's release, and drops the files that it already has.
+func (m *importer) inspect(ctx context.Context) error {
+	if err := m.readReleases(ctx); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(m.releases, func(r api.Release) bool { return r.Name == m.Commit })
+	if i < 0 {
 		return nil
 	}
+	m.same = m.releases[i]
 	has := map[string]bool{}
 	for e, err := range m.c.InRelease(m.same.ID).List(ctx, m.dir, "") {
 		if err != nil {
@@ -150,11 +157,17 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	if staged < int64(len(m.files)+len(m.kept)) {
 		return api.Release{}, errors.New("another process has changed the staging area; run the command again")
 	}
+	if err := m.readReleases(ctx); err != nil { // the transfer may have taken hours
+		return api.Release{}, err
+	}
 	tags := m.missingTags(m.same)
 	req := api.PublishRequest{
 		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Replaces: m.same.ID,
 		Tags: tags, Move: m.moves(tags...),
-		Inactive: !m.same.Current && !m.becomesMain(), Message: "Imported from " + m.origin,
+		Inactive: m.current.Name != m.Commit && !m.becomesMain(), Message: "Imported from " + m.origin,
+	}
+	if !req.Inactive {
+		req.IfCurrent = &m.current.ID
 	}
 	if staged < int64(m.total) {
 		req.Message += fmt.Sprintf(" (%d of %d files)", staged, m.total)

@@ -79,16 +79,20 @@ func published(all ...files) state {
 	return s
 }
 
-// sweep runs an operation without a fault, and then once for each of its calls and each mode. Time is virtual.
-func sweep(t *testing.T, op operation) {
+// withCluster runs a test with a new cluster. Time is virtual.
+func withCluster(t *testing.T, test func(*testing.T, *cluster)) {
 	_ = new(fasthttp.Response).String() // starts fasthttp's clock, which never ends, outside the bubble
 	// Two collections empty all pools, whose timers and channels belong to the bubble of the previous sweep.
 	runtime.GC()
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	index := kv.NewIndex()
-	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, index)
+	synctest.Test(t, func(t *testing.T) { test(t, startCluster(t, index)) })
+}
+
+// sweep runs an operation without a fault, and then once for each of its calls and each mode.
+func sweep(t *testing.T, op operation) {
+	withCluster(t, func(t *testing.T, c *cluster) {
 		c.try(op, fault{}) // its calls differ, because the cluster is empty and it reads before
 		calls := c.try(op, fault{})
 		require.NotEmpty(t, calls)

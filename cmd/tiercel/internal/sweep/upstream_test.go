@@ -1,13 +1,18 @@
 package sweep
 
 import (
+	"cmp"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	tiercel "tiercel/clients/go"
 	"tiercel/cluster/mirroring"
 	"tiercel/cmd/tiercel/internal/hubimport"
+	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/httpapi/api"
 )
 
@@ -26,7 +31,7 @@ func (noProgress) Done()            {}
 func (r *run) importRevision(revision string, o hubimport.Options) error {
 	found, err := hubimport.FromUpstream(r.ctx, r.upstream, r.repo, revision)
 	require.NoError(r.t, err)
-	o.Jobs, o.Progress = 1, noProgress{}
+	o.Jobs, o.Progress = 1, cmp.Or[transfer.Progress](o.Progress, noProgress{})
 	_, err = hubimport.Import(r.ctx, r.client, found[0], o)
 	return err
 }
@@ -62,6 +67,41 @@ func TestSweep_Import(t *testing.T) {
 			do:   func(r *run) error { return r.importRevision("main", hubimport.Options{Extend: true}) },
 			want: state{firstCommit, []release{{firstCommit, true, []string{"ours"}}}},
 		})
+	})
+}
+
+// duringTransfer calls a function when an import has staged a file.
+type duringTransfer struct {
+	noProgress
+	call func()
+}
+
+func (d duringTransfer) Done() { d.call() }
+
+func TestImport_KeepsWhatAUserStoresDuringItsTransfer(t *testing.T) {
+	ours := files{"ours": "ours"}
+	publish := func(r *run) error { return r.publish("ours", ours, tiercel.PutOptions{}) }
+	withCluster(t, func(t *testing.T, c *cluster) {
+		for _, tc := range []struct {
+			name          string
+			meanwhile     func(*run) error
+			extend, fails bool
+		}{
+			{"a release", publish, false, false},
+			{"a release, during --extend", publish, true, false},
+			{"plain files", func(r *run) error { return r.put(r.dir, ours, tiercel.PutOptions{}) }, false, true},
+		} {
+			r := c.newRun()
+			r.hub.Commit(r.repo.Name, "main", firstCommit)
+			if tc.extend {
+				require.NoError(t, r.importRevision("main", hubimport.Options{Include: []string{"same"}}))
+			}
+			progress := duringTransfer{call: sync.OnceFunc(func() { assert.NoError(t, tc.meanwhile(r)) })}
+			err := r.importRevision("main", hubimport.Options{Extend: tc.extend, Progress: progress})
+			assert.Equal(t, tc.fails, err != nil, "%s: %v", tc.name, err)
+			assert.Equal(t, ours, r.observe().Plain, tc.name)
+			r.close()
+		}
 	})
 }
 
