@@ -12,7 +12,12 @@ const (
 // copied again in each pass, and fill the disks with dead parts. The zero value is ready for use.
 type delays struct{ current, previous map[fileID]delay } // of this pass and of the one before
 
-type fileID struct{ tenant, path string }
+// fileID identifies a move. After a change of the file's size or of its target tier, earlier failures do not count.
+type fileID struct {
+	tenant, path string
+	sizeBytes    uint64
+	tier         uint32
+}
 
 type delay struct {
 	since  time.Time

@@ -54,7 +54,7 @@ func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err err
 		return t.Edge.MoveByRule(ctx, due, func(bytes uint64) (uint64, error) { return t.grant(ctx, bytes) })
 	}
 	if due.SizeBytes > model.MaxExtentBytes {
-		err = t.delays.try(fileID{due.Tenant, due.Path}, t.env.Now, move)
+		err = t.delays.try(fileID{due.Tenant, due.Path, due.SizeBytes, due.Tier}, t.env.Now, move)
 	} else {
 		err = move()
 	}

@@ -143,3 +143,28 @@ func TestTierMove_ReportsWhatItWaitsForWithinLimits(t *testing.T) {
 	assert.True(t, utf8.ValidString(clip(strings.Repeat("€", maxTextBytes))), "protobuf rejects other strings")
 	assert.Zero(t, c.reports[0].Walk.SkippedFiles, "a report does not change after it was sent")
 }
+
+// skippingEnv has a clock that a test can advance.
+type skippingEnv struct {
+	env.Live
+	skipped time.Duration
+}
+
+func (e *skippingEnv) Now() time.Time { return e.Live.Now().Add(e.skipped) }
+
+func TestTierMove_DoesNotDelayAFileThatReplacesAFailedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, e := &dueCluster{sizes: []uint64{2 * model.MaxExtentBytes}}, &skippingEnv{}
+		c.fail = func(step string) error {
+			if step != "file 0" || c.tried != "0" {
+				return nil
+			}
+			e.skipped += time.Hour
+			c.sizes[0]++
+			return model.Errorf(model.CodeCorrupt, "move", "failed")
+		}
+		began := time.Now()
+		require.NoError(t, c.job("")(t.Context(), e))
+		assert.Less(t, time.Since(began), time.Minute)
+	})
+}
