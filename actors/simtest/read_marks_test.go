@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
@@ -13,7 +14,7 @@ import (
 // markWriters store a mark, and return the reads that must show it from then on. A new kind of read needs one.
 var markWriters = []func(n *siteNode, mark string) ([]messages.Headed, error){
 	markFile, markLinkedFile, markVersioning, markLifecycle, markEncoding, markAccess, markKey, markBucket, markUpload,
-	markPart, markUploadLease, markStaging, markRelease, markXetEntry,
+	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord,
 }
 
 func markedDir(mark string) string { return "/models/" + mark + "/" }
@@ -160,4 +161,33 @@ func markXetEntry(n *siteNode, mark string) ([]messages.Headed, error) {
 			&messages.SetXetEntry{Tenant: clientTenant, Name: mark, Row: &messages.XetEntryRow{ListArea: area}})
 	}
 	return []messages.Headed{tenantQuery(&messages.XetEntriesQuery{NamePrefix: mark})}, err
+}
+
+// markDueMove makes a file due for another tier. It stays due, because the world has no mover.
+func markDueMove(n *siteNode, mark string) ([]messages.Headed, error) {
+	d := &directory{prefix: markedDir(mark), moveTo: model.TierImportant}
+	if err := d.setLifecycle(n); err != nil {
+		return nil, err
+	}
+	_, err := n.putBytes(model.PutRequest{Path: d.prefix + "file"}, []byte(mark))
+	return []messages.Headed{messages.NewQuery("", &messages.DueMovesQuery{})}, err
+}
+
+// markDueRecord makes a file due for a rewrite.
+func markDueRecord(n *siteNode, mark string) ([]messages.Headed, error) {
+	dir := markedDir(mark)
+	if _, err := n.putBytes(model.PutRequest{Path: dir + "file"}, []byte(mark)); err != nil {
+		return nil, err
+	}
+	_, err := markEncoding(n, mark)
+	query := &messages.RecordsQuery{After: namespace.FileKey(clientTenant, dir)}
+	return []messages.Headed{messages.NewQuery("", query)}, err
+}
+
+// markLostFile renames a file whose content is lost.
+func (s *readSeed) markLostFile(n *siteNode, mark string) ([]messages.Headed, error) {
+	from := s.lost[0]
+	s.lost = s.lost[1:]
+	_, err := n.edge.Move(n.ctx, clientTenant, from, "/cache/"+mark, false)
+	return []messages.Headed{&messages.FindAffected{Tenant: clientTenant, Rows: 2048, Limit: model.MaxListLimit}}, err
 }

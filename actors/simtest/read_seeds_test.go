@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -19,6 +20,7 @@ type readSeed struct {
 	marks int
 	reads []markedRead // of all acknowledged marks
 	stat  *markedRead  // the newest Stat among them
+	lost  []string     // paths of lost files that have no mark yet
 }
 
 // writeMark stores the next mark while a catalog may lag, and reads it as soon as it is acknowledged.
@@ -29,7 +31,11 @@ func (s *readSeed) writeMark(n *siteNode) error {
 		lagging := [...]string{messages.CatalogPath, messages.LogPath}[s.world.Rand().IntN(2)]
 		h.node.Stall(lagging, s.a.duration(0, 100*time.Millisecond))
 	}
-	requests, err := markWriters[s.marks%len(markWriters)](n, mark)
+	write := markWriters[s.marks%len(markWriters)]
+	if len(s.lost) > 0 && s.world.Rand().IntN(5) == 0 {
+		write = s.markLostFile
+	}
+	requests, err := write(n, mark)
 	if err != nil {
 		if !s.a.transient(err) {
 			s.a.violate("%s cannot be written: %v", mark, err)
@@ -84,13 +90,40 @@ func (s *readSeed) restartCatalog() {
 	poll()
 }
 
+// loseFiles stores files with one copy, and removes the node that has it.
+func (s *readSeed) loseFiles() {
+	const path, files = "/cache/lost", 16
+	s.run(15 * time.Second) // leadership has moved to the best candidate
+	s.a.must(func(n *siteNode) error {
+		_, err := n.putBytes(model.PutRequest{Path: path}, []byte(path))
+		for i := 0; i < files && err == nil; i++ {
+			s.lost = append(s.lost, fmt.Sprint(path, i))
+			_, err = n.edge.Copy(n.ctx, clientTenant, path, s.lost[i], true)
+		}
+		return err
+	})
+	row, _ := s.a.newestCatalog().Stat(clientTenant, path)
+	volume, _ := s.a.newestCatalog().Volume(row.Extents[0].Volume)
+	holder := volume.Members[0].Node
+	s.a.hostOf(holder).turnOff(false)
+	s.run(15 * time.Second) // it counts as unreachable
+	s.a.must(func(n *siteNode) error {
+		_, err := n.edge.Ask(n.ctx, &messages.RemoveNode{Node: holder, Forced: true})
+		return err
+	})
+	s.run(5 * time.Second)
+}
+
 func playReads(t *testing.T, seed uint64) map[string]int {
 	w := newSpaceWorld(t, spaceParams{
-		seed: seed, nodes: [...]int{3, 1, 3, 2, 4}[seed%5], disk: largeDisk, link: true, shrinkBy: 12, still: true,
+		seed: seed, nodes: [...]int{3, 1, 4, 2, 4}[seed%5], disk: largeDisk, link: true, shrinkBy: 12, still: true,
 		knobs: seedKnobs(), storedIndex: usesStoredIndex(seed),
 	})
 	w.model.files, w.a.troubled = nil, true
 	s := &readSeed{spaceSeed: &spaceSeed{spaceWorld: w}}
+	if seed%5 == 2 { // three nodes remain
+		s.loseFiles()
+	}
 	for range spaceClients {
 		s.repeat(time.Second, func(then func(error)) { s.call(s.writeMark, then) })
 	}
@@ -121,8 +154,6 @@ func readKinds() []string {
 		return slices.Contains([]string{
 			"List", "Query", // they count by their kinds
 			"FindExtents", "QuotaStand", "ListTenants", "SurveyUsage", // only the master's actors send them
-			"DueMovesQuery", "RecordsQuery", // they list work for jobs
-			"FindAffected", // it shows faults, not writes
 		}, kind)
 	})
 }

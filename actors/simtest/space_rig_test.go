@@ -50,7 +50,7 @@ type spaceParams struct {
 	dirs       []*directory
 	link       bool          // linkedDir is linked to a second cluster, which has one node and a large disk
 	upgrade    bool          // the nodes begin with an older program
-	still      bool          // nothing is compacted, and no upload expires
+	still      bool          // nothing is compacted or changes its tier, and no upload expires
 	backupKeep time.Duration // the setting backup.keep_seconds
 	jobLimit   uint64        // the setting background_bytes_per_second
 	expiry     time.Duration // of uploads; 0: uploadExpiry
@@ -172,6 +172,9 @@ func (w *spaceWorld) boot(s *site, h *host, rt runtime.Runtime) error {
 		}
 	}
 	_, err := s.newNode(h, rt, spaceStepTimeout)
+	if w.still {
+		h.mover = nil
+	}
 	return err
 }
 
