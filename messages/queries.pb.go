@@ -52,6 +52,7 @@ type Query struct {
 	//	*Query_ReleaseRows
 	//	*Query_UploadLease
 	//	*Query_XetEntries
+	//	*Query_Renamed
 	Kind          isQuery_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -279,6 +280,15 @@ func (x *Query) GetXetEntries() *XetEntriesQuery {
 	return nil
 }
 
+func (x *Query) GetRenamed() *RenamedQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Renamed); ok {
+			return x.Renamed
+		}
+	}
+	return nil
+}
+
 type isQuery_Kind interface {
 	isQuery_Kind()
 }
@@ -359,6 +369,10 @@ type Query_XetEntries struct {
 	XetEntries *XetEntriesQuery `protobuf:"bytes,28,opt,name=xet_entries,json=xetEntries,proto3,oneof"`
 }
 
+type Query_Renamed struct {
+	Renamed *RenamedQuery `protobuf:"bytes,29,opt,name=renamed,proto3,oneof"`
+}
+
 func (*Query_Versioning) isQuery_Kind() {}
 
 func (*Query_Lifecycle) isQuery_Kind() {}
@@ -397,6 +411,8 @@ func (*Query_UploadLease) isQuery_Kind() {}
 
 func (*Query_XetEntries) isQuery_Kind() {}
 
+func (*Query_Renamed) isQuery_Kind() {}
+
 // Has an error, or the result of the query's kind (resultOf in queries.go).
 type QueryReply struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -420,6 +436,7 @@ type QueryReply struct {
 	ReleaseRows        *ReleaseRowsPage       `protobuf:"bytes,26,opt,name=release_rows,json=releaseRows,proto3" json:"release_rows,omitempty"`
 	UploadLease        *UploadLeaseRow        `protobuf:"bytes,27,opt,name=upload_lease,json=uploadLease,proto3" json:"upload_lease,omitempty"`
 	XetEntries         *XetEntriesPage        `protobuf:"bytes,28,opt,name=xet_entries,json=xetEntries,proto3" json:"xet_entries,omitempty"`
+	Renamed            *ListedFile            `protobuf:"bytes,29,opt,name=renamed,proto3" json:"renamed,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -594,6 +611,58 @@ func (x *QueryReply) GetXetEntries() *XetEntriesPage {
 	return nil
 }
 
+func (x *QueryReply) GetRenamed() *ListedFile {
+	if x != nil {
+		return x.Renamed
+	}
+	return nil
+}
+
+// A file or an old version with this FileRow.origin. The result may be absent.
+type RenamedQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        []byte                 `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenamedQuery) Reset() {
+	*x = RenamedQuery{}
+	mi := &file_messages_queries_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenamedQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenamedQuery) ProtoMessage() {}
+
+func (x *RenamedQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenamedQuery.ProtoReflect.Descriptor instead.
+func (*RenamedQuery) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RenamedQuery) GetOrigin() []byte {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
 // The versioning rules that apply at and below the prefix.
 type VersioningQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -604,7 +673,7 @@ type VersioningQuery struct {
 
 func (x *VersioningQuery) Reset() {
 	*x = VersioningQuery{}
-	mi := &file_messages_queries_proto_msgTypes[2]
+	mi := &file_messages_queries_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -616,7 +685,7 @@ func (x *VersioningQuery) String() string {
 func (*VersioningQuery) ProtoMessage() {}
 
 func (x *VersioningQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[2]
+	mi := &file_messages_queries_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -629,7 +698,7 @@ func (x *VersioningQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningQuery.ProtoReflect.Descriptor instead.
 func (*VersioningQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{2}
+	return file_messages_queries_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VersioningQuery) GetPrefix() string {
@@ -648,7 +717,7 @@ type VersioningRules struct {
 
 func (x *VersioningRules) Reset() {
 	*x = VersioningRules{}
-	mi := &file_messages_queries_proto_msgTypes[3]
+	mi := &file_messages_queries_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +729,7 @@ func (x *VersioningRules) String() string {
 func (*VersioningRules) ProtoMessage() {}
 
 func (x *VersioningRules) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[3]
+	mi := &file_messages_queries_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +742,7 @@ func (x *VersioningRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRules.ProtoReflect.Descriptor instead.
 func (*VersioningRules) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{3}
+	return file_messages_queries_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VersioningRules) GetRules() []*VersioningRow {
@@ -694,7 +763,7 @@ type LifecycleQuery struct {
 
 func (x *LifecycleQuery) Reset() {
 	*x = LifecycleQuery{}
-	mi := &file_messages_queries_proto_msgTypes[4]
+	mi := &file_messages_queries_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +775,7 @@ func (x *LifecycleQuery) String() string {
 func (*LifecycleQuery) ProtoMessage() {}
 
 func (x *LifecycleQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[4]
+	mi := &file_messages_queries_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +788,7 @@ func (x *LifecycleQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleQuery.ProtoReflect.Descriptor instead.
 func (*LifecycleQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{4}
+	return file_messages_queries_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LifecycleQuery) GetPrefix() string {
@@ -746,7 +815,7 @@ type LifecyclePage struct {
 
 func (x *LifecyclePage) Reset() {
 	*x = LifecyclePage{}
-	mi := &file_messages_queries_proto_msgTypes[5]
+	mi := &file_messages_queries_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +827,7 @@ func (x *LifecyclePage) String() string {
 func (*LifecyclePage) ProtoMessage() {}
 
 func (x *LifecyclePage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[5]
+	mi := &file_messages_queries_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +840,7 @@ func (x *LifecyclePage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecyclePage.ProtoReflect.Descriptor instead.
 func (*LifecyclePage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{5}
+	return file_messages_queries_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LifecyclePage) GetRules() []*LifecycleRule {
@@ -800,7 +869,7 @@ type EffectQuery struct {
 
 func (x *EffectQuery) Reset() {
 	*x = EffectQuery{}
-	mi := &file_messages_queries_proto_msgTypes[6]
+	mi := &file_messages_queries_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +881,7 @@ func (x *EffectQuery) String() string {
 func (*EffectQuery) ProtoMessage() {}
 
 func (x *EffectQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[6]
+	mi := &file_messages_queries_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +894,7 @@ func (x *EffectQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectQuery.ProtoReflect.Descriptor instead.
 func (*EffectQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{6}
+	return file_messages_queries_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EffectQuery) GetPrefix() string {
@@ -859,7 +928,7 @@ type EffectPage struct {
 
 func (x *EffectPage) Reset() {
 	*x = EffectPage{}
-	mi := &file_messages_queries_proto_msgTypes[7]
+	mi := &file_messages_queries_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +940,7 @@ func (x *EffectPage) String() string {
 func (*EffectPage) ProtoMessage() {}
 
 func (x *EffectPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[7]
+	mi := &file_messages_queries_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +953,7 @@ func (x *EffectPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectPage.ProtoReflect.Descriptor instead.
 func (*EffectPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{7}
+	return file_messages_queries_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EffectPage) GetEffect() *LifecycleEffect {
@@ -911,7 +980,7 @@ type DueMovesQuery struct {
 
 func (x *DueMovesQuery) Reset() {
 	*x = DueMovesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[8]
+	mi := &file_messages_queries_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +992,7 @@ func (x *DueMovesQuery) String() string {
 func (*DueMovesQuery) ProtoMessage() {}
 
 func (x *DueMovesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[8]
+	mi := &file_messages_queries_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1005,7 @@ func (x *DueMovesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DueMovesQuery.ProtoReflect.Descriptor instead.
 func (*DueMovesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{8}
+	return file_messages_queries_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DueMovesQuery) GetAfter() string {
@@ -956,7 +1025,7 @@ type DueMovesPage struct {
 
 func (x *DueMovesPage) Reset() {
 	*x = DueMovesPage{}
-	mi := &file_messages_queries_proto_msgTypes[9]
+	mi := &file_messages_queries_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1037,7 @@ func (x *DueMovesPage) String() string {
 func (*DueMovesPage) ProtoMessage() {}
 
 func (x *DueMovesPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[9]
+	mi := &file_messages_queries_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1050,7 @@ func (x *DueMovesPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DueMovesPage.ProtoReflect.Descriptor instead.
 func (*DueMovesPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{9}
+	return file_messages_queries_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DueMovesPage) GetMoves() []*DueMove {
@@ -1007,7 +1076,7 @@ type EncodingQuery struct {
 
 func (x *EncodingQuery) Reset() {
 	*x = EncodingQuery{}
-	mi := &file_messages_queries_proto_msgTypes[10]
+	mi := &file_messages_queries_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1088,7 @@ func (x *EncodingQuery) String() string {
 func (*EncodingQuery) ProtoMessage() {}
 
 func (x *EncodingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[10]
+	mi := &file_messages_queries_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1101,7 @@ func (x *EncodingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingQuery.ProtoReflect.Descriptor instead.
 func (*EncodingQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{10}
+	return file_messages_queries_proto_rawDescGZIP(), []int{11}
 }
 
 // All encoding rules as they would be after a change, or the error with which it would be rejected.
@@ -1045,7 +1114,7 @@ type EncodingPreviewQuery struct {
 
 func (x *EncodingPreviewQuery) Reset() {
 	*x = EncodingPreviewQuery{}
-	mi := &file_messages_queries_proto_msgTypes[11]
+	mi := &file_messages_queries_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1126,7 @@ func (x *EncodingPreviewQuery) String() string {
 func (*EncodingPreviewQuery) ProtoMessage() {}
 
 func (x *EncodingPreviewQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[11]
+	mi := &file_messages_queries_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1139,7 @@ func (x *EncodingPreviewQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingPreviewQuery.ProtoReflect.Descriptor instead.
 func (*EncodingPreviewQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{11}
+	return file_messages_queries_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EncodingPreviewQuery) GetChange() *SetEncoding {
@@ -1090,7 +1159,7 @@ type RecordsQuery struct {
 
 func (x *RecordsQuery) Reset() {
 	*x = RecordsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[12]
+	mi := &file_messages_queries_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1171,7 @@ func (x *RecordsQuery) String() string {
 func (*RecordsQuery) ProtoMessage() {}
 
 func (x *RecordsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[12]
+	mi := &file_messages_queries_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1184,7 @@ func (x *RecordsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsQuery.ProtoReflect.Descriptor instead.
 func (*RecordsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{12}
+	return file_messages_queries_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RecordsQuery) GetAfter() string {
@@ -1135,7 +1204,7 @@ type RecordsPage struct {
 
 func (x *RecordsPage) Reset() {
 	*x = RecordsPage{}
-	mi := &file_messages_queries_proto_msgTypes[13]
+	mi := &file_messages_queries_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1216,7 @@ func (x *RecordsPage) String() string {
 func (*RecordsPage) ProtoMessage() {}
 
 func (x *RecordsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[13]
+	mi := &file_messages_queries_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1229,7 @@ func (x *RecordsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsPage.ProtoReflect.Descriptor instead.
 func (*RecordsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{13}
+	return file_messages_queries_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RecordsPage) GetRecords() []*FileRecords {
@@ -1196,7 +1265,7 @@ type FileRecords struct {
 
 func (x *FileRecords) Reset() {
 	*x = FileRecords{}
-	mi := &file_messages_queries_proto_msgTypes[14]
+	mi := &file_messages_queries_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1277,7 @@ func (x *FileRecords) String() string {
 func (*FileRecords) ProtoMessage() {}
 
 func (x *FileRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[14]
+	mi := &file_messages_queries_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1290,7 @@ func (x *FileRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRecords.ProtoReflect.Descriptor instead.
 func (*FileRecords) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{14}
+	return file_messages_queries_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FileRecords) GetRow() string {
@@ -1304,7 +1373,7 @@ type AccessQuery struct {
 
 func (x *AccessQuery) Reset() {
 	*x = AccessQuery{}
-	mi := &file_messages_queries_proto_msgTypes[15]
+	mi := &file_messages_queries_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1385,7 @@ func (x *AccessQuery) String() string {
 func (*AccessQuery) ProtoMessage() {}
 
 func (x *AccessQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[15]
+	mi := &file_messages_queries_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1398,7 @@ func (x *AccessQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessQuery.ProtoReflect.Descriptor instead.
 func (*AccessQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{15}
+	return file_messages_queries_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessQuery) GetAfterVersion() uint64 {
@@ -1350,7 +1419,7 @@ type BucketsQuery struct {
 
 func (x *BucketsQuery) Reset() {
 	*x = BucketsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[16]
+	mi := &file_messages_queries_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1431,7 @@ func (x *BucketsQuery) String() string {
 func (*BucketsQuery) ProtoMessage() {}
 
 func (x *BucketsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[16]
+	mi := &file_messages_queries_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1444,7 @@ func (x *BucketsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketsQuery.ProtoReflect.Descriptor instead.
 func (*BucketsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{16}
+	return file_messages_queries_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BucketsQuery) GetNamePrefix() string {
@@ -1409,7 +1478,7 @@ type BucketsPage struct {
 
 func (x *BucketsPage) Reset() {
 	*x = BucketsPage{}
-	mi := &file_messages_queries_proto_msgTypes[17]
+	mi := &file_messages_queries_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1490,7 @@ func (x *BucketsPage) String() string {
 func (*BucketsPage) ProtoMessage() {}
 
 func (x *BucketsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[17]
+	mi := &file_messages_queries_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1503,7 @@ func (x *BucketsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketsPage.ProtoReflect.Descriptor instead.
 func (*BucketsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{17}
+	return file_messages_queries_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BucketsPage) GetBuckets() []*NamedBucket {
@@ -1465,7 +1534,7 @@ type UploadsQuery struct {
 
 func (x *UploadsQuery) Reset() {
 	*x = UploadsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[18]
+	mi := &file_messages_queries_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1546,7 @@ func (x *UploadsQuery) String() string {
 func (*UploadsQuery) ProtoMessage() {}
 
 func (x *UploadsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[18]
+	mi := &file_messages_queries_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1559,7 @@ func (x *UploadsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadsQuery.ProtoReflect.Descriptor instead.
 func (*UploadsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{18}
+	return file_messages_queries_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UploadsQuery) GetBucket() string {
@@ -1538,7 +1607,7 @@ type UploadsPage struct {
 
 func (x *UploadsPage) Reset() {
 	*x = UploadsPage{}
-	mi := &file_messages_queries_proto_msgTypes[19]
+	mi := &file_messages_queries_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1619,7 @@ func (x *UploadsPage) String() string {
 func (*UploadsPage) ProtoMessage() {}
 
 func (x *UploadsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[19]
+	mi := &file_messages_queries_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1632,7 @@ func (x *UploadsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadsPage.ProtoReflect.Descriptor instead.
 func (*UploadsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{19}
+	return file_messages_queries_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UploadsPage) GetUploads() []*ListedUpload {
@@ -1592,7 +1661,7 @@ type PartsQuery struct {
 
 func (x *PartsQuery) Reset() {
 	*x = PartsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[20]
+	mi := &file_messages_queries_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1673,7 @@ func (x *PartsQuery) String() string {
 func (*PartsQuery) ProtoMessage() {}
 
 func (x *PartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[20]
+	mi := &file_messages_queries_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1686,7 @@ func (x *PartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsQuery.ProtoReflect.Descriptor instead.
 func (*PartsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{20}
+	return file_messages_queries_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PartsQuery) GetUpload() *MultipartRef {
@@ -1651,7 +1720,7 @@ type PartsPage struct {
 
 func (x *PartsPage) Reset() {
 	*x = PartsPage{}
-	mi := &file_messages_queries_proto_msgTypes[21]
+	mi := &file_messages_queries_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1732,7 @@ func (x *PartsPage) String() string {
 func (*PartsPage) ProtoMessage() {}
 
 func (x *PartsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[21]
+	mi := &file_messages_queries_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1745,7 @@ func (x *PartsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsPage.ProtoReflect.Descriptor instead.
 func (*PartsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{21}
+	return file_messages_queries_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PartsPage) GetParts() []*ListedFile {
@@ -1704,7 +1773,7 @@ type UploadLeaseQuery struct {
 
 func (x *UploadLeaseQuery) Reset() {
 	*x = UploadLeaseQuery{}
-	mi := &file_messages_queries_proto_msgTypes[22]
+	mi := &file_messages_queries_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1785,7 @@ func (x *UploadLeaseQuery) String() string {
 func (*UploadLeaseQuery) ProtoMessage() {}
 
 func (x *UploadLeaseQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[22]
+	mi := &file_messages_queries_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1798,7 @@ func (x *UploadLeaseQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLeaseQuery.ProtoReflect.Descriptor instead.
 func (*UploadLeaseQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{22}
+	return file_messages_queries_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UploadLeaseQuery) GetUpload() *MultipartRef {
@@ -1757,7 +1826,7 @@ type StagingsQuery struct {
 
 func (x *StagingsQuery) Reset() {
 	*x = StagingsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[23]
+	mi := &file_messages_queries_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1838,7 @@ func (x *StagingsQuery) String() string {
 func (*StagingsQuery) ProtoMessage() {}
 
 func (x *StagingsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[23]
+	mi := &file_messages_queries_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1851,7 @@ func (x *StagingsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingsQuery.ProtoReflect.Descriptor instead.
 func (*StagingsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{23}
+	return file_messages_queries_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StagingsQuery) GetPrefix() string {
@@ -1809,7 +1878,7 @@ type StagingsPage struct {
 
 func (x *StagingsPage) Reset() {
 	*x = StagingsPage{}
-	mi := &file_messages_queries_proto_msgTypes[24]
+	mi := &file_messages_queries_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1890,7 @@ func (x *StagingsPage) String() string {
 func (*StagingsPage) ProtoMessage() {}
 
 func (x *StagingsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[24]
+	mi := &file_messages_queries_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1903,7 @@ func (x *StagingsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingsPage.ProtoReflect.Descriptor instead.
 func (*StagingsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{24}
+	return file_messages_queries_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StagingsPage) GetAreas() []string {
@@ -1863,7 +1932,7 @@ type ReleaseQuery struct {
 
 func (x *ReleaseQuery) Reset() {
 	*x = ReleaseQuery{}
-	mi := &file_messages_queries_proto_msgTypes[25]
+	mi := &file_messages_queries_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1944,7 @@ func (x *ReleaseQuery) String() string {
 func (*ReleaseQuery) ProtoMessage() {}
 
 func (x *ReleaseQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[25]
+	mi := &file_messages_queries_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1957,7 @@ func (x *ReleaseQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuery.ProtoReflect.Descriptor instead.
 func (*ReleaseQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{25}
+	return file_messages_queries_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReleaseQuery) GetRef() string {
@@ -1923,7 +1992,7 @@ type ReleasesQuery struct {
 
 func (x *ReleasesQuery) Reset() {
 	*x = ReleasesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[26]
+	mi := &file_messages_queries_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2004,7 @@ func (x *ReleasesQuery) String() string {
 func (*ReleasesQuery) ProtoMessage() {}
 
 func (x *ReleasesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[26]
+	mi := &file_messages_queries_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2017,7 @@ func (x *ReleasesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasesQuery.ProtoReflect.Descriptor instead.
 func (*ReleasesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{26}
+	return file_messages_queries_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReleasesQuery) GetDirectory() string {
@@ -1976,7 +2045,7 @@ type CurrentReleasesQuery struct {
 
 func (x *CurrentReleasesQuery) Reset() {
 	*x = CurrentReleasesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[27]
+	mi := &file_messages_queries_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2057,7 @@ func (x *CurrentReleasesQuery) String() string {
 func (*CurrentReleasesQuery) ProtoMessage() {}
 
 func (x *CurrentReleasesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[27]
+	mi := &file_messages_queries_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2070,7 @@ func (x *CurrentReleasesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CurrentReleasesQuery.ProtoReflect.Descriptor instead.
 func (*CurrentReleasesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{27}
+	return file_messages_queries_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CurrentReleasesQuery) GetPrefix() string {
@@ -2029,7 +2098,7 @@ type ReleasesPage struct {
 
 func (x *ReleasesPage) Reset() {
 	*x = ReleasesPage{}
-	mi := &file_messages_queries_proto_msgTypes[28]
+	mi := &file_messages_queries_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2110,7 @@ func (x *ReleasesPage) String() string {
 func (*ReleasesPage) ProtoMessage() {}
 
 func (x *ReleasesPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[28]
+	mi := &file_messages_queries_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2123,7 @@ func (x *ReleasesPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasesPage.ProtoReflect.Descriptor instead.
 func (*ReleasesPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{28}
+	return file_messages_queries_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReleasesPage) GetReleases() []*Release {
@@ -2089,7 +2158,7 @@ type ReleaseDirectoriesQuery struct {
 
 func (x *ReleaseDirectoriesQuery) Reset() {
 	*x = ReleaseDirectoriesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[29]
+	mi := &file_messages_queries_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2170,7 @@ func (x *ReleaseDirectoriesQuery) String() string {
 func (*ReleaseDirectoriesQuery) ProtoMessage() {}
 
 func (x *ReleaseDirectoriesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[29]
+	mi := &file_messages_queries_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2183,7 @@ func (x *ReleaseDirectoriesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectoriesQuery.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectoriesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{29}
+	return file_messages_queries_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReleaseDirectoriesQuery) GetPrefix() string {
@@ -2140,7 +2209,7 @@ type ReleaseDirectories struct {
 
 func (x *ReleaseDirectories) Reset() {
 	*x = ReleaseDirectories{}
-	mi := &file_messages_queries_proto_msgTypes[30]
+	mi := &file_messages_queries_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2221,7 @@ func (x *ReleaseDirectories) String() string {
 func (*ReleaseDirectories) ProtoMessage() {}
 
 func (x *ReleaseDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[30]
+	mi := &file_messages_queries_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2234,7 @@ func (x *ReleaseDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectories.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectories) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{30}
+	return file_messages_queries_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReleaseDirectories) GetDirectories() []string {
@@ -2185,7 +2254,7 @@ type ReleaseRowsQuery struct {
 
 func (x *ReleaseRowsQuery) Reset() {
 	*x = ReleaseRowsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[31]
+	mi := &file_messages_queries_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2266,7 @@ func (x *ReleaseRowsQuery) String() string {
 func (*ReleaseRowsQuery) ProtoMessage() {}
 
 func (x *ReleaseRowsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[31]
+	mi := &file_messages_queries_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2279,7 @@ func (x *ReleaseRowsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRowsQuery.ProtoReflect.Descriptor instead.
 func (*ReleaseRowsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{31}
+	return file_messages_queries_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReleaseRowsQuery) GetAfter() string {
@@ -2230,7 +2299,7 @@ type ReleaseRowsPage struct {
 
 func (x *ReleaseRowsPage) Reset() {
 	*x = ReleaseRowsPage{}
-	mi := &file_messages_queries_proto_msgTypes[32]
+	mi := &file_messages_queries_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2311,7 @@ func (x *ReleaseRowsPage) String() string {
 func (*ReleaseRowsPage) ProtoMessage() {}
 
 func (x *ReleaseRowsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[32]
+	mi := &file_messages_queries_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2324,7 @@ func (x *ReleaseRowsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRowsPage.ProtoReflect.Descriptor instead.
 func (*ReleaseRowsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{32}
+	return file_messages_queries_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseRowsPage) GetRows() []*ListedRelease {
@@ -2283,7 +2352,7 @@ type XetEntriesQuery struct {
 
 func (x *XetEntriesQuery) Reset() {
 	*x = XetEntriesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[33]
+	mi := &file_messages_queries_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2364,7 @@ func (x *XetEntriesQuery) String() string {
 func (*XetEntriesQuery) ProtoMessage() {}
 
 func (x *XetEntriesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[33]
+	mi := &file_messages_queries_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2377,7 @@ func (x *XetEntriesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XetEntriesQuery.ProtoReflect.Descriptor instead.
 func (*XetEntriesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{33}
+	return file_messages_queries_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *XetEntriesQuery) GetNamePrefix() string {
@@ -2335,7 +2404,7 @@ type XetEntriesPage struct {
 
 func (x *XetEntriesPage) Reset() {
 	*x = XetEntriesPage{}
-	mi := &file_messages_queries_proto_msgTypes[34]
+	mi := &file_messages_queries_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2416,7 @@ func (x *XetEntriesPage) String() string {
 func (*XetEntriesPage) ProtoMessage() {}
 
 func (x *XetEntriesPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[34]
+	mi := &file_messages_queries_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2429,7 @@ func (x *XetEntriesPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XetEntriesPage.ProtoReflect.Descriptor instead.
 func (*XetEntriesPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{34}
+	return file_messages_queries_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *XetEntriesPage) GetEntries() []*ListedXetEntry {
@@ -2388,7 +2457,7 @@ type ListedXetEntry struct {
 
 func (x *ListedXetEntry) Reset() {
 	*x = ListedXetEntry{}
-	mi := &file_messages_queries_proto_msgTypes[35]
+	mi := &file_messages_queries_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2469,7 @@ func (x *ListedXetEntry) String() string {
 func (*ListedXetEntry) ProtoMessage() {}
 
 func (x *ListedXetEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[35]
+	mi := &file_messages_queries_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2482,7 @@ func (x *ListedXetEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedXetEntry.ProtoReflect.Descriptor instead.
 func (*ListedXetEntry) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{35}
+	return file_messages_queries_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListedXetEntry) GetName() string {
@@ -2442,7 +2511,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\x97\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xd5\n" +
 	"\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
@@ -2469,8 +2538,9 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\frelease_rows\x18\x1a \x01(\v2\x1c.tiercel.v1.ReleaseRowsQueryH\x00R\vreleaseRows\x12I\n" +
 	"\fupload_lease\x18\x1b \x01(\v2\x1c.tiercel.v1.UploadLeaseQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\vuploadLease\x12>\n" +
 	"\vxet_entries\x18\x1c \x01(\v2\x1b.tiercel.v1.XetEntriesQueryH\x00R\n" +
-	"xetEntriesB\x06\n" +
-	"\x04kind\"\xb1\b\n" +
+	"xetEntries\x12<\n" +
+	"\arenamed\x18\x1d \x01(\v2\x18.tiercel.v1.RenamedQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\arenamedB\x06\n" +
+	"\x04kind\"\xe3\b\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2496,7 +2566,10 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\frelease_rows\x18\x1a \x01(\v2\x1b.tiercel.v1.ReleaseRowsPageR\vreleaseRows\x12=\n" +
 	"\fupload_lease\x18\x1b \x01(\v2\x1a.tiercel.v1.UploadLeaseRowR\vuploadLease\x12;\n" +
 	"\vxet_entries\x18\x1c \x01(\v2\x1a.tiercel.v1.XetEntriesPageR\n" +
-	"xetEntries\")\n" +
+	"xetEntries\x120\n" +
+	"\arenamed\x18\x1d \x01(\v2\x16.tiercel.v1.ListedFileR\arenamed\"&\n" +
+	"\fRenamedQuery\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"B\n" +
 	"\x0fVersioningRules\x12/\n" +
@@ -2628,128 +2701,131 @@ func file_messages_queries_proto_rawDescGZIP() []byte {
 	return file_messages_queries_proto_rawDescData
 }
 
-var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_messages_queries_proto_goTypes = []any{
 	(*Query)(nil),                   // 0: tiercel.v1.Query
 	(*QueryReply)(nil),              // 1: tiercel.v1.QueryReply
-	(*VersioningQuery)(nil),         // 2: tiercel.v1.VersioningQuery
-	(*VersioningRules)(nil),         // 3: tiercel.v1.VersioningRules
-	(*LifecycleQuery)(nil),          // 4: tiercel.v1.LifecycleQuery
-	(*LifecyclePage)(nil),           // 5: tiercel.v1.LifecyclePage
-	(*EffectQuery)(nil),             // 6: tiercel.v1.EffectQuery
-	(*EffectPage)(nil),              // 7: tiercel.v1.EffectPage
-	(*DueMovesQuery)(nil),           // 8: tiercel.v1.DueMovesQuery
-	(*DueMovesPage)(nil),            // 9: tiercel.v1.DueMovesPage
-	(*EncodingQuery)(nil),           // 10: tiercel.v1.EncodingQuery
-	(*EncodingPreviewQuery)(nil),    // 11: tiercel.v1.EncodingPreviewQuery
-	(*RecordsQuery)(nil),            // 12: tiercel.v1.RecordsQuery
-	(*RecordsPage)(nil),             // 13: tiercel.v1.RecordsPage
-	(*FileRecords)(nil),             // 14: tiercel.v1.FileRecords
-	(*AccessQuery)(nil),             // 15: tiercel.v1.AccessQuery
-	(*BucketsQuery)(nil),            // 16: tiercel.v1.BucketsQuery
-	(*BucketsPage)(nil),             // 17: tiercel.v1.BucketsPage
-	(*UploadsQuery)(nil),            // 18: tiercel.v1.UploadsQuery
-	(*UploadsPage)(nil),             // 19: tiercel.v1.UploadsPage
-	(*PartsQuery)(nil),              // 20: tiercel.v1.PartsQuery
-	(*PartsPage)(nil),               // 21: tiercel.v1.PartsPage
-	(*UploadLeaseQuery)(nil),        // 22: tiercel.v1.UploadLeaseQuery
-	(*StagingsQuery)(nil),           // 23: tiercel.v1.StagingsQuery
-	(*StagingsPage)(nil),            // 24: tiercel.v1.StagingsPage
-	(*ReleaseQuery)(nil),            // 25: tiercel.v1.ReleaseQuery
-	(*ReleasesQuery)(nil),           // 26: tiercel.v1.ReleasesQuery
-	(*CurrentReleasesQuery)(nil),    // 27: tiercel.v1.CurrentReleasesQuery
-	(*ReleasesPage)(nil),            // 28: tiercel.v1.ReleasesPage
-	(*ReleaseDirectoriesQuery)(nil), // 29: tiercel.v1.ReleaseDirectoriesQuery
-	(*ReleaseDirectories)(nil),      // 30: tiercel.v1.ReleaseDirectories
-	(*ReleaseRowsQuery)(nil),        // 31: tiercel.v1.ReleaseRowsQuery
-	(*ReleaseRowsPage)(nil),         // 32: tiercel.v1.ReleaseRowsPage
-	(*XetEntriesQuery)(nil),         // 33: tiercel.v1.XetEntriesQuery
-	(*XetEntriesPage)(nil),          // 34: tiercel.v1.XetEntriesPage
-	(*ListedXetEntry)(nil),          // 35: tiercel.v1.ListedXetEntry
-	(*Header)(nil),                  // 36: tiercel.v1.Header
-	(*Error)(nil),                   // 37: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 38: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 39: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 40: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 41: tiercel.v1.UploadLeaseRow
-	(*VersioningRow)(nil),           // 42: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 43: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 44: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 45: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 46: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 47: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 48: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 49: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 50: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 51: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 52: tiercel.v1.MultipartRef
-	(*ListedFile)(nil),              // 53: tiercel.v1.ListedFile
-	(*ListedRelease)(nil),           // 54: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 55: tiercel.v1.XetEntryRow
+	(*RenamedQuery)(nil),            // 2: tiercel.v1.RenamedQuery
+	(*VersioningQuery)(nil),         // 3: tiercel.v1.VersioningQuery
+	(*VersioningRules)(nil),         // 4: tiercel.v1.VersioningRules
+	(*LifecycleQuery)(nil),          // 5: tiercel.v1.LifecycleQuery
+	(*LifecyclePage)(nil),           // 6: tiercel.v1.LifecyclePage
+	(*EffectQuery)(nil),             // 7: tiercel.v1.EffectQuery
+	(*EffectPage)(nil),              // 8: tiercel.v1.EffectPage
+	(*DueMovesQuery)(nil),           // 9: tiercel.v1.DueMovesQuery
+	(*DueMovesPage)(nil),            // 10: tiercel.v1.DueMovesPage
+	(*EncodingQuery)(nil),           // 11: tiercel.v1.EncodingQuery
+	(*EncodingPreviewQuery)(nil),    // 12: tiercel.v1.EncodingPreviewQuery
+	(*RecordsQuery)(nil),            // 13: tiercel.v1.RecordsQuery
+	(*RecordsPage)(nil),             // 14: tiercel.v1.RecordsPage
+	(*FileRecords)(nil),             // 15: tiercel.v1.FileRecords
+	(*AccessQuery)(nil),             // 16: tiercel.v1.AccessQuery
+	(*BucketsQuery)(nil),            // 17: tiercel.v1.BucketsQuery
+	(*BucketsPage)(nil),             // 18: tiercel.v1.BucketsPage
+	(*UploadsQuery)(nil),            // 19: tiercel.v1.UploadsQuery
+	(*UploadsPage)(nil),             // 20: tiercel.v1.UploadsPage
+	(*PartsQuery)(nil),              // 21: tiercel.v1.PartsQuery
+	(*PartsPage)(nil),               // 22: tiercel.v1.PartsPage
+	(*UploadLeaseQuery)(nil),        // 23: tiercel.v1.UploadLeaseQuery
+	(*StagingsQuery)(nil),           // 24: tiercel.v1.StagingsQuery
+	(*StagingsPage)(nil),            // 25: tiercel.v1.StagingsPage
+	(*ReleaseQuery)(nil),            // 26: tiercel.v1.ReleaseQuery
+	(*ReleasesQuery)(nil),           // 27: tiercel.v1.ReleasesQuery
+	(*CurrentReleasesQuery)(nil),    // 28: tiercel.v1.CurrentReleasesQuery
+	(*ReleasesPage)(nil),            // 29: tiercel.v1.ReleasesPage
+	(*ReleaseDirectoriesQuery)(nil), // 30: tiercel.v1.ReleaseDirectoriesQuery
+	(*ReleaseDirectories)(nil),      // 31: tiercel.v1.ReleaseDirectories
+	(*ReleaseRowsQuery)(nil),        // 32: tiercel.v1.ReleaseRowsQuery
+	(*ReleaseRowsPage)(nil),         // 33: tiercel.v1.ReleaseRowsPage
+	(*XetEntriesQuery)(nil),         // 34: tiercel.v1.XetEntriesQuery
+	(*XetEntriesPage)(nil),          // 35: tiercel.v1.XetEntriesPage
+	(*ListedXetEntry)(nil),          // 36: tiercel.v1.ListedXetEntry
+	(*Header)(nil),                  // 37: tiercel.v1.Header
+	(*Error)(nil),                   // 38: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 39: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 40: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 41: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 42: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 43: tiercel.v1.ListedFile
+	(*VersioningRow)(nil),           // 44: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 45: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 46: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 47: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 48: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 49: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 50: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 51: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 52: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 53: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 54: tiercel.v1.MultipartRef
+	(*ListedRelease)(nil),           // 55: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 56: tiercel.v1.XetEntryRow
 }
 var file_messages_queries_proto_depIdxs = []int32{
-	36, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
-	2,  // 1: tiercel.v1.Query.versioning:type_name -> tiercel.v1.VersioningQuery
-	4,  // 2: tiercel.v1.Query.lifecycle:type_name -> tiercel.v1.LifecycleQuery
-	6,  // 3: tiercel.v1.Query.effect:type_name -> tiercel.v1.EffectQuery
-	8,  // 4: tiercel.v1.Query.due_moves:type_name -> tiercel.v1.DueMovesQuery
-	10, // 5: tiercel.v1.Query.encoding:type_name -> tiercel.v1.EncodingQuery
-	11, // 6: tiercel.v1.Query.encoding_preview:type_name -> tiercel.v1.EncodingPreviewQuery
-	12, // 7: tiercel.v1.Query.records:type_name -> tiercel.v1.RecordsQuery
-	15, // 8: tiercel.v1.Query.access:type_name -> tiercel.v1.AccessQuery
-	16, // 9: tiercel.v1.Query.buckets:type_name -> tiercel.v1.BucketsQuery
-	18, // 10: tiercel.v1.Query.uploads:type_name -> tiercel.v1.UploadsQuery
-	20, // 11: tiercel.v1.Query.parts:type_name -> tiercel.v1.PartsQuery
-	23, // 12: tiercel.v1.Query.stagings:type_name -> tiercel.v1.StagingsQuery
-	25, // 13: tiercel.v1.Query.release:type_name -> tiercel.v1.ReleaseQuery
-	26, // 14: tiercel.v1.Query.releases:type_name -> tiercel.v1.ReleasesQuery
-	27, // 15: tiercel.v1.Query.current_releases:type_name -> tiercel.v1.CurrentReleasesQuery
-	29, // 16: tiercel.v1.Query.release_directories:type_name -> tiercel.v1.ReleaseDirectoriesQuery
-	31, // 17: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
-	22, // 18: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
-	33, // 19: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
-	36, // 20: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	37, // 21: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	3,  // 22: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	5,  // 23: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	7,  // 24: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	9,  // 25: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	38, // 26: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	13, // 27: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	39, // 28: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	17, // 29: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	19, // 30: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	21, // 31: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	24, // 32: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	40, // 33: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	28, // 34: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	30, // 35: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	32, // 36: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	41, // 37: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	34, // 38: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	42, // 39: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	43, // 40: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	44, // 41: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	45, // 42: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	46, // 43: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	47, // 44: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	14, // 45: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	48, // 46: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	49, // 47: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	50, // 48: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	51, // 49: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	52, // 50: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	53, // 51: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	52, // 52: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	40, // 53: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	54, // 54: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	35, // 55: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	55, // 56: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	37, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
+	3,  // 1: tiercel.v1.Query.versioning:type_name -> tiercel.v1.VersioningQuery
+	5,  // 2: tiercel.v1.Query.lifecycle:type_name -> tiercel.v1.LifecycleQuery
+	7,  // 3: tiercel.v1.Query.effect:type_name -> tiercel.v1.EffectQuery
+	9,  // 4: tiercel.v1.Query.due_moves:type_name -> tiercel.v1.DueMovesQuery
+	11, // 5: tiercel.v1.Query.encoding:type_name -> tiercel.v1.EncodingQuery
+	12, // 6: tiercel.v1.Query.encoding_preview:type_name -> tiercel.v1.EncodingPreviewQuery
+	13, // 7: tiercel.v1.Query.records:type_name -> tiercel.v1.RecordsQuery
+	16, // 8: tiercel.v1.Query.access:type_name -> tiercel.v1.AccessQuery
+	17, // 9: tiercel.v1.Query.buckets:type_name -> tiercel.v1.BucketsQuery
+	19, // 10: tiercel.v1.Query.uploads:type_name -> tiercel.v1.UploadsQuery
+	21, // 11: tiercel.v1.Query.parts:type_name -> tiercel.v1.PartsQuery
+	24, // 12: tiercel.v1.Query.stagings:type_name -> tiercel.v1.StagingsQuery
+	26, // 13: tiercel.v1.Query.release:type_name -> tiercel.v1.ReleaseQuery
+	27, // 14: tiercel.v1.Query.releases:type_name -> tiercel.v1.ReleasesQuery
+	28, // 15: tiercel.v1.Query.current_releases:type_name -> tiercel.v1.CurrentReleasesQuery
+	30, // 16: tiercel.v1.Query.release_directories:type_name -> tiercel.v1.ReleaseDirectoriesQuery
+	32, // 17: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
+	23, // 18: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
+	34, // 19: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
+	2,  // 20: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
+	37, // 21: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	38, // 22: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 23: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 24: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 25: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 26: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	39, // 27: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 28: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	40, // 29: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 30: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 31: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 32: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 33: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	41, // 34: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 35: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 36: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	33, // 37: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	42, // 38: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	35, // 39: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	43, // 40: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	44, // 41: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	45, // 42: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	46, // 43: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	47, // 44: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	48, // 45: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	49, // 46: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 47: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	50, // 48: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	51, // 49: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	52, // 50: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	53, // 51: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	54, // 52: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	43, // 53: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	54, // 54: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	41, // 55: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	55, // 56: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 57: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	56, // 58: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -2785,6 +2861,7 @@ func file_messages_queries_proto_init() {
 		(*Query_ReleaseRows)(nil),
 		(*Query_UploadLease)(nil),
 		(*Query_XetEntries)(nil),
+		(*Query_Renamed)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2792,7 +2869,7 @@ func file_messages_queries_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_queries_proto_rawDesc), len(file_messages_queries_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

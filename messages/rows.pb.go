@@ -1278,6 +1278,7 @@ type FileRow struct {
 	// Id of the SharedChargeRow that is charged for the content in place of this row; 0: none.
 	SharedCharge  uint64      `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
 	Encryption    *Encryption `protobuf:"bytes,23,opt,name=encryption,proto3" json:"encryption,omitempty"` // empty: none
+	Origin        []byte      `protobuf:"bytes,24,opt,name=origin,proto3" json:"origin,omitempty"`         // of a renamed file: OriginAt its first path
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1497,6 +1498,13 @@ func (x *FileRow) GetSharedCharge() uint64 {
 func (x *FileRow) GetEncryption() *Encryption {
 	if x != nil {
 		return x.Encryption
+	}
+	return nil
+}
+
+func (x *FileRow) GetOrigin() []byte {
+	if x != nil {
+		return x.Origin
 	}
 	return nil
 }
@@ -5585,7 +5593,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
 	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\x120\n" +
-	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xaa\b\n" +
+	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xc2\b\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -5620,7 +5628,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x126\n" +
 	"\n" +
 	"encryption\x18\x17 \x01(\v2\x16.tiercel.v1.EncryptionR\n" +
-	"encryption\x1a7\n" +
+	"encryption\x12\x16\n" +
+	"\x06origin\x18\x18 \x01(\fR\x06origin\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x7f\n" +

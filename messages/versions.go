@@ -2,8 +2,12 @@ package messages
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"slices"
 	"time"
+
+	"tiercel/cluster/model"
 )
 
 // StampTimeBits is how many of the low bits of a stamp hold unix microseconds. The bits above hold its era
@@ -18,6 +22,21 @@ func StampTime(stamp uint64) time.Time {
 // VersionID returns the number that names this version of a file for as long as it is kept: the version with which it
 // was first stored. It returns 0 for a nil row.
 func (x *FileRow) VersionID() uint64 { return cmp.Or(x.GetFirstVersion(), x.GetVersion()) }
+
+// OriginBytes is the length of FileRow.Origin.
+const OriginBytes = 16
+
+// OriginAt returns what identifies this version, which is stored at path, across renames. It returns nil for a nil row,
+// and for a file that a download reads in one piece and therefore never has to find again.
+func (x *FileRow) OriginAt(path string) []byte {
+	onePiece := x.GetSizeBytes() <= model.LeastPieceBytes && len(x.GetExtents()) <= 1 && x.GetManifest() == 0
+	if onePiece || len(x.Origin) > 0 {
+		return x.GetOrigin()
+	}
+	// Files can share a version id, and clients choose paths, so the hash must resist collisions.
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(path), x.VersionID()))
+	return sum[:OriginBytes]
+}
 
 // Old reports whether the row is an old version or a delete marker, and not the current file of its path.
 func (x *FileRow) Old() bool { return x.GetReplacedStamp() != 0 || x.GetDeleteMarker() }

@@ -14,7 +14,7 @@ import (
 // markWriters store a mark, and return the reads that must show it from then on. A new kind of read needs one.
 var markWriters = []func(n *siteNode, mark string) ([]messages.Headed, error){
 	markFile, markLinkedFile, markVersioning, markLifecycle, markEncoding, markAccess, markKey, markBucket, markUpload,
-	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord,
+	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord, markRename,
 }
 
 func markedDir(mark string) string { return "/models/" + mark + "/" }
@@ -52,6 +52,18 @@ func markFile(n *siteNode, mark string) ([]messages.Headed, error) {
 		&messages.List{Tenant: clientTenant, Prefix: dir, Of: messages.List_MOMENT, AtUnixUs: math.MaxInt64},
 		tenantQuery(&messages.EffectQuery{Prefix: dir, Change: expiryRule(dir)}),
 	}, nil
+}
+
+func markRename(n *siteNode, mark string) ([]messages.Headed, error) {
+	from := markedDir(mark) + "file"
+	if _, err := markFile(n, mark); err != nil {
+		return nil, err
+	}
+	found, err := n.edge.Stat(n.ctx, clientTenant, from, false)
+	if err == nil {
+		_, err = n.edge.Move(n.ctx, clientTenant, from, from+".renamed", false)
+	}
+	return []messages.Headed{tenantQuery(&messages.RenamedQuery{Origin: found.GetRow().OriginAt(from)})}, err
 }
 
 func markLinkedFile(n *siteNode, mark string) ([]messages.Headed, error) {

@@ -120,6 +120,24 @@ func TestSpace_ALeasedDownloadWithoutAPinFollowsCompaction(t *testing.T) {
 	require.NotZero(t, w.a.fired["download follows moved content"])
 }
 
+func TestSpace_ADownloadWithoutAPinFollowsRenamesAndCompaction(t *testing.T) {
+	const path = "/models/weights"
+	w := newSpaceWorld(t, spaceParams{seed: 3, disk: largeDisk, dirs: plainDirs()})
+	w.must(w.put(path, model.LeastPieceBytes+1))
+	var result error
+	n, done := w.a.nodes[w.a.master()], false
+	n.Go(func() { result, done = w.readUnpinned(n, path, 3, 30*time.Second), true })
+	w.run(time.Second)
+	w.must(w.move(path, path+".1"))
+	w.must(w.move(path+".1", path+".2"))
+	for _, size := range []int{300 << 10, 300 << 10, 100} {
+		w.must(w.put(path, size))
+	}
+	w.until("the download ends", func() bool { return done })
+	require.NoError(t, result)
+	require.NotZero(t, w.a.fired["download follows moved content"])
+}
+
 func TestSpace_ALinkedFileArrivesThoughItIsReplacedFasterThanItIsSent(t *testing.T) {
 	const busy, erased = linkedDir + "latest", linkedDir + "erased"
 	w := newSpaceWorld(t, spaceParams{seed: 4, disk: largeDisk, dirs: plainDirs(), link: true})

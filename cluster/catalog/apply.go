@@ -151,6 +151,7 @@ func (c *Catalog) derive(key, before, after string) {
 		c.state.Account(key, before, after)
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
+		c.state.IndexOrigin(key, before, after)
 		c.state.ScheduleFile(key, after)
 		if after == "" {
 			c.state.ScheduleWaiting(key)

@@ -148,7 +148,7 @@ func (t tree) renewStaging(path string) {
 // addVersion allows a new version that is a private copy of source.
 func (t tree) addVersion(path string, source *messages.FileRow, requested *messages.ObjectLock, except ...string) {
 	source = proto.CloneOf(source)
-	source.Public, source.ReplayOf = false, 0
+	source.Public, source.ReplayOf, source.Origin = false, 0, nil
 	t.addWritten(path, source, requested, except...)
 }
 
@@ -170,7 +170,7 @@ func (t tree) delete(path string) {
 }
 
 func (t tree) move(from, to string) {
-	t.addVersion(to, t.current(from), nil, "charged_meta_bytes", restamped(t.current(from)))
+	t.addVersion(to, t.current(from), nil, "charged_meta_bytes origin", restamped(t.current(from)))
 	t.delete(from)
 }
 
@@ -234,11 +234,12 @@ func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) 
 }
 
 // writeRow allows a new version, or with inPlace a change of tier, which keeps all that the attributes do not name.
-func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow, inPlace bool) {
+// The fields in free may have any value.
+func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow, inPlace bool, free ...string) {
 	want, except := &messages.FileRow{
 		ModifiedUnixMs: cmp.Or(file.ModifiedUnixMs, t.cmd.ProposedUnixMs), Digests: file.Digests,
 		ReplayOf: file.ReplayOf,
-	}, ownCharge
+	}, strings.Join(append(free, ownCharge), " ")
 	if inPlace {
 		want = t.current(file.Path)
 	}

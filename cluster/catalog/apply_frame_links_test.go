@@ -141,7 +141,7 @@ func (l linked) offer(m *messages.ChangeLink) {
 func (l linked) offerFile(in *messages.LinkEntry) {
 	file, local := link.Attributes(l.tenant, in), l.current(in.Path)
 	if from := in.Pending.GetMovedFrom(); link.HasContent(l.current(from), in) {
-		l.writeRow(file, l.current(from), false)
+		l.writeRow(file, l.current(from), false, "origin")
 		l.receive(from)
 		l.delete(from)
 	}

@@ -154,7 +154,7 @@ func (f *frame) collect() {
 	}
 	for key, old := range f.ix.undo {
 		value, exists := f.ix.rows[key]
-		if old == (storedValue{value, exists}) || strings.Contains("rO", key[:1]) {
+		if old == (storedValue{value, exists}) || strings.Contains("rOj", key[:1]) {
 			continue
 		}
 		emptyIfMissing := strings.Contains("thx", key[:1])

@@ -145,7 +145,7 @@ func TestMoveFile_KeepsAllButTheVersion(t *testing.T) {
 			assert.False(t, ok)
 			after, _ := r.c.Stat("default", "/b/c")
 			assert.Equal(t, r.index, after.Version)
-			after.Version = before.Version
+			after.Version, before.Origin = before.Version, before.OriginAt("/a")
 			assert.Equal(t, encode(t, before), encode(t, after))
 			bytesAfter, filesAfter := r.used()
 			assert.Equal(t, []int64{bytes, files, live}, []int64{bytesAfter, filesAfter, r.volume(1).LiveBytes})

@@ -25,6 +25,8 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 	switch k := q.Kind.(type) {
 	case *messages.Query_Versioning:
 		r.Versioning = s.VersioningRules(q.Tenant, k.Versioning)
+	case *messages.Query_Renamed:
+		r.Renamed = s.Renamed(q.Tenant, k.Renamed)
 	case *messages.Query_Lifecycle:
 		r.Lifecycle = s.LifecyclePage(q.Tenant, k.Lifecycle)
 	case *messages.Query_Effect:

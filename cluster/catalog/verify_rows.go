@@ -81,6 +81,8 @@ func (a *audit) row(key, value string) {
 		a.referenceRow(key)
 	case table.PrefixOwner:
 		a.tally.add(pairOwner, key, -1)
+	case table.PrefixOrigin:
+		a.tally.add(pairOrigin, key, -1)
 	case table.PrefixConvert:
 		a.convertRow(key, value)
 	case table.PrefixVolume:
@@ -156,6 +158,9 @@ func (a *audit) fileRow(key, rest, value string) {
 		return
 	}
 	a.versionRow(key, tenant, path, row)
+	if len(row.Origin) > 0 {
+		a.tally.add(pairOrigin, namespace.OriginKey(row.Origin, key), 1)
+	}
 	if model.InReleasesDir(path) {
 		a.releaseFile(key, tenant, path)
 	}

@@ -13,6 +13,7 @@ type pairing struct{ missing, surplus string }
 var (
 	pairReference = &pairing{"%q has no reference row (%d missing)", "no row calls for the reference row %q (%d)"}
 	pairDeadline  = &pairing{"the deadline %q has no row (%d missing)", "no schedule has the deadline row %q (%d)"}
+	pairOrigin    = &pairing{"the origin row %q is missing (%d)", "no row calls for the origin row %q (%d)"}
 	pairOwner     = &pairing{"the owner row %q is missing (%d)", "no row calls for the owner row %q (%d)"}
 	pairMarked    = &pairing{"volume %s counts %d bytes too many", "volume %s counts %d bytes too few"}
 	pairCharge    = &pairing{

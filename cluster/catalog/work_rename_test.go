@@ -99,3 +99,21 @@ func TestRename_TakesTheMostFilesUnlessTheyCostMore(t *testing.T) {
 		assert.Empty(t, r.c.Page(&messages.List{Tenant: "default", Prefix: from}).Files)
 	}
 }
+
+func TestRename_KeepsAFileFindableUntilItIsDeleted(t *testing.T) {
+	for _, versioned := range []string{"/elsewhere/", "/m/a/"} {
+		r := newRenameRig(t)
+		r.version(versioned, enabled)
+		r.name, r.extents = "", 2
+		r.store("/m/a/", 2)
+		query := &messages.RenamedQuery{Origin: r.c.Version("default", "/m/a/1", 0).OriginAt("/m/a/1")}
+		find := func(tenant string) string { return r.c.Query(messages.NewQuery(tenant, query)).Renamed.GetPath() }
+		r.must(moveDirectory("/m/a/", "/m/b/", true))
+		r.must(moveDirectory("/m/b/", "/m/c/", true))
+		assert.Equal(t, "/m/c/1", find("default"))
+		assert.Empty(t, find("def"))
+		r.store("/m/c/", 2)
+		assert.Empty(t, find("default"))
+		require.Empty(t, r.c.Verify())
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"sync"
+
+	"tiercel/cluster/model"
 )
 
 // Sizes of the pieces of a response.
@@ -15,7 +17,7 @@ const (
 	PieceBytes = 1 << 20
 	// CrowdedPieceBytes is the piece size when more than MaxLargePieces responses are streamed concurrently. Memory
 	// must not grow by a large piece for each slow reader.
-	CrowdedPieceBytes = 128 << 10
+	CrowdedPieceBytes = model.LeastPieceBytes
 	MaxLargePieces    = 64
 )
 

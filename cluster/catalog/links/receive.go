@@ -210,6 +210,9 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 		row := c.NewRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
+		if moves {
+			row.Origin = source.Row.OriginAt(source.Path)
+		}
 		c.Share(row)
 		c.ReplaceFile(e, file, namespace.FileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
 	}

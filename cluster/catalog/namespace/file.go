@@ -169,7 +169,9 @@ func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messag
 	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
 		return c.moveVersioned(e, move, row, old)
 	}
+	origin := row.OriginAt(move.From)
 	c.Renew(row, e.Index)
+	row.Origin = origin
 	c.Remove(FileKey(move.Tenant, move.From))
 	c.NoteRemoval(e, move.Tenant)
 	c.SetRow(FileKey(move.Tenant, move.To), row)
@@ -241,6 +243,7 @@ func (c *State) ReplaceFile(
 	if SameContent(file, old) {
 		row.AgesFromMs, row.ModifiedUnixMs, row.ReplayOf = old.AgesFromMs, old.ModifiedUnixMs, old.ReplayOf
 		row.FirstVersion, row.Digests = old.VersionID(), old.Digests // so its ETags stay
+		row.Origin = old.Origin
 	}
 	switch {
 	case c.RuleFor(file.Tenant, file.Path) == nil:

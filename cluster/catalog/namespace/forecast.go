@@ -52,6 +52,9 @@ func (c *State) ForecastFor(tenant, dir string, linked bool) Forecast {
 func (f Forecast) Move(path string, current, row *messages.FileRow) table.Work {
 	path = f.dir + path
 	w := f.write(path, current).Plus(f.write(path, row))
+	if len(row.GetOrigin()) == 0 && row.OriginAt(path) != nil { // its first rename adds the field and the origin row
+		w = w.Plus(f.keys(path, 1)).Plus(table.Work{Bytes: 2 * messages.OriginBytes})
+	}
 	gone := current
 	if f.c.RuleFor(f.tenant, path) != nil {
 		before := f.c.Work()
@@ -96,6 +99,9 @@ func (f Forecast) write(path string, row *messages.FileRow) table.Work {
 		return table.Work{}
 	}
 	w := f.row(path, row).Plus(f.keys(path, len(row.Extents)+f.derivedRows))
+	if len(row.Origin) > 0 {
+		w = w.Plus(f.keys(path, 1))
+	}
 	if row.Manifest != 0 { // the owner row
 		w = w.Plus(f.keys(path, 1))
 		if f.c.ClusterRow.GetErasureUsed() { // the review

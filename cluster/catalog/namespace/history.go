@@ -166,7 +166,7 @@ func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages
 // Renew gives a row a new version and removes its place in a history, its lock and its ACL.
 func (c *State) Renew(row *messages.FileRow, version uint64) {
 	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
-	row.Public, row.ReplayOf = false, 0
+	row.Public, row.ReplayOf, row.Origin = false, 0, nil
 	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.Clock.RunningMs, 0
 }
 
@@ -190,8 +190,9 @@ func (c *State) CopyOf(e core.Entry, row *messages.FileRow) *messages.FileRow {
 func (c *State) moveVersioned(
 	e core.Entry, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
-	tenant := move.Tenant
-	res := c.AddVersion(e, tenant, move.To, target, c.CopyOf(e, source))
+	tenant, moved := move.Tenant, c.CopyOf(e, source)
+	moved.Origin = source.OriginAt(move.From)
+	res := c.AddVersion(e, tenant, move.To, target, moved)
 	c.RemoveFile(e, tenant, move.From, source)
 	return res
 }

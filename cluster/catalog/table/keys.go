@@ -37,6 +37,7 @@ const (
 	PrefixSchedule     = "k/"
 	PrefixShare        = "M/"
 	PrefixOwner        = "O/"
+	PrefixOrigin       = "j/"
 	PrefixReview       = "V/"
 	PrefixConvert      = "X/"
 	PrefixCharge       = "G/" // followed by the id and the tenant

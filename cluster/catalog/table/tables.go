@@ -52,7 +52,7 @@ var (
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
-	_ = declareUntyped(large, PrefixOwner, PrefixReview, PrefixConvert, PrefixAccessIndex)
+	_ = declareUntyped(large, PrefixOwner, PrefixOrigin, PrefixReview, PrefixConvert, PrefixAccessIndex)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
 )
 

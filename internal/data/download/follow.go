@@ -14,7 +14,7 @@ const maxMoves = 4
 // Extents returns all extents of the version, as of its last lookup.
 func (f *Source) Extents(ctx context.Context) (_ []*messages.Extent, err error) {
 	if f.extents == nil {
-		f.extents, err = f.extentsOf(ctx, f.Row)
+		f.extents, err = f.extentsOf(ctx, f.Path, f.Row)
 	}
 	if model.CodeOf(err) == model.CodeNotFound { // a change of tier replaces the manifest
 		err = f.lookUp(ctx)
@@ -23,14 +23,16 @@ func (f *Source) Extents(ctx context.Context) (_ []*messages.Extent, err error) 
 }
 
 // extentsOf reads the extents of a row and checks that they add up.
-func (f *Source) extentsOf(ctx context.Context, row *messages.FileRow) (extents []*messages.Extent, err error) {
+func (f *Source) extentsOf(
+	ctx context.Context, path string, row *messages.FileRow,
+) (extents []*messages.Extent, err error) {
 	switch {
 	case row.Manifest == 0:
 		extents = row.Extents
 	case f.Part != nil:
 		extents, err = f.Gateway.PartExtents(ctx, f.Tenant, f.Part, row)
 	default:
-		extents, err = f.Gateway.Extents(ctx, f.Tenant, f.Path, row)
+		extents, err = f.Gateway.Extents(ctx, f.Tenant, path, row)
 	}
 	if err != nil {
 		return nil, err
@@ -68,13 +70,9 @@ func (f *Source) lookUp(ctx context.Context) (err error) {
 		return ErrVersionGone
 	}
 	for range maxMoves {
-		var stat *messages.StatReply
-		stat, err = f.Gateway.StatVersion(ctx, f.Tenant, f.Path, f.Row.VersionID(), false)
-		if model.CodeOf(err) == model.CodeNotFound || err == nil && stat.Row.VersionID() != f.Row.VersionID() {
-			return ErrVersionGone
-		}
-		if err == nil {
-			err = f.switchTo(ctx, stat.Row)
+		var found *messages.ListedFile
+		if found, err = f.find(ctx); err == nil {
+			err = f.switchTo(ctx, found)
 		}
 		if model.CodeOf(err) != model.CodeNotFound {
 			return err
@@ -83,9 +81,27 @@ func (f *Source) lookUp(ctx context.Context) (err error) {
 	return stillMoving(err)
 }
 
+// find returns the present row of the version: at its path, or where renames have taken it.
+func (f *Source) find(ctx context.Context) (*messages.ListedFile, error) {
+	stat, err := f.Gateway.StatVersion(ctx, f.Tenant, f.Path, f.Row.VersionID(), false)
+	if err == nil && stat.Row.VersionID() == f.Row.VersionID() {
+		return &messages.ListedFile{Path: f.Path, Row: stat.Row}, nil
+	}
+	if err != nil && model.CodeOf(err) != model.CodeNotFound {
+		return nil, err
+	}
+	if origin := f.Row.OriginAt(f.Path); origin != nil {
+		found, err := messages.Ask(ctx, f.Gateway, f.Tenant, &messages.RenamedQuery{Origin: origin})
+		if found != nil || err != nil {
+			return found, err
+		}
+	}
+	return nil, ErrVersionGone
+}
+
 // switchTo moves the source and its pin to the extents of a newer row. It returns not_found if they have moved again.
-func (f *Source) switchTo(ctx context.Context, row *messages.FileRow) error {
-	extents, err := f.extentsOf(ctx, row)
+func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile) error {
+	extents, err := f.extentsOf(ctx, found.Path, found.Row)
 	if err != nil {
 		return err
 	}
@@ -98,7 +114,10 @@ func (f *Source) switchTo(ctx context.Context, row *messages.FileRow) error {
 		f.pin = pin
 	}
 	f.closeContent()
-	f.Row, f.extents, f.at, f.start = row, extents, 0, 0
+	f.extents, f.at, f.start = extents, 0, 0
+	if found.Row.VersionID() == f.Row.VersionID() { // otherwise it was renamed, and callers keep what they asked for
+		f.Row = found.Row
+	}
 	return nil
 }
 

@@ -61,6 +61,9 @@ type failingGateway struct {
 	moved  *messages.FileRow
 	pins   [3]countedPin
 	pinErr error
+
+	renamed  *messages.ListedFile
+	queryErr error
 }
 
 type countedPin struct{ held, renewals int }
@@ -81,6 +84,10 @@ func (g *failingGateway) Pin(
 
 func (g *failingGateway) StatVersion(context.Context, string, string, uint64, bool) (*messages.StatReply, error) {
 	return &messages.StatReply{Row: g.moved}, nil
+}
+
+func (g *failingGateway) Query(context.Context, *messages.Query) (*messages.QueryReply, error) {
+	return &messages.QueryReply{Renamed: g.renamed}, g.queryErr
 }
 
 func (*failingGateway) Extents(context.Context, string, string, *messages.FileRow) ([]*messages.Extent, error) {
@@ -136,6 +143,20 @@ func TestRead_SaysWhyItCannotFollow(t *testing.T) {
 		assert.NotEqual(t, model.CodeNotFound, model.CodeOf(err), "a client would take the file for deleted")
 		assert.Equal(t, content[:4], string(got))
 	}
+}
+
+func TestRead_FollowsARenameButKeepsItsVersion(t *testing.T) {
+	g := movedTo(&messages.FileRow{Version: 3}, model.CodeNotFound)
+	g.renamed, g.queryErr = &messages.ListedFile{Path: "/new", Row: rowIn(2, 12)}, assert.AnError
+	g.renamed.Row.Version = 2
+	f := &Source{Gateway: g, Path: "/old", Row: rowIn(1, 4, 4, 4), Stream: t.Context()}
+	_, err := f.ReadAll(t.Context(), nil)
+	require.ErrorIs(t, err, g.queryErr, "a failed lookup does not mean that the file is gone")
+	g.queryErr = nil
+	got, err := f.ReadAll(t.Context(), nil)
+	require.NoError(t, err)
+	assert.Equal(t, content, string(got))
+	assert.EqualValues(t, 1, f.Row.Version)
 }
 
 func TestRead_KeepsItsPinIfItGetsNoNewOne(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 // Gateway is the part of the edge that a Source needs. *edge.Client implements it, and describes the methods.
 type Gateway interface {
+	messages.Querier
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	PartExtents(
@@ -41,7 +42,7 @@ type Source struct {
 	start int64 // where its content begins in the file
 }
 
-// ErrVersionGone means that the version is no longer at its path.
+// ErrVersionGone means that the version was deleted, or that a file of one piece was renamed.
 var ErrVersionGone = errors.New("the version was replaced while it was read")
 
 // AlignBytes aligns the pieces of an extent, so that checksum blocks are rarely read twice.
