@@ -120,9 +120,9 @@ func TestSpace_ALeasedDownloadWithoutAPinFollowsCompaction(t *testing.T) {
 	require.NotZero(t, w.a.fired["download follows moved content"])
 }
 
-func TestSpace_ADownloadWithoutAPinFollowsRenamesAndCompaction(t *testing.T) {
+func TestSpace_ADownloadWithoutAPinFollowsRenamedContentThatMoves(t *testing.T) {
 	const path = "/models/weights"
-	w := newSpaceWorld(t, spaceParams{seed: 3, disk: largeDisk, dirs: plainDirs()})
+	w := newSpaceWorld(t, spaceParams{seed: 3, disk: largeDisk, dirs: plainDirs(), shrinkBy: 1})
 	w.must(w.put(path, model.LeastPieceBytes+1))
 	var result error
 	n, done := w.a.nodes[w.a.master()], false
@@ -130,9 +130,12 @@ func TestSpace_ADownloadWithoutAPinFollowsRenamesAndCompaction(t *testing.T) {
 	w.run(time.Second)
 	w.must(w.move(path, path+".1"))
 	w.must(w.move(path+".1", path+".2"))
-	for _, size := range []int{300 << 10, 300 << 10, 100} {
-		w.must(w.put(path, size))
-	}
+	w.must(w.put(path, 100))
+	w.model.files = nil // it does not know this change of tier
+	w.a.must(func(n *siteNode) error {
+		_, err := n.edge.Retier(n.ctx, &model.RetierRequest{Tenant: clientTenant, Path: path + ".2", Tier: 3})
+		return err
+	})
 	w.until("the download ends", func() bool { return done })
 	require.NoError(t, result)
 	require.NotZero(t, w.a.fired["download follows moved content"])
