@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -278,4 +279,26 @@ func TestParseRun_RejectsAnOffsetBeyondAnyFile(t *testing.T) {
 		_, ok := parseRun(runName(wire.Hash{}, offset, 0))
 		assert.Equal(t, want, ok, offset)
 	}
+}
+
+// unlistableXorbs fails the listings of a session's xorbs.
+type unlistableXorbs struct{ *node }
+
+func (u unlistableXorbs) List(ctx context.Context, m *messages.List) (*messages.ListReply, error) {
+	if strings.HasSuffix(m.Prefix, xorbsDir) {
+		return nil, errNoMaster
+	}
+	return u.node.List(ctx, m)
+}
+
+func TestASessionLastsIfItsXorbsCannotBeListed(t *testing.T) {
+	n := startNode(t)
+	c := n.client(t, "ann", repo, "1")
+	x, y := c.sendXorb(1), c.sendXorb(1)
+	first, second := file{}.with(x, 0, 1), file{}.with(y, 0, 1)
+	c.scratch.Store = unlistableXorbs{n}
+	require.NoError(t, c.sendShard(shardOf([]xorb{x}, first)))
+	c.scratch.Store = n
+	require.NoError(t, c.sendShard(shardOf([]xorb{y}, second)))
+	c.requireStored(first, second)
 }
