@@ -62,10 +62,7 @@ func (a *audit) row(key, value string) {
 	case table.PrefixEvent:
 		a.eventRow(key, value)
 	case table.PrefixGarbage:
-		_, okID := table.ParseHex(rest, 16)
-		if _, okFirst := table.ParseHex(value, 8); !okID || !okFirst {
-			a.problem("garbage row %q holds %q", key, value)
-		}
+		a.garbageRow(key, rest, value)
 	case table.PrefixUpload:
 		row := &messages.UploadRow{}
 		if id, ok := table.ParseHex(rest, 16); ok && a.decode(key, value, row) && row.Extents > 0 {
@@ -97,6 +94,13 @@ func (a *audit) row(key, value string) {
 		if row := table.NewRow(key); row != nil {
 			a.decode(key, value, row)
 		}
+	}
+}
+
+func (a *audit) garbageRow(key, rest, value string) {
+	_, okID := table.ParseHex(rest, 16)
+	if _, okFirst := table.ParseHex(value, 8); !okID || !okFirst {
+		a.problem("garbage row %q holds %q", key, value)
 	}
 }
 

@@ -22,8 +22,8 @@ func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 	})
 }
 
-// onBandwidth continues with an extent whose bandwidth was granted. A refusal means that the job is paused or has
-// ended; the next pass finds out which.
+// onBandwidth continues with an extent whose bandwidth was granted. A refusal means that the job is paused, has
+// ended, or has yielded to a repair for too long; the next pass finds out which.
 func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGranted) {
 	if m := c.moveOf(b.Header.GetRequest(), moveDelayed); m != nil {
 		c.onMembersReady(ctx, m, b)

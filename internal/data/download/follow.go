@@ -102,6 +102,9 @@ func (f *Source) find(ctx context.Context) (*messages.ListedFile, error) {
 // switchTo moves the source and its pin to the extents of a newer row. It returns not_found if they have moved again.
 func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile) error {
 	extents, err := f.extentsOf(ctx, found.Path, found.Row)
+	if err != nil && found.Path != f.Path { // the error may quote a path that this reader has no right to see
+		return model.Errorf(model.CodeOf(err), "get", "%s was renamed, and its extents cannot be read", f.Path)
+	}
 	if err != nil {
 		return err
 	}

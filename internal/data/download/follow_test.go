@@ -152,7 +152,10 @@ func TestRead_FollowsARenameButKeepsItsVersion(t *testing.T) {
 	f := &Source{Gateway: g, Path: "/old", Row: rowIn(1, 4, 4, 4), Stream: t.Context()}
 	_, err := f.ReadAll(t.Context(), nil)
 	require.ErrorIs(t, err, g.queryErr, "a failed lookup does not mean that the file is gone")
-	g.queryErr = nil
+	g.queryErr, g.renamed.Row.Manifest = nil, 1
+	_, err = f.ReadAll(t.Context(), nil)
+	require.ErrorContains(t, err, "/old was renamed")
+	g.renamed.Row.Manifest = 0
 	got, err := f.ReadAll(t.Context(), nil)
 	require.NoError(t, err)
 	assert.Equal(t, content, string(got))

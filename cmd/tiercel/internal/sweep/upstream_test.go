@@ -81,6 +81,7 @@ func (d duringTransfer) Done() { d.call() }
 func TestImport_KeepsWhatAUserStoresDuringItsTransfer(t *testing.T) {
 	ours := files{"ours": "ours"}
 	publish := func(r *run) error { return r.publish("ours", ours, tiercel.PutOptions{}) }
+	put := func(r *run) error { return r.put(r.dir, ours, tiercel.PutOptions{}) }
 	withCluster(t, func(t *testing.T, c *cluster) {
 		for _, tc := range []struct {
 			name          string
@@ -89,7 +90,11 @@ func TestImport_KeepsWhatAUserStoresDuringItsTransfer(t *testing.T) {
 		}{
 			{"a release", publish, false, false},
 			{"a release, during --extend", publish, true, false},
-			{"plain files", func(r *run) error { return r.put(r.dir, ours, tiercel.PutOptions{}) }, false, true},
+			{"plain files", put, false, true},
+			{"plain files and an inactive release", func(r *run) error {
+				r.hub.Commit(r.repo.Name, "v1", files{"other": "other"})
+				return cmp.Or(r.importRevision("v1", hubimport.Options{}), put(r))
+			}, false, true},
 		} {
 			r := c.newRun()
 			r.hub.Commit(r.repo.Name, "main", firstCommit)
