@@ -93,11 +93,11 @@ func TestTierMove_ContinuesWithTheFileAtWhichItWasCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	c := &dueCluster{sizes: []uint64{1, 2, 4}, fail: func(step string) error {
-		if step != "file 1" || ctx.Err() != nil {
-			return nil
+		if step == "file 1" && ctx.Err() == nil {
+			cancel()
+			return ctx.Err()
 		}
-		cancel()
-		return ctx.Err()
+		return nil
 	}}
 	run := c.job("")
 	require.ErrorIs(t, run(ctx, env.Live{}), context.Canceled)

@@ -168,7 +168,7 @@ func TestErrors_RevealNeitherASignedURLNorAToken(t *testing.T) {
 		_, redirected := scripted(response{status: 302, header: "Location: /o?Signature=secret"}, response{})
 		misconfigured := New(Config{URL: hubURL, TokenFile: filepath.Join(t.TempDir(), "secret")})
 		for want, client := range map[string]Client{"unreachable": redirected, "--hub-token": misconfigured} {
-			_, err := client.get(t.Context(), hubURL.String()+"/f", 0) //nolint:bodyclose // it fails
+			_, err := client.get(t.Context(), hubURL.String()+"/f", 0)
 			require.ErrorContains(t, err, want)
 			assert.NotContains(t, err.Error(), "secret")
 		}
@@ -186,7 +186,7 @@ func TestTransport_KeepsTheTokenBelowTheUpstreamAndKeepsTLS(t *testing.T) {
 	} {
 		assert.Equal(t, want, transport.staysUpstream(get(target)), target)
 	}
-	_, err := transport.RoundTrip(get("http://127.0.0.1:1/")) //nolint:bodyclose // it fails
+	_, err := transport.RoundTrip(get("http://127.0.0.1:1/"))
 	assert.ErrorContains(t, err, "without TLS")
 }
 

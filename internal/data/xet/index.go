@@ -165,8 +165,7 @@ type Base struct {
 // the entries of other files, or each checkpoint would add to the work of the next.
 func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]Base, error) {
 	bases, wanted := make([]Base, min(len(entries), maxLocated)), map[pending.OID]commit.File{}
-	for i := range bases {
-		e := entries[i]
+	for i, e := range entries[:len(bases)] {
 		f, err := noted(ctx, repo, e)
 		if f.Row == nil && err == nil && e.id != (pending.OID{}) {
 			f.Path = x.objects.Path(e.id)
