@@ -45,6 +45,10 @@ func (f *fakeCluster) Ask(_ context.Context, to *actor.PID, msg messages.Headed)
 			r.Volumes = append(r.Volumes, f.volumes[e.Volume])
 		}
 		return r, nil
+	case *messages.Query:
+		if m.GetRenamed() != nil { // no file is renamed
+			return &messages.QueryReply{}, nil
+		}
 	case *messages.ReadManifest: // only of replaced rows
 		return &messages.ReadManifestReply{Error: &messages.Error{Code: string(model.CodeNotFound)}}, nil
 	case *messages.DescribeVolumes:
