@@ -76,9 +76,27 @@ func TestUpload_PartsAreStagedInOrderAndShareTheFirstError(t *testing.T) {
 	assert.EqualValues(t, model.CodeTooLarge, r.received[3].(*messages.UploadPartReply).Error.GetCode())
 }
 
+func TestUpload_APartThatExpiresBehindARejectedOneReportsThatCause(t *testing.T) {
+	r := newWriteRig(t)
+	r.send(&messages.OpenUpload{Header: &messages.Header{}, File: file("/a", 0)})
+	r.world.Run(100 * time.Millisecond)
+	upload := r.received[0].(*messages.OpenUploadReply).Upload
+	for _, part := range []uint64{1, 0} { // the later part takes the last space
+		r.send(&messages.UploadPart{Header: &messages.Header{}, Upload: upload, Part: part, Body: []byte("x")})
+		r.world.Run(10 * time.Millisecond)
+		r.refusal = model.Errorf(model.CodeClusterFull, "", "full").With(model.DetailReason, model.ReasonReclaiming)
+	}
+	r.world.Run(time.Minute)
+	require.Len(t, r.appends, 1)
+	require.Len(t, r.received, 3)
+	for _, reply := range r.received[1:] {
+		assert.EqualValues(t, model.CodeClusterFull, reply.(*messages.UploadPartReply).Error.GetCode())
+	}
+}
+
 func TestBegin_RejectedWritesAreRetriedOnceForEachPause(t *testing.T) {
 	r := newWriteRig(t)
-	r.busy = true
+	r.refusal = model.Errorf(model.CodeUnavailable, "begin", "busy")
 	began := r.world.Elapsed()
 	r.putExtents("busy", 3)
 	r.world.Run(2 * time.Second)

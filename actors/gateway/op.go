@@ -269,13 +269,13 @@ func timeoutOf(ctx *runtime.Context, s state) time.Duration {
 
 // late returns the error for a write whose deadline has passed: outcome_unknown if it may have been committed.
 func (g *Gateway) late(o *op) error {
-	switch {
+	switch refusal := g.refusalOf(o); {
 	case o.sequence != 0:
 		return model.Errorf(model.CodeOutcomeUnknown, "commit",
 			"the time ran out before the outcome was known; read to see what happened, or repeat with the same "+
 				"Idempotency-Key")
-	case o.refusal != nil:
-		return o.refusal
+	case refusal != nil:
+		return refusal
 	case !g.serving():
 		return model.Errorf(model.CodeNoMaster, "queue",
 			"there was no master within the time allowed; nothing was stored")

@@ -178,6 +178,19 @@ func (o *op) awaitsPart() bool {
 	return o.upload != nil && o.content && !o.upload.failed && o.part > o.upload.staged
 }
 
+// refusalOf returns why a write has had to wait for a volume, or nil. The steps of an upload wait for its earlier
+// parts, and may expire before them, so they share the refusal of a part.
+func (g *Gateway) refusalOf(o *op) error {
+	if o.refusal == nil && o.upload != nil {
+		for _, part := range g.lanes[uploadLane(o.upload)] {
+			if part.refusal != nil {
+				return part.refusal
+			}
+		}
+	}
+	return o.refusal
+}
+
 func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
 
 func (g *Gateway) uploadOf(id uint64) (*upload, error) {

@@ -25,7 +25,7 @@ type writeRig struct {
 	volume   uint64              // the last that was granted; each content gets another one
 	opened   uint64              // proposal of the newest OpenSession
 	lost     int                 // so many of the next grants get lost
-	busy     bool                // each item of a Begin is rejected, in its own reply
+	refusal  error               // each item of a Begin is rejected with it, in its own reply
 	begun    []*messages.BeginItem
 	mute     bool // volumes answer nothing
 	appends  []*messages.AppendRecords
@@ -89,9 +89,9 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 		r.begun = append(r.begun, m.Items...)
 		reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
 		for _, it := range m.Items {
-			if r.busy {
+			if r.refusal != nil {
 				ctx.Reply(&messages.BeginReply{Header: reply.Header, Grants: []*messages.BeginGrant{
-					{Item: it.Item, Error: &messages.Error{Code: string(model.CodeUnavailable)}},
+					{Item: it.Item, Error: messages.FromError(r.refusal)},
 				}})
 				continue
 			}
