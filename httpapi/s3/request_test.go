@@ -115,6 +115,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("PUT", "/pail/a?tagging", "X-Amz-Copy-Source", "pail/open/a", someTags)
 	f.Add("POST", "/pail?delete", "Origin", "https://app", deleteBoth)
 	f.Add("GET", "/pail/open/a?partNumber=1", "Range", "bytes=0-", "")
+	f.Add("GET", "/pail/llm@v1/a", "Range", "bytes=0-", "")
 	f.Add("GET", "/pail?versions&key-marker=%2F", "If-Match", "*", "")
 	f.Add("PUT", "/pail?lifecycle", "X-Amz-Acl", "private", configOf(enabled+oneDay))
 	f.Fuzz(func(t *testing.T, method, target, name, value, body string) {

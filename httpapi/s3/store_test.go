@@ -124,6 +124,8 @@ func (s *rowStore) Query(ctx context.Context, q *messages.Query) (*messages.Quer
 	switch k := q.Kind.(type) {
 	case *messages.Query_Versioning:
 		reply.Versioning = &messages.VersioningRules{Rules: s.versioning}
+	case *messages.Query_Release:
+		return nil, model.Errorf(model.CodeNotFound, "query", "none").With(model.DetailReason, model.ReasonNoRelease)
 	case *messages.Query_Stagings:
 		reply.Stagings = &messages.StagingsPage{Areas: dirs(k.Stagings.Prefix, true)}
 	case *messages.Query_ReleaseDirectories:
