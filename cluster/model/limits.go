@@ -17,7 +17,7 @@ const (
 	MaxIdempotencyKeyBytes = 256
 	MaxListLimit           = 1000
 	MaxExtentBytes         = 8 << 20   // a larger body is cut, docs/design.md "Volumes"
-	LeastPieceBytes        = 128 << 10 // a download reads at least this much of an extent at once
+	LeastPieceBytes        = 128 << 10 // a download reads at least this much of an extent in one piece
 	MaxCommandBytes        = 512 << 10
 	MaxComposeParts        = 10_000 // parts that one command joins into a file
 	MaxSharedExtents       = 64     // of a part that refers to the records of a file

@@ -40,7 +40,7 @@ func (y *repairRig) contend(limit, record uint64, d time.Duration) (share float6
 func TestRepair_CompactionLeavesMostOfALimitToARepair(t *testing.T) {
 	share, refusals := newRepairRig(t, 3).contend(1<<20, 8<<20, 2*time.Minute)
 	assert.InDelta(t, 0.25, share, 0.1)
-	assert.LessOrEqual(t, refusals, 4, "after each refusal, the compactor asks for its next record at once")
+	assert.LessOrEqual(t, refusals, 4, "after each refusal, the compactor asks for its next record immediately")
 }
 
 func TestRepair_CompactionGetsItsShareOfARaisedLimit(t *testing.T) {

@@ -53,7 +53,7 @@ func TestSource_ReadsOnlyAPrivateFileOutsideTheDataDirectory(t *testing.T) {
 	}
 }
 
-// expiredEnv lets every timeout expire at once.
+// expiredEnv lets every timeout expire immediately.
 type expiredEnv struct{ env.Live }
 
 func (expiredEnv) Timeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
