@@ -262,7 +262,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 			retry = g.refused(ctx, o, err) || retry
 			continue
 		}
-		o.extent, o.durableOn, o.inSync = item.Extent, item.DurableOn, item.InSync
+		o.extent, o.durableOn, o.inSync, o.refusal = item.Extent, item.DurableOn, item.InSync, nil
 		o.flow.progressAt = g.now
 		o.leaveFlow()
 		g.to(ctx, o, inLane)

@@ -94,6 +94,21 @@ func TestUpload_APartThatExpiresBehindARejectedOneReportsThatCause(t *testing.T)
 	}
 }
 
+func TestUpload_AStoredPartForgetsThatItWasRejected(t *testing.T) {
+	r := newWriteRig(t)
+	r.send(&messages.OpenUpload{Header: &messages.Header{}, File: file("/a", 0)})
+	r.world.Run(100 * time.Millisecond)
+	upload := r.received[0].(*messages.OpenUploadReply).Upload
+	r.refusal = model.Errorf(model.CodeClusterFull, "", "full").With(model.DetailReason, model.ReasonReclaiming)
+	r.send(&messages.UploadPart{Header: &messages.Header{}, Upload: upload, Part: 1, Body: []byte("x")})
+	r.world.Run(10 * time.Millisecond)
+	r.refusal = nil
+	r.world.Run(time.Minute) // part 0 never arrives
+	require.Len(t, r.appends, 1)
+	require.Len(t, r.received, 2)
+	assert.EqualValues(t, model.CodeDeadlineExceeded, r.received[1].(*messages.UploadPartReply).Error.GetCode())
+}
+
 func TestBegin_RejectedWritesAreRetriedOnceForEachPause(t *testing.T) {
 	r := newWriteRig(t)
 	r.refusal = model.Errorf(model.CodeUnavailable, "begin", "busy")

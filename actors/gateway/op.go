@@ -48,7 +48,7 @@ type op struct {
 	wanted, scheme model.Scheme
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
-	refusal           error // why the master last refused a volume
+	refusal           error // why the master last refused a volume; nil once the content is stored
 
 	budget     time.Duration // time allowed without progress
 	progressAt time.Time

@@ -77,7 +77,8 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	return res, err
 }
 
-// readReleases reads the releases of the directory. It fails if there are plain files but no current release.
+// readReleases reads the releases of the directory. It fails if there are plain files but no current release,
+// unless the import only adds an inactive release to others.
 func (m *importer) readReleases(ctx context.Context) error {
 	list, err := m.c.Releases(ctx, m.dir)
 	if err != nil {
@@ -89,7 +90,7 @@ func (m *importer) readReleases(ctx context.Context) error {
 			m.current = r
 		}
 	}
-	if m.current.ID == "" {
+	if m.current.ID == "" && (len(m.releases) == 0 || m.becomesMain()) {
 		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); holds || err != nil {
 			return cmp.Or(err, fmt.Errorf("the import would replace the files in %s; delete them, "+
 				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))

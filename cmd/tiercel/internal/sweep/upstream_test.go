@@ -93,7 +93,8 @@ func TestImport_KeepsWhatAUserStoresDuringItsTransfer(t *testing.T) {
 			{"plain files", put, false, true},
 			{"plain files and an inactive release", func(r *run) error {
 				r.hub.Commit(r.repo.Name, "v1", files{"other": "other"})
-				return cmp.Or(r.importRevision("v1", hubimport.Options{}), put(r))
+				return cmp.Or(r.importRevision("v1", hubimport.Options{}), put(r),
+					r.importRevision("v1", hubimport.Options{})) // replaces nothing
 			}, false, true},
 		} {
 			r := c.newRun()
