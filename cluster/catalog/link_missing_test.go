@@ -50,6 +50,20 @@ func TestLink_AnOfferedFileIsMissingUntilThatChangeOrANewerOneArrives(t *testing
 	assert.Empty(t, b.missing(), "the source has nothing left to send")
 }
 
+func TestLink_AnOfferIsWithdrawnAlthoughARestoreHasResetTheSendersCounter(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 20))
+	b.mustDo(offer(a.fresh(0).Entries...))
+	b.receivePart("/m/f")
+	for _, at := range []int64{2, 2, 1} {
+		b.mustDo(report(&messages.LinkSite{NowUnixMs: at}))
+		require.Equal(t, []string{"/m/f"}, b.missing(), "each of these reports may be older than the offer")
+	}
+	b.mustDo(report(&messages.LinkSite{NowUnixMs: 3}))
+	assert.Empty(t, b.missing())
+	assert.Empty(t, b.multiparts())
+}
+
 func TestLink_MissingPathsAreLimited(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(a.put("/m/f", 10))

@@ -128,8 +128,8 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 	case *messages.ChangeLink_Dial:
 		l.Row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
-		noteReport(l.Row.Report, k.Report, e.Cmd.ProposedUnixMs)
 		c.forgetWithdrawn(l, k.Report.GetPeer())
+		noteReport(l.Row.Report, k.Report, e.Cmd.ProposedUnixMs)
 		if link.Verifies(k.Report.GetWalk(), c.ClusterRow.ClusterId, c.linkOrigin()) {
 			l.Row.VerifiedOrigin = c.linkOrigin()
 		}

@@ -142,12 +142,25 @@ func (c *State) arrived(l *End, path string, stamp *messages.LinkStamp) {
 }
 
 // forgetWithdrawn ends the waits for changes that the other cluster no longer has in its queues, as after a restore.
+// peer is a report that is about to be stored.
+//
+// A report that counts fewer changes than an offer was either read before that offer, or comes from a cluster whose
+// counter was restored. The next report decides, because the driver reads it only after this one was logged.
 func (c *State) forgetWithdrawn(l *End, peer *messages.LinkSite) {
-	if l.Row.Missing == 0 || peer == nil || link.Backlog(peer).Files > 0 {
+	last := l.Row.Report.GetPeer()
+	if l.Row.Missing == 0 || peer == nil || link.Backlog(peer).Files > 0 ||
+		proto.Equal(peer, last) || peer.NowUnixMs < last.GetNowUnixMs() { // a repeated or late call
 		return
 	}
 	for _, path := range c.KeysBelow(l.missingKey("")) {
-		c.forgetMissing(l, path, func(in *messages.LinkEntry) bool { return in.Pending.Change <= peer.Changes })
+		c.forgetMissing(l, path, func(in *messages.LinkEntry) bool {
+			withdrawn := in.Pending.Change <= peer.Changes
+			if !withdrawn {
+				in.Pending.Change = peer.Changes
+				c.SetRow(l.missingKey(path), in)
+			}
+			return withdrawn
+		})
 	}
 }
 
