@@ -1,8 +1,11 @@
 package worker
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"syscall"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -15,20 +18,27 @@ import (
 	"tiercel/store/volume"
 )
 
-// A disk is failing when failingVolumes volumes have had disk errors within failingWithin. It is probed after
-// failingRest, and accepts new content again if the probe succeeds.
+// A disk is failing when failingVolumes volumes or failingProbes idle probes have had disk errors within
+// failingWithin. It is probed failingRest after the last error, and accepts new content again unless that fails, too.
+// The first rest is too short for a repair to start. It doubles with each relapse.
 const (
 	failingVolumes = 3
+	failingProbes  = 3
 	failingWithin  = time.Minute
-	failingRest    = 2 * time.Minute
+	failingRest    = 10 * time.Second
+	maxRelapses    = 8
+	relapseWithin  = 24 * time.Hour
 )
 
-// diskHealth tracks disk errors. A failing disk gets no new content, but nothing on it is deleted.
+// diskHealth tracks disk errors. A failing disk gets no new content, and the master replaces its copies.
 type diskHealth struct {
 	failures map[uint64]time.Time // time of each volume's latest error
+	probes   []time.Time          // of the recent idle probes that failed
 	failing  string               // why the disk is failing; empty if it is healthy
 	since    time.Time            // of the newest failure or probe
 	probing  bool
+	relapses int       // how often it has failed again within relapseWithin
+	failedAt time.Time // when errors last made it fail
 }
 
 // noteDisk counts a failure of the disk, if err is one.
@@ -47,25 +57,47 @@ func (w *Worker) diskFailed(ctx *runtime.Context, volume uint64, cause string) {
 	d.failures[volume] = now
 	d.since = now
 	if len(d.failures) >= failingVolumes && d.failing == "" {
-		d.failing = fmt.Sprintf("%d volumes had disk errors within %v, the last: %s", len(d.failures),
-			failingWithin, cause)
-		ctx.Log().Error("the disk is failing; it accepts no new data", "cause", d.failing)
+		d.fail(ctx, fmt.Sprintf("%d volumes had disk errors within %v, the last: %s", len(d.failures),
+			failingWithin, cause))
 	}
+}
+
+// noteSyncProbe counts the failure of an idle probe, if err is a disk error.
+func (w *Worker) noteSyncProbe(ctx *runtime.Context, err error) {
+	if !vfs.IsDiskFailure(err) {
+		return
+	}
+	d, now := &w.disk, ctx.Now()
+	d.probes = slices.DeleteFunc(d.probes, func(at time.Time) bool { return now.Sub(at) > failingWithin })
+	d.probes, d.since = append(d.probes, now), now
+	if len(d.probes) >= failingProbes && d.failing == "" {
+		d.fail(ctx, fmt.Sprintf("%d test writes failed within %v, the last: %v", len(d.probes), failingWithin, err))
+	}
+}
+
+// fail marks the disk as failing because of errors.
+func (d *diskHealth) fail(ctx *runtime.Context, cause string) {
+	d.relapses = min(d.relapses+1, maxRelapses)
+	if ctx.Now().Sub(d.failedAt) > relapseWithin {
+		d.relapses = 0
+	}
+	d.failing, d.failedAt = cause, ctx.Now()
+	ctx.Log().Error("the disk is failing; it accepts no new data", "cause", cause)
 }
 
 // probeDue reports whether it is time to probe a failing disk.
 func (d *diskHealth) probeDue(now time.Time) bool {
-	return d.failing != "" && !d.probing && now.Sub(d.since) >= failingRest
+	return d.failing != "" && !d.probing && now.Sub(d.since) >= failingRest<<d.relapses
 }
 
 func (w *Worker) onProbed(ctx *runtime.Context, err error) {
 	w.disk.probing = false
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) { // a full disk works
 		w.disk.since = ctx.Now()
 		return
 	}
-	ctx.Log().Info("the disk takes new content again", "cause", "a probe was written")
-	w.disk = diskHealth{}
+	ctx.Log().Info("the disk takes new content again", "cause", "it has answered a probe")
+	w.disk = diskHealth{relapses: w.disk.relapses, failedAt: w.disk.failedAt}
 }
 
 // filesPerCheck is how many copies each capacity reading checks for deleted files.

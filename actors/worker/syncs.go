@@ -76,18 +76,19 @@ func (s *syncs) pageTime() time.Duration {
 	return slices.Sorted(slices.Values(s.perPage))[syncReports/2]
 }
 
-// probeSync measures an idle disk. Hanging disks are detected in hang.go.
+// probeSync measures an idle disk, and reveals if it fails or hangs.
 func (w *Worker) probeSync(ctx *runtime.Context) {
 	if w.syncs.probing {
 		return
 	}
 	w.syncs.probing = true
 	fs, began, bytes := ctx.Runtime().FS(), ctx.Now(), ctx.Runtime().DiskProgress().Bytes
-	ctx.Offload(func() any { return &syncProbed{began, bytes, datadir.ProbeSync(fs)} })
+	w.atDisk(ctx, func() any { return &syncProbed{began, bytes, datadir.ProbeSync(fs)} })
 }
 
 func (w *Worker) onSyncProbed(ctx *runtime.Context, m *syncProbed) {
 	w.syncs.probing = false
+	w.noteSyncProbe(ctx, m.err)
 	if m.err == nil {
 		w.syncs.add(ctx.Now().Sub(m.began), ctx.Runtime().DiskProgress().Bytes-m.bytes)
 	}

@@ -18,13 +18,16 @@ type reason struct {
 }
 
 // reasons returns why a volume needs further copies, one reason for each missing copy: first copies on workers that are
-// away or gone, then those on workers that are being drained or are in maintenance.
+// away or gone or have a failed disk, then those on workers that are being drained or are in maintenance.
 func (p *planner) reasons(v *volume, missing int) (out []reason) {
 	for _, m := range v.away {
 		out = append(out, reason{JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Node}, p.awayCause(m.Node)})
 	}
 	for _, m := range v.gone {
 		out = append(out, p.goneReason(m.Node))
+	}
+	for _, m := range v.failed {
+		out = append(out, failedReason(m.Node))
 	}
 	for _, m := range v.leaving {
 		out = append(out, drainReason(m.Node))
@@ -81,7 +84,7 @@ func (p *planner) add(v *volume) {
 		return
 	}
 	reasons := p.reasons(v, missing)
-	if !v.hasSource() {
+	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
 			p.block(drainReason(m.Node).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		}

@@ -25,7 +25,7 @@ func AvailabilityOf(row *messages.VolumeRow, state func(node string) messages.Wo
 	if !content || row.Tolerates(readable) >= 0 {
 		return s
 	}
-	s.Stranded = row.Tolerates(func(m *messages.VolumeMember) bool { return !m.Damaged }) >= 0
+	s.Stranded = row.Tolerates(func(m *messages.VolumeMember) bool { return Filled(m) && !m.Damaged }) >= 0
 	s.Lost = s.Lost || !s.Stranded
 	return s
 }

@@ -27,6 +27,7 @@ func TestAvailabilityOf_DistinguishesStrandedVolumesFromLostOnes(t *testing.T) {
 		{"what is here was never checked", volume(1, "away here?"), stranded},
 		{"what is here is damaged", volume(1, "away here!"), stranded},
 		{"every copy is damaged", volume(1, "away! here!"), lost},
+		{"the other one is an unfinished copy", volume(1, "away! here?", by("here", 90)), lost},
 		{"nobody has one", volume(1, ""), lost},
 		{"a part was lost, the rest is here", volume(1, "here", gap), lost},
 		{"a part was lost, the rest is offline", volume(1, "away", gap),

@@ -41,8 +41,7 @@ func (v *volume) readable() bool { return v.count((*volume).hasCopy) >= v.row.Sc
 // mayHeal reports whether a damaged member may be rebuilt with the good blocks of damaged ones, including its own.
 func (v *volume) mayHeal() bool {
 	reachable := func(f *volume) bool {
-		return slices.ContainsFunc(slices.Concat(f.good, f.pending, f.leaving),
-			Filled)
+		return slices.ContainsFunc(slices.Concat(f.good, f.pending, f.leaving), Filled)
 	}
 	return v.count(reachable) > v.row.Scheme().Data()
 }
@@ -60,7 +59,7 @@ func (v *volume) withOthers(nodes []string) []string {
 		case len(f.good)+len(f.pending) > 0:
 			nodes = append(nodes, nodesOf(f.good, f.pending)...)
 		default:
-			nodes = append(nodes, nodesOf(f.leaving, f.away, f.excused, f.gone)...)
+			nodes = append(nodes, nodesOf(f.leaving, f.failed, f.away, f.excused, f.gone)...)
 		}
 	}
 	return nodes

@@ -21,6 +21,9 @@ func plan(in Input, ahead int) Output {
 		p.add(v)
 	}
 	p.rebalance()
+	for _, v := range p.volumes {
+		p.retryStalled(v)
+	}
 	p.openOnDraining()
 	p.strandedOnDraining()
 	p.openToAdapt()
@@ -40,6 +43,7 @@ type planner struct {
 	volumes []*volume
 	hosts   int                // of the workers that can hold copies
 	onHost  map[string]int     // how many of those workers each host has
+	listed  map[string]int     // like onHost, but with failed disks, which the catalog does not know
 	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
 	spare   map[string]int64   // see spareByHost
 	jobs    jobs
@@ -62,11 +66,14 @@ func newPlanner(in Input) *planner {
 		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Workers),
 	}
 	p.jobs = newJobs(in.Jobs)
-	p.onHost = make(map[string]int)
+	p.onHost, p.listed = make(map[string]int), make(map[string]int)
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.workers[w.Node], p.free[w.Node] = w, float64(w.Free)
 		p.nodes = append(p.nodes, w.Node)
+		if isListed(w) {
+			p.listed[w.Machine()]++
+		}
 		if canHold(w) {
 			p.onHost[w.Machine()]++
 		}
@@ -74,7 +81,7 @@ func newPlanner(in Input) *planner {
 	slices.Sort(p.nodes)
 	p.hosts = len(p.onHost)
 	for c, on := range in.Settling { // sums: the order does not matter
-		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // an offline worker receives nothing
+		if w := p.workers[c.Node]; on && w != nil && present(w.State) && !w.DiskFailed { // others receive nothing
 			p.incoming[c.Node]++
 			p.total++
 		}
@@ -89,7 +96,10 @@ func newPlanner(in Input) *planner {
 }
 
 // canHold reports whether a worker can hold copies in the long run, even if it takes none now.
-func canHold(w *Worker) bool { return present(w.State) && !w.Draining }
+func canHold(w *Worker) bool { return isListed(w) && !w.DiskFailed }
+
+// isListed reports whether a worker can hold copies according to the catalog.
+func isListed(w *Worker) bool { return present(w.State) && !w.Draining }
 
 // Limits returns how many copies one worker, and all workers together, may receive concurrently. The total of a large
 // cluster leaves a quarter of the slots free, so that a plan finds a target quickly and can choose among several.
@@ -114,7 +124,8 @@ func (p *planner) reserve(node string) {
 // underWay accounts for the copies that jobs have added and that are not complete yet.
 func (p *planner) underWay(v *volume) {
 	for _, m := range v.pending {
-		if m.Job == 0 {
+		waits := p.stalled(v, m) || !v.hasSource() && !v.needsRescue()
+		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Node}] {
 			continue
 		}
 		p.free[m.Node] -= float64(v.row.SealedEnd)

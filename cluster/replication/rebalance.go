@@ -57,7 +57,7 @@ func (p *planner) balanced() (nodes []string) {
 	for _, node := range p.nodes {
 		w := p.workers[node]
 		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Reached && w.Known && w.Suspect == "" &&
-			w.Slow == "" && !w.Maintenance && w.Total > 0 {
+			w.Slow == "" && !w.Maintenance && !w.DiskFailed && w.Total > 0 {
 			nodes = append(nodes, node)
 		}
 	}

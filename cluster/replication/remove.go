@@ -17,9 +17,12 @@ func (p *planner) remove(v *volume) {
 			p.awaitExcused(v, r.key)
 		}
 	}
-	for _, m := range v.leaving {
+	for _, m := range p.drained(v) {
 		r := drainReason(m.Node)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
+		if p.workers[m.Node].DiskFailed && !v.hasSource() {
+			p.block(r.key, fmt.Sprintf("volume %d has no intact copy on a working disk", v.row.Id))
+		}
 		p.awaitExcused(v, r.key)
 	}
 	for _, m := range slices.Concat(v.away, v.excused) {
@@ -35,7 +38,7 @@ func (p *planner) remove(v *volume) {
 	if p.removeCancelled(v) || p.spread(nodesOf(v.good)).hosts < v.wanted {
 		return
 	}
-	if !p.removeLeaving(v) && !p.removeUnfinished(v) {
+	if !p.removeLeaving(v) && !p.removeFailed(v) && !p.removeUnfinished(v) {
 		p.removeSurplus(v)
 	}
 }
@@ -58,7 +61,7 @@ func (p *planner) removeCancelled(v *volume) bool {
 
 // removeLeaving gives up a copy on a worker that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
-	for _, m := range slices.Concat(v.gone, v.leaving) {
+	for _, m := range slices.Concat(v.gone, p.drained(v)) {
 		r := drainReason(m.Node)
 		if slices.Contains(v.gone, m) {
 			r = p.goneReason(m.Node)
@@ -180,8 +183,8 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
-	hosts := p.hosts
-	if w := p.workers[m.Node]; w != nil && canHold(w) && p.onHost[w.Machine()] == 1 {
+	hosts := len(p.listed)
+	if w := p.workers[m.Node]; w != nil && isListed(w) && p.listed[w.Machine()] == 1 {
 		hosts--
 	}
 	return max(1, min(v.byTier, hosts))
@@ -194,6 +197,9 @@ func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why st
 	// The space counts as free while the other copy is read, too, or a rebalance would move further volumes for it.
 	if w := p.workers[m.Node]; w != nil && present(w.State) && (m.Verified || m.Job != 0) {
 		p.free[m.Node] += float64(v.row.SealedEnd)
+	}
+	if p.reliesOnFailing(v, m) {
+		return true
 	}
 	if !p.hasVerifiedCopy(v, m) {
 		p.uncheckedRemovals = append(p.uncheckedRemovals, uncheckedRemoval{v, m, key})

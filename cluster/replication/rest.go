@@ -29,11 +29,11 @@ func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
 	})
 }
 
-// Learn takes the rows of all workers, and returns the workers whose volumes must be checked again.
-func (r *Rest) Learn(nodes []string, rows []*messages.WorkerRow) (changed []string) {
+// Learn takes the rows and disks of all workers, and returns the workers whose volumes must be checked again.
+func (r *Rest) Learn(nodes []string, rows []*messages.WorkerRow, disks FailingDisks) (changed []string) {
 	for i, node := range nodes {
 		host, held := r.hosts[node]
-		switch holds := present(rows[i].State) && !rows[i].Draining; {
+		switch holds := present(rows[i].State) && !rows[i].Draining && !disks[node].Failed; {
 		case holds && (!held || host != rows[i].Host):
 			r.hosts[node], changed = rows[i].Host, append(changed, node)
 		case !holds && held:

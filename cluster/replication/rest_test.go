@@ -14,7 +14,8 @@ func planWithoutRest(all replication.Input) replication.Output {
 		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
 	})
 	for _, w := range all.Workers {
-		rest.Learn([]string{w.Node}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}})
+		rest.Learn([]string{w.Node}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}},
+			replication.FailingDisks{w.Node: {Failed: w.DiskFailed}})
 	}
 	due := all
 	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), rest.AtRest)

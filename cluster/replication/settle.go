@@ -10,7 +10,9 @@ import (
 // workers were offline when the volume was sealed. To settle a copy is to make it match the volume's row.
 func (p *planner) settleAll(v *volume) {
 	for _, m := range v.pending {
-		p.settle(v, m)
+		if !p.stalled(v, m) {
+			p.settle(v, m)
+		}
 	}
 	if len(v.leaving) == 0 || v.hasSource() {
 		return
@@ -26,7 +28,8 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	}
 	damaged, sources := m.Damaged, v.sources(m.Node)
 	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
-	if !v.hasSource() && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
+	at, rescue := Copy{v.row.Id, m.Node}, v.needsRescue()
+	if !v.hasSource() && !rescue && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
 		// Without a source, only a copy that may be whole already can be settled: that of a worker that was offline, or
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
@@ -38,6 +41,9 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 			delete(p.jobs.cancelled, key) // the damage was found after the job was cancelled
 		}
 	}
+	if p.stalled(v, m) {
+		key = JobKey{}
+	}
 	var quarantine *work
 	if key != (JobKey{}) {
 		quarantine = p.noteWork(key, fmt.Sprintf("worker %s has damaged copies", m.Node), v.row.Id, v.row.SealedEnd)
@@ -45,7 +51,6 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 			return
 		}
 	}
-	at := Copy{v.row.Id, m.Node}
 	if reason, failed := p.in.Failed[at]; failed {
 		if quarantine != nil {
 			quarantine.Quarantined = append(quarantine.Quarantined,

@@ -11,8 +11,10 @@ import (
 // Worker is a node that may hold copies.
 type Worker struct {
 	placement.Worker
-	// ChangedAt is the log index of its newest transition (WorkerRow.transitions); 0: none.
+	// ChangedAt is the log index of its newest transition (WorkerRow.transitions) or disk failure; 0: none.
 	ChangedAt uint64
+	// DiskFailed is true if its disk has been failing for FailedAfter. Its copies are then only a last resort.
+	DiskFailed bool
 	// Outdated is true if the free space was reported before the newest change of the worker's copies. A rebalance
 	// waits for a newer report. Otherwise it would move too much, and then back again.
 	Outdated bool
@@ -51,6 +53,8 @@ type Input struct {
 	// reason; this plan does not try them again.
 	Settling map[Copy]bool
 	Failed   map[Copy]string
+	// Tried has the copies whose last attempt failed, including those that may be tried again.
+	Tried map[Copy]bool
 	// JustVerified has the copies that were read or written completely a moment ago and are equal to the sealed volume.
 	JustVerified map[Copy]bool
 	// PerWorker limits the concurrent copies to one worker, and Total those to all workers; 0 means no limit.

@@ -23,6 +23,7 @@ type volume struct {
 	good                   []*messages.VolumeMember // verified, on a present worker that stays
 	leaving                []*messages.VolumeMember // on a present worker that is being drained
 	pending                []*messages.VolumeMember // not verified, on a present worker that stays
+	failed                 []*messages.VolumeMember // on a present worker whose disk has failed
 	away                   []*messages.VolumeMember // on a worker that may come back
 	excused                []*messages.VolumeMember // on a worker that is down for maintenance
 	gone                   []*messages.VolumeMember // on a worker that is decommissioned or has left
@@ -60,6 +61,10 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 			v.excused = append(v.excused, m)
 		case !present(w.State):
 			v.away = append(v.away, m)
+		case w.DiskFailed && isExcused(w, m) && !w.Draining:
+			v.excused = append(v.excused, m)
+		case w.DiskFailed:
+			v.failed = append(v.failed, m)
 		case w.Draining:
 			v.leaving = append(v.leaving, m)
 		case m.Verified && !m.Damaged:
@@ -92,7 +97,7 @@ func (v *volume) sources(except string) (nodes []string) {
 
 // hasSource reports whether a volume can be copied or rebuilt now. If not, it is no work for a repair or an evacuation,
 // which could wait for ever. The status warns of it instead, and a new job starts if a worker returns with an intact
-// copy.
+// copy. Failed disks do not count; see needsRescue.
 func (v *volume) hasSource() bool { return v.hasCopy() || v.readable() }
 
 func (v *volume) hasCopy() bool { return len(v.good) > 0 || len(v.sources("")) > 0 }

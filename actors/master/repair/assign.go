@@ -30,7 +30,7 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	add := func(s *assignment) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
 			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why, CopiedBytes: s.copied,
-			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.reached),
+			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.serves),
 		})
 	}
 	for _, s := range r.output.Steps {

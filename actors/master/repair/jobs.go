@@ -70,6 +70,9 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 	for i, node := range r.status.WorkerNodes {
 		if state := r.status.Workers[i].State; state != messages.WorkerState_LEFT {
+			if r.disks[node].Failed {
+				state = messages.WorkerState_UNREACHABLE // the scrub must not wait for it
+			}
 			out = append(out, &messages.ScrubTarget{Node: node, State: state, Reporting: r.reached(node)})
 		}
 	}

@@ -36,7 +36,8 @@ type Repair struct {
 	due    []*messages.VolumeRow          // not at rest, as of the newest plan
 	output replication.Output             // of the newest plan
 	scores *messages.ScoreWorkersReply    // the newest; nil before the first
-	behind map[string]time.Time           // by node: when its copies changed, until its report surely shows that
+	disks  replication.FailingDisks
+	behind map[string]time.Time // by node: when its copies changed, until its report surely shows that
 
 	copies           map[replication.Copy]*assignment // being settled or checked
 	failed           map[replication.Copy]*failure
@@ -91,7 +92,7 @@ const (
 func New(cfg Config) *Repair {
 	view := inventory.NewView()
 	return &Repair{
-		view: view, rows: view.Rows(),
+		view: view, rows: view.Rows(), disks: replication.FailingDisks{},
 		editor: newEditor(cfg), behind: make(map[string]time.Time),
 		copies: make(map[replication.Copy]*assignment), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), creating: make(map[replication.JobKey]time.Time),
@@ -171,10 +172,10 @@ func (r *Repair) readChanges(ctx *runtime.Context) {
 // follow updates the view, and reports whether it has caught up with the catalog.
 func (r *Repair) follow(s *messages.ClusterStatusReply) bool {
 	if r.rest.Fits(s.Cluster) {
-		r.view.Recheck(r.rest.Learn(s.WorkerNodes, s.Workers))
+		r.view.Recheck(r.rest.Learn(s.WorkerNodes, s.Workers, r.disks))
 	} else {
 		r.rest = replication.NewRest(s.Cluster)
-		r.rest.Learn(s.WorkerNodes, s.Workers)
+		r.rest.Learn(s.WorkerNodes, s.Workers, r.disks)
 		r.view.Judge(r.rest)
 	}
 	return r.view.Apply(s)
@@ -182,6 +183,9 @@ func (r *Repair) follow(s *messages.ClusterStatusReply) bool {
 
 // reached reports whether a worker has reported its disk recently.
 func (r *Repair) reached(node string) bool { return r.scores.GetWorkers()[node].GetReached() }
+
+// serves reports whether a worker is reached and its disk has not failed. Other workers are read last.
+func (r *Repair) serves(node string) bool { return r.reached(node) && !r.disks[node].Failed }
 
 // readCatalog starts a plan. It requests the scores first, so that the rows are current when the plan is made.
 func (r *Repair) readCatalog(ctx *runtime.Context) {
@@ -203,6 +207,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
+	r.disks.Update(r.scores.GetWorkers(), ctx.Now(), s.Applied)
 	if !r.follow(s) {
 		r.readChanges(ctx)
 		return
@@ -258,12 +263,13 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		Settings: r.status.Cluster.Settings,
 		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
-		JustVerified: make(map[replication.Copy]bool, len(r.verified)),
+		JustVerified: make(map[replication.Copy]bool, len(r.verified)), Tried: make(map[replication.Copy]bool),
 	}
 	for key := range r.copies {
 		in.Settling[key] = true
 	}
 	for key, x := range r.failed {
+		in.Tried[key] = true
 		if now.Before(x.until) {
 			in.Failed[key] = x.reason
 		}
@@ -282,6 +288,9 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		w.Unswept = !r.swept(node, now)
 		if t := row.Transitions; len(t) > 0 {
 			w.ChangedAt = t[len(t)-1].Index
+		}
+		if disk := r.disks[node]; disk.Failed {
+			w.DiskFailed, w.ChangedAt = true, max(w.ChangedAt, disk.Index)
 		}
 		in.Workers = append(in.Workers, w)
 	}

@@ -21,7 +21,7 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 		switch {
 		case reply.GetFinished():
 		case w.State >= messages.WorkerState_UNREACHABLE:
-			found = append(found, w.Node+" is offline; its copies are skipped")
+			found = append(found, w.Node+" is offline or its disk has failed; its copies are skipped")
 		case !w.Reporting:
 			waiting++
 			found = append(found, w.Node+" has not reported to this master yet")

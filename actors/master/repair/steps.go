@@ -20,7 +20,7 @@ type copying struct {
 	ended   bool      // the planner may list the step until the report arrives
 	row     *messages.VolumeRow
 	node    string
-	offline []string // members that do not report
+	offline []string // members that do not report, or whose disk has failed
 	job     uint64   // whose bandwidth it uses; 0 if the copy was written in place
 }
 
@@ -107,18 +107,20 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 // volume was sealed without a digest, any member may hold a part. A fragment is rebuilt instead of waiting for an
 // offline worker.
 func (c *copying) sources(of *messages.VolumeMember) []string {
-	var whole, others []string
+	var whole, lastResort, others []string
 	for _, m := range c.row.Members {
 		switch {
 		case m.Node == of.Node || m.Damaged || m.Fragment != of.Fragment:
 		case c.row.Scheme().Coded() && c.isOffline(m.Node):
+		case m.Verified && c.isOffline(m.Node):
+			lastResort = append(lastResort, m.Node)
 		case m.Verified:
 			whole = append(whole, m.Node)
 		default:
 			others = append(others, m.Node)
 		}
 	}
-	return append(whole, others...)
+	return slices.Concat(whole, lastResort, others)
 }
 
 // end reports the end of a step to the planner.
@@ -136,7 +138,7 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
 		if c.row.Scheme().Coded() {
 			j.cutTail(ctx, c, m)
-		} else {
+		} else if !slices.ContainsFunc(c.offline, func(node string) bool { return node != m.Node }) {
 			j.truncate(ctx, c.row, m)
 		}
 		j.missing(ctx, c.row, m)
@@ -186,8 +188,8 @@ func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 // truncate logs a loss: the only holder of a volume is back, and its disk kept less than
 // was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
 func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
-	if !m.Intact || len(row.GetMembers()) != 1 || row.Members[0].Verified || row.Members[0].Damaged ||
-		m.End >= row.SealedEnd {
+	holder := replication.SoleHolder(row)
+	if !m.Intact || holder.GetNode() != m.Node || holder.Verified || holder.Damaged || m.End >= row.SealedEnd {
 		return
 	}
 	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{

@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/store/vfs"
 )
 
@@ -29,4 +30,11 @@ func (p *process) DiskProgress() vfs.Progress {
 	at := p.Now().Add(-time.Duration(float64(idle) * p.node.rate))
 	queued := max(0, p.diskBusyUntil-p.world.now).Seconds() * float64(p.node.diskBandwidth)
 	return vfs.Progress{Read: at, Wrote: at, Bytes: p.diskBytes - int64(queued)}
+}
+
+// InjectDiskFaults wraps the disk of a booting process, so that a test can make its operations fail.
+func InjectDiskFaults(rt runtime.Runtime) *vfs.FaultFS {
+	p := rt.(*process)
+	p.faults = vfs.NewFaultFS(p.fs, 1)
+	return p.faults
 }

@@ -25,6 +25,7 @@ type process struct {
 	incarnation  uint64
 	dead         bool
 	fs           *vfs.MemFS
+	faults       *vfs.FaultFS // wraps fs; may be nil
 	log          *slog.Logger
 	system       *actor.ActorSystem
 	root         *runtime.Root
@@ -65,7 +66,12 @@ func (p *process) Now() time.Time { return epoch.Add(p.node.elapsed()) }
 func (p *process) WallClock() time.Time { return p.Now().Add(p.node.wrongBy) }
 
 // FS implements runtime.Runtime.
-func (p *process) FS() vfs.FS { return p.fs }
+func (p *process) FS() vfs.FS {
+	if p.faults != nil {
+		return p.faults
+	}
+	return p.fs
+}
 
 // Log implements runtime.Runtime.
 func (p *process) Log() *slog.Logger { return p.log }

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -206,21 +207,21 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 	return volumeResult(row)
 }
 
-// TruncateVolume records what the only member of a sealed volume has lost, or cuts the tail of a coded volume.
+// TruncateVolume records what the only holder of a sealed volume has lost, or cuts the tail of a coded volume.
 func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(cut.GetVolume(), cut.GetGeneration())
 	if refused != nil {
 		return refused
 	}
-	row := v.Row
+	row, holder := v.Row, replication.SoleHolder(v.Row)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case row.Scheme().Coded():
 		return c.cutTail(v, cut)
-	case len(row.Members) != 1:
+	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
-	case row.Members[0].Node != cut.Node || row.Members[0].ReplicaGen != cut.ReplicaGen || row.Members[0].Verified:
+	case holder.Node != cut.Node || holder.ReplicaGen != cut.ReplicaGen || holder.Verified:
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Node)
 	case cut.End >= row.SealedEnd:
 		return volumeResult(row) // nothing is missing

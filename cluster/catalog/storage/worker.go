@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -255,7 +256,8 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 		return
 	case len(stay) == len(row.Members) || row.State == messages.VolumeState_OPEN && len(stay) > 0:
 		return
-	case len(stay) == 0:
+	case !slices.ContainsFunc(stay, replication.Filled):
+		stay = nil // unfinished copies have no source any more
 		if row.State == messages.VolumeState_OPEN {
 			row.State, row.SealedEnd = messages.VolumeState_SEALED, row.CommittedEnd
 		}

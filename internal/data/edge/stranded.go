@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -26,7 +27,7 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 		}
 	}
 	readable := row.Tolerates(func(m *messages.VolumeMember) bool {
-		return !m.Damaged && !slices.Contains(silent, m.Node)
+		return replication.Filled(m) && !m.Damaged && !slices.Contains(silent, m.Node)
 	}) >= 0
 	if readable || len(down) == 0 || model.CodeOf(err) != model.CodeUnavailable {
 		return err

@@ -1,0 +1,113 @@
+package replication
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/messages"
+)
+
+// FailedAfter is how long a worker must report its disk as failing before its copies are repaired elsewhere.
+const FailedAfter = 30 * time.Second
+
+// FailingDisks tracks the disks that are reported as failing, by node.
+type FailingDisks map[string]FailingDisk
+
+// FailingDisk is an uninterrupted series of reports that a disk is failing.
+type FailingDisk struct {
+	Since  time.Time
+	Index  uint64 // of the log at that time
+	Failed bool   // it has lasted for FailedAfter
+}
+
+// Update takes the newest report of each worker, and the current log index.
+func (d FailingDisks) Update(workers map[string]*messages.WorkerView, now time.Time, index uint64) {
+	maps.DeleteFunc(d, func(node string, _ FailingDisk) bool { return workers[node].GetReport().GetFailing() == "" })
+	for node, w := range workers { // independent entries: the order does not matter
+		if w.GetReport().GetFailing() == "" {
+			continue
+		}
+		disk, known := d[node]
+		if !known {
+			disk = FailingDisk{Since: now, Index: index}
+		}
+		disk.Failed = now.Sub(disk.Since) >= FailedAfter
+		d[node] = disk
+	}
+}
+
+func failedReason(node string) reason {
+	return reason{
+		JobKey{Kind: messages.JobKind_REPAIR, Subject: node}, fmt.Sprintf("the disk of worker %s has failed", node),
+	}
+}
+
+// needsRescue reports whether a volume can be copied or rebuilt only by reading a failed disk. The member there need
+// not be verified, because a read-only disk cannot seal its copy.
+func (v *volume) needsRescue() bool {
+	mayBeWhole := func(m *messages.VolumeMember) bool { return Filled(m) && !m.Damaged && !m.Absent && !m.Unreported }
+	available := func(f *volume) bool { return f.hasCopy() || slices.ContainsFunc(f.failed, mayBeWhole) }
+	return !v.hasSource() && v.count(available) >= v.row.Scheme().Data()
+}
+
+// stalled reports whether an attempt to make a copy has failed, and no working disk is known to have the content. The
+// copy may never be completed, so no job waits for it, and it reserves no space.
+func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
+	return p.in.Tried[Copy{v.row.Id, m.Node}] && (v.needsRescue() || !Filled(m) && !v.hasSource())
+}
+
+// retryStalled settles stalled copies on the workers that receive nothing else.
+func (p *planner) retryStalled(v *volume) {
+	for _, m := range v.pending {
+		if p.stalled(v, m) && p.incoming[m.Node] == 0 {
+			p.settle(v, m)
+		}
+	}
+}
+
+// drained returns the members on present workers that are being drained, whether or not their disks work.
+func (p *planner) drained(v *volume) []*messages.VolumeMember {
+	members := slices.Clip(v.leaving)
+	for _, m := range v.failed {
+		if p.workers[m.Node].Draining {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+// removeFailed gives up a copy on a failed disk once it has been replaced. With too few hosts for that, the copy stays,
+// because the disk may recover.
+func (p *planner) removeFailed(v *volume) bool {
+	for _, m := range v.failed {
+		if p.workers[m.Node].Draining || p.spread(nodesOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
+			continue
+		}
+		r := failedReason(m.Node)
+		p.noteWork(r.key, r.cause, v.row.Id, 0)
+		if p.runs(r.key) && !p.heldByBrake(r.key) {
+			return p.giveUp(v, m, r.key, r.cause)
+		}
+	}
+	return false
+}
+
+// reliesOnFailing reports whether a copy that would remain without m is on a failing disk that still counts as good.
+// That state ends within FailedAfter.
+func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
+	return slices.ContainsFunc(v.sources(m.Node), func(node string) bool { return p.workers[node].Failing != "" })
+}
+
+// SoleHolder returns the only member that has received a volume's content, or nil if there are several or none.
+func SoleHolder(row *messages.VolumeRow) *messages.VolumeMember {
+	if len(row.Members) == 1 {
+		return row.Members[0]
+	}
+	i := slices.IndexFunc(row.Members, Filled)
+	if i < 0 || slices.ContainsFunc(row.Members[i+1:], Filled) {
+		return nil
+	}
+	return row.Members[i]
+}
