@@ -79,14 +79,28 @@ func (v *Store) restore(vol *volume) error {
 	if err == nil {
 		return nil
 	}
+	v.markLost(vol, err)
+	return vol.brokenError(op)
+}
+
+// markLost marks a copy whose files cannot be restored as damaged, and stops its appends: they would reuse the offsets
+// of the lost records.
+func (v *Store) markLost(vol *volume, cause error) {
 	size := uint64(0) // the rest of a truncated file can still be read
 	if info, err := v.fs.Stat(volName(vol.tier, vol.id)); err == nil {
 		size = uint64(info.Size)
 	}
-	vol.broken = size == 0
+	if vol.writer != nil {
+		vol.writer.poison(cause)
+	}
+	vol.broken = size < DataStart
+	if vol.broken {
+		// A broken copy cannot be fenced, and an unfenced writer would prevent its replacement.
+		_ = vol.endWriter() // the copy is damaged either way
+	}
+	state := vol.snapshot()
 	vol.publish(min(size, state.End), min(size, state.Watermark),
-		fmt.Sprintf("its file was deleted or truncated while in use, and could not be restored: %v", err))
-	return vol.brokenError(op)
+		fmt.Sprintf("its file was deleted or truncated while in use, and could not be restored: %v", cause))
 }
 
 // restoreVol writes the .vol file again from the descriptor that is still open.

@@ -172,3 +172,48 @@ func TestVolume_WithoutTheirDirectoryNoCopyIsCalledDamaged(t *testing.T) {
 	storetest.AssertCode(t, model.CodeUnavailable, err, "unmounted")
 	assert.Empty(t, missing)
 }
+
+func TestVolume_AnOpenCopyThatLostBytesRejectsAppendsAndCanBeReplaced(t *testing.T) {
+	for _, tc := range []struct {
+		name            string
+		keptBytes       uint64
+		removed, broken bool
+	}{
+		{name: "emptied", broken: true},
+		{name: "emptied and removed", removed: true, broken: true},
+		{name: "cut in the header", keptBytes: DataStart - 1, broken: true},
+		{name: "cut after the header", keptBytes: DataStart},
+		{name: "cut in a record", keptBytes: DataStart + 500},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
+				v, name, recs := openVolumes(t, fsys), volName(model.TierCritical, 9), records(1000)
+				w, err := v.Create(model.TierCritical, 9, 1, 1, model.Fragment{})
+				require.NoError(t, err)
+				placed := mustAppend(t, w, recs)
+				intact := []byte(storetest.Content(t, fsys, name))
+				storetest.CutFile(t, fsys, name, int64(w.End()-tc.keptBytes))
+				if tc.removed {
+					deleteBoth(t, fsys, 9)
+				}
+				_, err = v.RestoreFiles(9)
+				storetest.AssertCode(t, model.CodeCorrupt, err)
+				_, err = w.AppendBatch(records(10), true)
+				assert.Error(t, err, "the append reuses the offset of an acknowledged record")
+
+				state, _ := v.State(9)
+				require.Equal(t, tc.broken, state.Broken)
+				if !tc.broken {
+					_, err = v.Fence(9)
+					require.NoError(t, err)
+				}
+				r, err := v.Replace(model.TierCritical, 9, 1, 2, model.Fragment{})
+				require.NoError(t, err)
+				require.NoError(t, r.Fill(DataStart, intact[DataStart:]))
+				_, err = r.Finish(nil, state.Damage)
+				require.NoError(t, err)
+				assertReadable(t, v, 9, recs, placed)
+			})
+		})
+	}
+}

@@ -61,7 +61,7 @@ type volume struct {
 
 	work   sync.Mutex
 	meta   volumeMeta
-	broken bool // meta or header cannot be read: only record reads still work
+	broken bool // meta or header cannot be read: there is no writer, and only record reads still work
 	gone   bool // dropped or quarantined; check it after taking the work lock
 	writer *Writer
 
