@@ -11,15 +11,15 @@ import (
 
 // This file checks the premise of invariant 7: a worker confirms a copy only if it has read all of it since the order.
 
-// readMeter is a disk that counts the bytes read from its read-only files, by base name.
+// readMeter is a disk that counts the bytes read past the page cache, by base name.
 type readMeter struct {
 	vfs.FS
 	bytes map[string]uint64
 }
 
-// OpenReadOnly implements vfs.FS.
-func (m readMeter) OpenReadOnly(name string) (vfs.File, error) {
-	f, err := m.FS.OpenReadOnly(name)
+// OpenDirect implements vfs.FS.
+func (m readMeter) OpenDirect(name string) (vfs.File, error) {
+	f, err := m.FS.OpenDirect(name)
 	if err != nil {
 		return nil, err
 	}

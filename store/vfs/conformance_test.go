@@ -1,6 +1,7 @@
 package vfs_test
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -219,6 +220,31 @@ func TestFS_AFileKnowsWhenItsNameLeadsElsewhere(t *testing.T) {
 		require.NoError(t, fsys.Remove("d/a"))
 		assert.ErrorIs(t, f.Linked(), vfs.ErrUnlinked, "it was deleted")
 		assert.NoError(t, f.Sync(), "which a sync does not notice")
+		require.NoError(t, f.Close())
+	})
+}
+
+func TestFS_DirectReadsNeedNoAlignment(t *testing.T) {
+	const size = 2<<20 + 12_345
+	content := storetest.Body(1, size)
+	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
+		_, err := fsys.OpenDirect("file")
+		require.ErrorIs(t, err, fs.ErrNotExist)
+		storetest.Put(t, fsys, "file", string(content))
+		f, err := fsys.OpenDirect("file")
+		require.NoError(t, err)
+		for _, offset := range []int{0, 1, 4095, 4096, size - 1, size, size + 1, size + 8192} {
+			for _, length := range []int{0, 1, 4096, 1 << 20, size} {
+				p, want := make([]byte, length), content[min(offset, size):min(offset+length, size)]
+				n, err := f.ReadAt(p, int64(offset))
+				require.True(t, bytes.Equal(want, p[:n]), "%d bytes at %d", length, offset)
+				if n < length {
+					require.Equal(t, io.EOF, err)
+				} else {
+					require.NoError(t, err)
+				}
+			}
+		}
 		require.NoError(t, f.Close())
 	})
 }

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -307,13 +306,7 @@ func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
 // Sync implements File with fdatasync, which flushes contents and size.
 func (f dirFile) Sync() error {
 	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var syncErr error
-	err = conn.Control(func(fd uintptr) { syncErr = uninterrupted(func() error { return fdatasync(int(fd)) }) })
-	if err = cmp.Or(err, syncErr); err != nil {
+	if err := f.control(fdatasync); err != nil {
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 	}
 	return nil

@@ -38,3 +38,17 @@ func deviceUnder(dir string) func() deviceCounters {
 		return c
 	}
 }
+
+// setDirect turns O_DIRECT on or off. It returns EINVAL if the file system has no direct I/O.
+func setDirect(fd int, on bool) error {
+	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+	if err != nil {
+		return err
+	}
+	flags &^= unix.O_DIRECT
+	if on {
+		flags |= unix.O_DIRECT
+	}
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
+	return err
+}

@@ -14,3 +14,6 @@ func startWriteback(int, int64, int64) {}
 
 // deviceUnder returns nil: only the counters of Linux are supported.
 func deviceUnder(string) func() deviceCounters { return nil }
+
+// setDirect fails: direct I/O is supported only on Linux.
+func setDirect(int, bool) error { return unix.ENOTSUP }

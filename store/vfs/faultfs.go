@@ -175,6 +175,11 @@ func (f *FaultFS) OpenReadOnly(name string) (File, error) {
 	return f.wrap(FaultOpen, name, f.inner.OpenReadOnly)
 }
 
+// OpenDirect implements FS.
+func (f *FaultFS) OpenDirect(name string) (File, error) {
+	return f.wrap(FaultOpen, name, f.inner.OpenDirect)
+}
+
 // Remove implements FS.
 func (f *FaultFS) Remove(name string) error {
 	if err := f.check(FaultRemove, name); err != nil {

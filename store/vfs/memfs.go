@@ -174,6 +174,9 @@ func (m *MemFS) Open(name string) (File, error) { return m.open("open", name, tr
 // OpenReadOnly implements FS.
 func (m *MemFS) OpenReadOnly(name string) (File, error) { return m.open("open", name, false, m.find) }
 
+// OpenDirect implements FS like a file system without direct I/O.
+func (m *MemFS) OpenDirect(name string) (File, error) { return m.OpenReadOnly(name) }
+
 func (m *MemFS) open(op, name string, writable bool, inode func(string) (*memInode, error)) (File, error) {
 	f := &memFile{fs: m, name: name, writable: writable}
 	err := m.do(op, name, op == "create", func() (err error) {

@@ -23,6 +23,9 @@ type FS interface {
 	Open(name string) (File, error)
 	// OpenReadOnly opens an existing file for reading.
 	OpenReadOnly(name string) (File, error)
+	// OpenDirect is like OpenReadOnly, but reads come from the device, and neither fill nor evict the page cache. They
+	// need no alignment, and get no read-ahead. If the file system has no direct I/O, they use the cache.
+	OpenDirect(name string) (File, error)
 	Remove(name string) error
 	// Rename replaces newname atomically; durable after SyncDir.
 	Rename(oldname, newname string) error

@@ -16,13 +16,14 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Check reads a whole copy in steps and verifies it against its seal. The copy can be read and settled meanwhile. A
-// Check is not safe for concurrent use.
+// Check reads a whole copy from the device in steps and verifies it against its seal. The copy can be read and settled
+// meanwhile. A Check is not safe for concurrent use.
 type Check struct {
 	volumes *Store
 	vol     *volume
 	file    vfs.File
-	meta    volumeMeta // as it was at the beginning
+	window  *files.Window // keeps the read-ahead between steps
+	meta    volumeMeta    // as it was at the beginning
 	hash    *xxh3.Hasher
 	at, end uint64
 	cause   string // what is wrong, empty if nothing
@@ -49,16 +50,17 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 	if c.meta.sealed {
 		c.end = c.meta.sealedEnd
 	}
-	c.file, err = v.fs.OpenReadOnly(volName(vol.tier, id))
+	c.file, err = v.fs.OpenDirect(volName(vol.tier, id))
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := v.restore(vol); err != nil {
 			return nil, err
 		}
-		c.file, err = v.fs.OpenReadOnly(volName(vol.tier, id))
+		c.file, err = v.fs.OpenDirect(volName(vol.tier, id))
 	}
 	if err != nil {
 		return nil, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
+	c.window = files.NewWindow(c.file, int64(c.end))
 	return c, nil
 }
 
@@ -96,7 +98,8 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	if err != nil {
 		return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be measured", c.vol.id)
 	}
-	w, from := files.NewWindow(c.file, min(size, int64(c.end))), c.at
+	w, from := c.window, c.at
+	w.Size = min(size, int64(c.end))
 	if from == 0 && c.meta.sealed && !c.meta.hasFileHeader(w) {
 		c.cause = "the header of its file is damaged"
 		return 0, true, nil

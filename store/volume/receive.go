@@ -74,7 +74,8 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 
 // Settle verifies and seals a fenced copy that has its full length, and clears any recorded damage. It compares the
 // digest with want, or with the copy's earlier seal if want is empty. With neither, it verifies the checksums of all
-// records up to end. If again is set, it reads the bytes even if the copy is already sealed.
+// records up to end. If again is set, it reads the bytes even if the copy is already sealed. It reads the device,
+// because an intact cached page must not clear the damage that a scrub found.
 //
 // corrupt: verification failed, and nothing was changed; conflict: the copy is shorter.
 func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (digest []byte, err error) {
@@ -92,7 +93,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	own := vol.meta.sealed && vol.meta.sealedEnd == end
 	if own && !again && state.Damage == "" {
 		digest = append([]byte(nil), vol.meta.digest[:]...)
-	} else if digest, err = v.digest(vol, end); err != nil {
+	} else if digest, err = v.digest(vol, end, v.fs.OpenDirect); err != nil {
 		return nil, unreadable(op, vol, err)
 	}
 	switch {
@@ -101,7 +102,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	case own:
 		err = vol.sameDigest(op, vol.meta.digest[:], digest)
 	default:
-		_, err = v.checkRecords(vol, end)
+		_, err = v.checkRecords(vol, end, v.fs.OpenDirect)
 	}
 	if err != nil {
 		return nil, err
@@ -138,16 +139,16 @@ func unreadable(op string, vol *volume, err error) error {
 }
 
 // checkRecords verifies every record up to end, which must be a record boundary. It returns the digest.
-func (v *Store) checkRecords(vol *volume, end uint64) (digest []byte, _ error) {
+func (v *Store) checkRecords(vol *volume, end uint64, open opener) (digest []byte, _ error) {
 	const op = "check volume"
 	if vol.meta.fragment.Scheme.Coded() {
-		digest, err := v.digest(vol, end)
+		digest, err := v.digest(vol, end, open)
 		if err != nil {
 			err = unreadable(op, vol, err)
 		}
 		return digest, err
 	}
-	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))
+	f, err := open(volName(vol.tier, vol.id))
 	if err != nil {
 		return nil, files.Unavailable(err, op, "volume %d cannot be opened", vol.id)
 	}

@@ -72,7 +72,7 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 			_ = r.Discard() // report the first error; a restart empties tmp/
 		}
 	}()
-	if err := r.file.Sync(); err != nil {
+	if err := r.reopenDirect(); err != nil {
 		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if digest, err = vol.meta.digestOf(r.file, r.end); isMismatch(err) {
@@ -113,6 +113,20 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	vol.publish(r.end, r.end, "")
 	v.add(vol)
 	return digest, files.Unavailable(v.fs.SyncDir(files.TierDir(vol.tier)), op, "%s", what)
+}
+
+// reopenDirect makes the new copy durable, and opens it again so that its verification reads the device.
+func (r *Replacement) reopenDirect() error {
+	written := r.file
+	if err := written.Sync(); err != nil {
+		return err
+	}
+	direct, err := r.volumes.fs.OpenDirect(r.name)
+	if err != nil {
+		return err
+	}
+	r.file = direct
+	return written.Close()
 }
 
 // quarantineReplaced moves the copy that vol replaces to quarantine.

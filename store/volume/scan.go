@@ -78,7 +78,7 @@ func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, 
 // returned as a corrupt error that names volume, offset and count. Bad bytes beyond the intact end are not damage,
 // unless they are below the watermark: they are leftovers of appends that were not acknowledged as durable.
 func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, placed Placed) error) error {
-	vol, f, err := v.openToRead("scan volume", id)
+	vol, f, err := v.openToRead("scan volume", id, v.fs.OpenDirect)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, place
 // the file cuts off is no damage: an interrupted write leaves one.
 func (v *Store) CheckTail(id model.VolumeID) error {
 	const op = "check volume"
-	vol, f, err := v.openToRead(op, id)
+	vol, f, err := v.openToRead(op, id, v.fs.OpenDirect)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,11 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	if err := vol.endWriter(); err != nil {
 		return nil, files.Unavailable(err, op, "the writer of volume %d cannot be closed", id)
 	}
-	sum, err := v.checkRecords(vol, end)
+	open := v.fs.OpenReadOnly // a failover waits for the seal, and the records are usually still cached
+	if vol.snapshot().Damage != "" {
+		open = v.fs.OpenDirect
+	}
+	sum, err := v.checkRecords(vol, end, open)
 	if err != nil {
 		if model.CodeOf(err) == model.CodeCorrupt {
 			state := vol.snapshot()
@@ -65,8 +69,8 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	return sum, nil
 }
 
-func (v *Store) digest(vol *volume, end uint64) ([]byte, error) {
-	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))
+func (v *Store) digest(vol *volume, end uint64, open opener) ([]byte, error) {
+	f, err := open(volName(vol.tier, vol.id))
 	if err != nil {
 		return nil, err
 	}

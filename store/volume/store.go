@@ -129,13 +129,16 @@ func (v *Store) find(op string, id model.VolumeID) (*volume, error) {
 	return vol, nil
 }
 
+// opener is OpenReadOnly or OpenDirect of the store's file system.
+type opener func(name string) (vfs.File, error)
+
 // openToRead returns the copy of a volume, and its file for the caller to close.
-func (v *Store) openToRead(op string, id model.VolumeID) (*volume, vfs.File, error) {
+func (v *Store) openToRead(op string, id model.VolumeID, open opener) (*volume, vfs.File, error) {
 	vol, err := v.find(op, id)
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
+	f, err := open(volName(vol.tier, id))
 	return vol, f, files.Unavailable(err, op, "volume %d cannot be opened", id)
 }
 

@@ -17,7 +17,7 @@ func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed 
 }
 
 func (v *Store) walk(id model.VolumeID, from uint64, fn func(*recordHeader, uint64) error) (err error) {
-	_, f, err := v.openToRead("walk volume", id)
+	_, f, err := v.openToRead("walk volume", id, v.fs.OpenReadOnly)
 	if err != nil {
 		return err
 	}

@@ -85,13 +85,22 @@ func (o *overlay) Open(name string) (vfs.File, error) {
 
 // OpenReadOnly implements vfs.FS.
 func (o *overlay) OpenReadOnly(name string) (vfs.File, error) {
+	return o.openToRead(name, o.below.OpenReadOnly)
+}
+
+// OpenDirect implements vfs.FS.
+func (o *overlay) OpenDirect(name string) (vfs.File, error) {
+	return o.openToRead(name, o.below.OpenDirect)
+}
+
+func (o *overlay) openToRead(name string, openBelow func(string) (vfs.File, error)) (vfs.File, error) {
 	if _, err := o.above.Stat(name); err == nil {
 		return o.above.OpenReadOnly(name)
 	}
 	if _, err := o.statBelow("open", name); err != nil {
 		return nil, err
 	}
-	return o.below.OpenReadOnly(name)
+	return openBelow(name)
 }
 
 // Remove implements vfs.FS.
