@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -8,6 +10,7 @@ import (
 
 	"tiercel/cluster/pace"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 )
 
 func TestWritableBytes_KeepsTheReserveAndTheWatermark(t *testing.T) {
@@ -52,6 +55,22 @@ func TestCapacityReport_ReachesANewMasterWhoseEpochDoesNotFitOnTheDisk(t *testin
 	r.world.Run(2 * time.Second)
 	report, ok := r.received[len(r.received)-1].(*messages.CapacityReport)
 	assert.True(t, ok && !report.AcceptsWrites, "%v", r.received)
+}
+
+func TestScrub_ReadErrorsMarkTheDiskAsFailingAndPauseRoutineChecks(t *testing.T) {
+	r := newRig(t, 1)
+	for id := uint64(1); id <= 3*failingVolumes; id++ {
+		open, write := r.opening(1, 0), r.appending(1)
+		open.Volume, write.Volume = id, id
+		ask[*messages.OpenVolumeReply](r, workerPath, open)
+		ask[*messages.AppendRecordsReply](r, fmt.Sprintf("%s/volume/%d.1", workerPath, id), write)
+	}
+	r.faults.Add(vfs.FaultRule{Op: vfs.FaultRead, Match: "volumes/*/*", Err: syscall.EIO})
+	r.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{ScrubBytesPerSecond: 1 << 20}})
+	r.world.Run(failingRest / 2)
+	c := ask[*messages.ReportVolumesReply](r, workerPath, &messages.ReportVolumes{Header: r.header()}).Capacity
+	assert.NotEmpty(t, c.Failing)
+	assert.EqualValues(t, failingVolumes, c.DamagedVolumes)
 }
 
 func TestTurns_UsersGoFirst(t *testing.T) {

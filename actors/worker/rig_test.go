@@ -24,6 +24,7 @@ type rig struct {
 	node     *sim.Node // of the worker
 	master   *sim.Node
 	volumes  *volume.Store // of the worker's newest life
+	faults   *vfs.FaultFS  // under volumes
 	term     uint64        // of the orders
 	timeout  time.Duration // of appends, from the next start on
 	request  uint64
@@ -60,7 +61,8 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	if err != nil {
 		return err
 	}
-	if r.volumes, _, err = volume.Open(dir.FS, volume.Options{}); err != nil {
+	r.faults = vfs.NewFaultFS(dir.FS, 1)
+	if r.volumes, _, err = volume.Open(r.faults, volume.Options{}); err != nil {
 		return err
 	}
 	volumes := r.volumes

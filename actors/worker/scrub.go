@@ -156,7 +156,8 @@ func (w *Worker) continueScrub(ctx *runtime.Context) {
 		c.volume, s.suspects = s.suspects[0], s.suspects[1:]
 	case s.job != nil && len(s.job.left) > 0 && !s.job.paused:
 		c.by, c.job, c.volume, s.job.left = byJob, s.job, s.job.left[0], s.job.left[1:]
-	case len(s.due) > 0 && w.settings.GetScrubBytesPerSecond() > 0:
+	case len(s.due) > 0 && w.settings.GetScrubBytesPerSecond() > 0 && w.disk.failing == "":
+		// During an outage of the disk, routine checks would mark one copy after another as damaged.
 		c.by, c.volume, s.due = bySelf, s.due[0], s.due[1:]
 	default:
 		return
@@ -274,6 +275,7 @@ func (w *Worker) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 		w.nextStep(ctx, c)
 		return
 	}
+	w.noteDisk(ctx, c.volume, c.copy.ReadError())
 	failed := m.err
 	ctx.Offload(func() any {
 		cause, err := c.copy.Finish(resting || failed != nil)

@@ -27,6 +27,7 @@ type Check struct {
 	hash    *xxh3.Hasher
 	at, end uint64
 	cause   string // what is wrong, empty if nothing
+	readErr error
 }
 
 // OpenCheck begins a check. A copy that was never sealed, because its volume is open
@@ -70,6 +71,9 @@ func (c *Check) TotalBytes() uint64 { return c.end }
 // ReadBytes returns the number of bytes checked so far.
 func (c *Check) ReadBytes() uint64 { return c.at }
 
+// ReadError returns the disk error that ended the check, or nil. Finish reports it as damage.
+func (c *Check) ReadError() error { return c.readErr }
+
 // Step checks about most bytes. It returns the number read, and whether the check reached the end or found damage.
 func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	if !c.meta.sealed || c.meta.fragment.Scheme.Coded() {
@@ -86,7 +90,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 		c.cause = fmt.Sprintf("the file ends before byte %d", c.end)
 		return 0, true, nil
 	case errors.Is(err, syscall.EIO):
-		c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
+		c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
 		return 0, true, nil
 	}
 	return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be read at byte %d", c.vol.id, c.at)
@@ -111,7 +115,7 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		case errors.As(err, &bad):
 			c.cause = fmt.Sprintf("the record at byte %d is damaged: %s", c.at, bad.what)
 		case errors.Is(err, syscall.EIO):
-			c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
+			c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
 		case err != nil:
 			return c.at - from, true, files.Unavailable(err, "check volume",
 				"volume %d cannot be read at byte %d", c.vol.id, c.at)
