@@ -8,7 +8,7 @@
 //
 // space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
 // target.go says which scheme a moved record gets, and conversion.go when records are moved to change their scheme.
-// yield.go says how moves yield to clients.
+// yield.go says how moves yield to clients. merges.go limits how often a record is merged.
 //
 // Invariants: for each worker, tier and scheme, no volume is chosen beyond MaxRetiring with MaxRetiringBytes, plus
 // as many coded ones that repair cannot restore, and MaxSalvage damaged ones. Any other volume that is not verified

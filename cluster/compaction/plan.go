@@ -33,17 +33,18 @@ type Choice struct {
 	Volume, Generation uint64
 	LiveBytes          uint64
 	Cause              string
+	Merge              bool // it is retired only because it is small
 }
 
 // Plan returns the volumes to retire now, the cheapest first. A zero dead share means never, and so does a zero size
 // for merging. pressure returns the highest pressure on the disks of a volume.
 func Plan(
-	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
+	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure, merges Merges,
 ) []Choice {
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
-		pressure: pressure, loads: make(map[slot]load), purge: PurgeOf(settings),
+		pressure: pressure, loads: make(map[slot]load), purge: PurgeOf(settings), merges: merges,
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -69,6 +70,7 @@ func Plan(
 type planner struct {
 	deadShare  float64
 	mergeBelow uint64
+	merges     Merges
 	purge      Purge
 	pressure   func(*messages.VolumeRow) Pressure
 	open       map[uint32]bool // tiers with an open volume to move content to
@@ -200,7 +202,7 @@ func small(row *messages.VolumeRow, below uint64) bool {
 func (p *planner) merge(rows []*messages.VolumeRow) {
 	byForm := make(map[form][]*messages.VolumeRow)
 	for _, row := range rows {
-		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && small(row, p.mergeBelow) &&
+		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && p.merges.allows(row, p.mergeBelow) &&
 			!Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {
 			byForm[formOf(row)] = append(byForm[formOf(row)], row)
 		}
@@ -216,6 +218,7 @@ func (p *planner) merge(rows []*messages.VolumeRow) {
 		var taken []*messages.VolumeRow
 		for _, row := range alike {
 			if p.take(row, fmt.Sprintf("it has only %d bytes and is merged with others", row.SealedEnd)) {
+				p.choices[len(p.choices)-1].Merge = true
 				taken = append(taken, row)
 			}
 		}

@@ -79,9 +79,9 @@ const (
 
 // group has volumes that compete for the same work. Volumes of one group cannot displace those of another.
 type group struct {
-	form          form
-	pressure      Pressure
-	small, pinned bool
+	form              form
+	pressure          Pressure
+	mergeable, pinned bool
 }
 
 // Surplus returns the intact, sealed volumes that can be postponed. It leaves out the Candidates: the volumes of each
@@ -93,7 +93,8 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 	kept, stays := make(map[group]int), make(map[uint64]bool)
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
-		g := group{formOf(row), s.Pressure(row), small(row, s.Settings.GetMergeBelowBytes()), Pinned(s.Backups, row)}
+		mergeable := s.Merges.allows(row, s.Settings.GetMergeBelowBytes())
+		g := group{formOf(row), s.Pressure(row), mergeable, Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
 			(row.LiveBytes <= 0 || readable(row)) {
 			kept[g]++

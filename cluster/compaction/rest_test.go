@@ -13,7 +13,8 @@ import (
 
 func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 	decide := func(s *compaction.Space) string {
-		return fmt.Sprint(compaction.Plan(s.Movable(), s.Settings, s.Pressure), s.Needs([]string{"a"}), s.Report())
+		choices := compaction.Plan(s.Movable(), s.Settings, s.Pressure, s.Merges)
+		return fmt.Sprint(choices, s.Needs([]string{"a"}), s.Report())
 	}
 	for _, c := range []struct {
 		usedMiB   uint64

@@ -34,6 +34,7 @@ type Space struct {
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Workers map[string]*messages.WorkerView // by node
+	Merges  Merges
 	hosts   hosts
 }
 

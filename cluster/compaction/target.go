@@ -93,5 +93,5 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 			p.choices = append(p.choices, choice(row, s.hosts.unfit(row)))
 		}
 	}
-	return append(p.choices, Plan(others, s.Settings, s.Pressure)...)
+	return append(p.choices, Plan(others, s.Settings, s.Pressure, s.Merges)...)
 }

@@ -246,6 +246,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow
 func whole(m *messages.VolumeMember) bool { return m.GetVerified() && !m.GetDamaged() }
 
 func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
+	c.space.Merges.Retiring(choice)
 	c.once(ctx, choice.Volume, "retire a volume",
 		&messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
 			Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause,
@@ -262,6 +263,7 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 			Volume: id, Generation: row.Generation,
 		}}}, func(ctx *runtime.Context) {
 			delete(c.readers.first, id)
+			c.space.Merges.Dropped(id)
 			c.deleteCopies(ctx, row)
 		})
 }

@@ -183,6 +183,7 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 	m.began, m.ordered = ctx.Now(), ctx.Now()
 	source := c.sourcesOf(m, g.Primary)[0]
 	m.tried = append(m.tried, source)
+	c.space.Merges.Moving(m.row, g.Volume, c.space.Settings)
 	c.to(ctx, m, moveCopying)
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
 		Header: &messages.Header{
