@@ -137,15 +137,20 @@ func (f *frame) leave(node string) {
 
 // dropLeftMembers may remove the members that have left. A sealed volume that can still be read loses nothing.
 func (f *frame) dropLeftMembers(v *messages.VolumeRow) {
-	left, intact := false, map[uint32]bool{}
+	left, filled, intact := false, false, map[uint32]bool{}
 	for _, m := range v.Members {
 		if decodeRow("w", f.ix.rows["w/"+m.Node]).(*messages.WorkerRow).State == messages.WorkerState_LEFT {
 			f.may(volumeKey(v.Id), memberFields(m.Node, "-"))
 			left = true
-		} else if m.Verified && v.State != messages.VolumeState_OPEN {
+			continue
+		}
+		filled = filled || m.Job == 0 || m.Verified || m.Damaged
+		if m.Verified && v.State != messages.VolumeState_OPEN {
 			intact[m.Fragment] = true
 		}
 	}
+	// Unfinished copies go with their last source.
+	f.mayIf(left && !filled && !v.Scheme().Coded(), volumeKey(v.Id), memberFields("*", "-"))
 	lost := left && len(intact) < v.Scheme().Data()
 	f.mayIf(lost, volumeKey(v.Id), "state sealed_end digest lost.+")
 	f.mayIf(lost && v.Scheme().Coded(), volumeKey(v.Id), "sealed_unix_ms members.*.verified")

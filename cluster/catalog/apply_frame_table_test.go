@@ -313,6 +313,9 @@ var frames = map[string]func(*frame){
 		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
 			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
 			f.mayIf(v.Scheme().Coded(), volumeKey(m.Volume), memberFields("*", "job unreported"))
+			for _, member := range v.GetMembers() {
+				f.mayIf(member.Verified, volumeKey(m.Volume), memberFields(member.Node, "job"))
+			}
 		}
 	}),
 }

@@ -173,3 +173,17 @@ func TestChangeMembers_TheCopiesThatMustStayAreCountedByHost(t *testing.T) {
 	r.mustDo(s)
 	r.mustDo(r.change(v, nil, "w-3"))
 }
+
+func TestRemoveWorker_AnUnfinishedCopyDoesNotHideTheLossOfItsLastSource(t *testing.T) {
+	r, v := sealedRig(t)
+	add := r.change(v, []string{"w-4"})
+	add.GetChangeMembers().Job = 77
+	r.mustDo(add)
+	r.mustDo(remove("w-1", false))
+	r.mustDo(remove("w-2", false))
+	assert.Equal(t, []string{"w-3", "w-4?"}, r.members(v))
+	r.refuses(model.CodeConflict, remove("w-3", false))
+	r.mustDo(remove("w-3", true))
+	assert.Empty(t, r.members(v))
+	assert.NotEmpty(t, r.volume(v).Lost)
+}
