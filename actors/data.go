@@ -19,7 +19,9 @@ import (
 // Data is an opened data directory, which holds all durable state of a node.
 type Data struct {
 	Dir     *datadir.Dir
-	Volumes *volume.Store
+	Volumes *volume.Store // of the data directory
+	// Disks has the volumes of all open disks, including the data directory.
+	Disks volume.Disks
 	// Lookups reads the catalog of the running node.
 	Lookups catalog.Direct
 	// LogSegmentBytes is the size of one segment of the log; 0: store's default.

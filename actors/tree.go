@@ -26,6 +26,7 @@ import (
 	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/kv"
+	"tiercel/store/volume"
 )
 
 // Options are the settings of one node; DefaultOptions gives the usual ones.
@@ -61,6 +62,8 @@ type Options struct {
 	Settings           *messages.Settings   // of a new cluster
 	License            *messages.SetLicense // of a new cluster, verified; nil: none, which is the level free
 	LicenseKeys        signed.Keys          // trusted to sign licences
+	// Disks are the directories for volumes. If there are none, volumes are in the data directory.
+	Disks []worker.Mount
 	// Knows and Added are upgrade.Newest and upgrade.Added, except in a simulated upgrade.
 	Knows uint32
 	Added upgrade.Additions
@@ -114,6 +117,7 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}
+	data.Disks.Attach(string(rt.Node()), &volume.Disk{Store: data.Volumes, Progress: rt.DiskProgress})
 	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
 			Early: t.early(), Children: append(t.children(), t.history()...),
@@ -198,17 +202,7 @@ func (t *tree) children() []node.Child {
 				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes,
 			})
 		}},
-		{Name: "worker", Producer: func() runtime.Actor {
-			return worker.New(worker.Config{
-				Volumes: data.Volumes, Path: messages.WorkerPath, CoordinatorPath: messages.CoordinatorPath,
-				RepairPath: messages.RepairPath, MemberPath: messages.MemberPath,
-				DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
-				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
-				ReportEvery: opt.ReportEvery, KeepBallast: data.Dir.KeepBallast,
-				DiskBusy: opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
-				UpdateNode: data.Dir.UpdateNode, Notices: t.notices, TokenFile: opt.TokenFile,
-			})
-		}},
+		{Name: "worker", Producer: t.worker},
 		{Name: "gateway", Producer: func() runtime.Actor {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{

@@ -246,7 +246,7 @@ func FuzzStatusRows(f *testing.F) {
 		w.gw.status = func() (*messages.ClusterStatusReply, error) {
 			v := &messages.VolumeRow{
 				Id: size, Tier: n, CommittedEnd: size, SealedEnd: size, State: messages.VolumeState(n),
-				Members: []*messages.VolumeMember{{Node: node, Verified: open}},
+				Members: []*messages.VolumeMember{{Disk: node, Verified: open}},
 			}
 			return &messages.ClusterStatusReply{
 				Cluster: &messages.ClusterRow{

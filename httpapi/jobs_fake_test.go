@@ -128,7 +128,7 @@ func (g *fakeGateway) Replication(context.Context) (*messages.DescribeReplicatio
 	}
 	return &messages.DescribeReplicationReply{PendingOperations: 2, Tiers: []*messages.TierReplication{
 		{Tier: 1, Open: 1, Sealed: 2, Degraded: 1, DebtBytes: 64, OldestDebtSeconds: 7.5},
-		{Tier: 2, Open: 1, Followers: []*messages.FollowerLag{{Node: "n-2", LagBytes: 5, LagMs: 6}}}, {Tier: 3},
+		{Tier: 2, Open: 1, Followers: []*messages.FollowerLag{{Disk: "n-2", LagBytes: 5, LagMs: 6}}}, {Tier: 3},
 	}}, nil
 }
 
@@ -141,13 +141,13 @@ func (g *fakeGateway) ExplainPlacement(
 	return &messages.ExplainPlacementReply{
 		Tier: uint32(tier), Copies: 3, Chosen: []string{"n-1"}, WeightFree: 0.4, WeightDisk: 0.3, WeightLoad: 0.2,
 		WeightLatency: 0.1, OpenVolumes: []uint64{5},
-		Workers: []*messages.JudgedWorker{
-			{Node: "n-1", Free: 1, Disk: 0.5, Load: 0.25, Latency: 0.75, Score: 0.6, Chosen: 1, Open: 2},
-			{Node: "n-2", Refusal: "draining", Detail: "it is being drained"},
+		Disks: []*messages.JudgedDisk{
+			{Disk: "n-1", Free: 1, DiskType: 0.5, Load: 0.25, Latency: 0.75, Score: 0.6, Chosen: 1, Open: 2},
+			{Disk: "n-2", Refusal: "draining", Detail: "it is being drained"},
 		},
 		Volumes: []*messages.VolumeRow{
 			{Id: 5, Tier: uint32(tier), State: messages.VolumeState_OPEN, CommittedEnd: 9, Decision: "n-1 0.60",
-				Members: []*messages.VolumeMember{{Node: "n-1", Verified: true, Job: 7, Cause: "n-9 left: n-1 0.70"}}},
+				Members: []*messages.VolumeMember{{Disk: "n-1", Verified: true, Job: 7, Cause: "n-9 left: n-1 0.70"}}},
 		},
 	}, nil
 }

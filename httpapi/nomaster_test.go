@@ -27,7 +27,7 @@ func withoutMaster(t *testing.T) *world {
 				{Address: "a:1"}, {Address: "a:2", State: messages.WorkerState_DEGRADED},
 			},
 			Volumes: []*messages.VolumeRow{
-				{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}},
+				{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Disk: "n-2", Verified: true}}},
 			},
 			VolumeTotals: &messages.VolumeTotals{ByWorker: []uint64{0, 1}},
 			Warnings:     warning.ChangesRedone.Each("this node hears 1 of the 3 voters"),

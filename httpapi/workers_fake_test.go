@@ -26,7 +26,7 @@ func fakeWorkers() []*messages.WorkerInfo {
 					Cause: "3 heartbeats missed", AtUnixMs: 1},
 			}}, Volumes: []*messages.VolumeRow{
 				{Id: 7, Tier: 1, State: messages.VolumeState_SEALED, SealedEnd: 9,
-					Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2", Verified: true}}},
+					Members: []*messages.VolumeMember{{Disk: "n-1"}, {Disk: "n-2", Verified: true}}},
 			}},
 	}
 }

@@ -13,7 +13,7 @@ func TestMarshalShared_DoesNotCopyLargeBodies(t *testing.T) {
 	items := []*AppendItem{{Item: 1, Body: []byte("small")}, {Item: 2, Path: "/a", Body: body}, {}}
 	for _, m := range []proto.Message{
 		&ReplicateRecords{Header: &Header{Request: 1}, End: 7, Items: items}, &AppendRecords{Items: items},
-		&ReadExtentReply{Body: body, Node: "n"}, &ReadVolumeReply{Data: body, Watermark: 3},
+		&ReadExtentReply{Body: body, Disk: "n"}, &ReadVolumeReply{Data: body, Watermark: 3},
 	} {
 		parts, err := MarshalShared(m)
 		require.NoError(t, err)

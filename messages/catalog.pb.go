@@ -1251,11 +1251,12 @@ func (x *VolumeChanges) GetMore() bool {
 // Sums over all volumes.
 type VolumeTotals struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
-	Classes          []*VolumeTotals_Class  `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`                                            // that have a volume
-	RawBytes         int64                  `protobuf:"varint,2,opt,name=raw_bytes,json=rawBytes,proto3" json:"raw_bytes,omitempty"`                         // of all copies
-	UnverifiedCopies int64                  `protobuf:"varint,3,opt,name=unverified_copies,json=unverifiedCopies,proto3" json:"unverified_copies,omitempty"` // without retiring volumes
-	AwaitScan        int64                  `protobuf:"varint,4,opt,name=await_scan,json=awaitScan,proto3" json:"await_scan,omitempty"`                      // volumes that may hold records newer than a recovered catalog
-	ByWorker         []uint64               `protobuf:"varint,5,rep,packed,name=by_worker,json=byWorker,proto3" json:"by_worker,omitempty"`                  // number of volumes, parallel to worker_nodes
+	Classes          []*VolumeTotals_Class  `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`                                                                                        // that have a volume
+	RawBytes         int64                  `protobuf:"varint,2,opt,name=raw_bytes,json=rawBytes,proto3" json:"raw_bytes,omitempty"`                                                                     // of all copies
+	UnverifiedCopies int64                  `protobuf:"varint,3,opt,name=unverified_copies,json=unverifiedCopies,proto3" json:"unverified_copies,omitempty"`                                             // without retiring volumes
+	AwaitScan        int64                  `protobuf:"varint,4,opt,name=await_scan,json=awaitScan,proto3" json:"await_scan,omitempty"`                                                                  // volumes that may hold records newer than a recovered catalog
+	ByWorker         []uint64               `protobuf:"varint,5,rep,packed,name=by_worker,json=byWorker,proto3" json:"by_worker,omitempty"`                                                              // number of volumes, parallel to worker_nodes
+	ByDisk           map[string]uint64      `protobuf:"bytes,6,rep,name=by_disk,json=byDisk,proto3" json:"by_disk,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // number of volumes
 	ByScheme         []*ContentByScheme     `protobuf:"bytes,230,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty"`
 	ByKey            []*ContentByKey        `protobuf:"bytes,231,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty"` // ascending. Key 0 has the unencrypted content of clients
 	unknownFields    protoimpl.UnknownFields
@@ -1323,6 +1324,13 @@ func (x *VolumeTotals) GetAwaitScan() int64 {
 func (x *VolumeTotals) GetByWorker() []uint64 {
 	if x != nil {
 		return x.ByWorker
+	}
+	return nil
+}
+
+func (x *VolumeTotals) GetByDisk() map[string]uint64 {
+	if x != nil {
+		return x.ByDisk
 	}
 	return nil
 }
@@ -4976,14 +4984,15 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
 	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xf0\x03\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xea\x04\n" +
 	"\fVolumeTotals\x128\n" +
 	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
 	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
 	"\x11unverified_copies\x18\x03 \x01(\x03R\x10unverifiedCopies\x12\x1d\n" +
 	"\n" +
 	"await_scan\x18\x04 \x01(\x03R\tawaitScan\x12\x1b\n" +
-	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x129\n" +
+	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x12=\n" +
+	"\aby_disk\x18\x06 \x03(\v2$.tiercel.v1.VolumeTotals.ByDiskEntryR\x06byDisk\x129\n" +
 	"\tby_scheme\x18\xe6\x01 \x03(\v2\x1b.tiercel.v1.ContentBySchemeR\bbyScheme\x120\n" +
 	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x1a\xb2\x01\n" +
 	"\x05Class\x12\x12\n" +
@@ -4992,7 +5001,10 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
 	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\x12\x19\n" +
-	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xed\t\n" +
+	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\x1a9\n" +
+	"\vByDiskEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xed\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -5291,7 +5303,7 @@ func file_messages_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_messages_catalog_proto_goTypes = []any{
 	(ContentState)(0),            // 0: tiercel.v1.ContentState
 	(List_Of)(0),                 // 1: tiercel.v1.List.Of
@@ -5352,165 +5364,167 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*FindAffectedReply)(nil),    // 56: tiercel.v1.FindAffectedReply
 	(*AffectedFile)(nil),         // 57: tiercel.v1.AffectedFile
 	(*VolumeTotals_Class)(nil),   // 58: tiercel.v1.VolumeTotals.Class
-	(*Header)(nil),               // 59: tiercel.v1.Header
-	(*Error)(nil),                // 60: tiercel.v1.Error
-	(*FileRow)(nil),              // 61: tiercel.v1.FileRow
-	(*VolumeRow)(nil),            // 62: tiercel.v1.VolumeRow
-	(*MultipartRef)(nil),         // 63: tiercel.v1.MultipartRef
-	(*Extent)(nil),               // 64: tiercel.v1.Extent
-	(*ListedFile)(nil),           // 65: tiercel.v1.ListedFile
-	(*LinkRef)(nil),              // 66: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 67: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 68: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 69: tiercel.v1.EventQuery
-	(*ContentByScheme)(nil),      // 70: tiercel.v1.ContentByScheme
-	(*ContentByKey)(nil),         // 71: tiercel.v1.ContentByKey
-	(*ClusterRow)(nil),           // 72: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 73: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 74: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 75: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 76: tiercel.v1.Warning
-	(*EventPage)(nil),            // 77: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 78: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 79: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 80: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 81: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 82: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 83: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 84: tiercel.v1.CommitOutcome
-	(*Query)(nil),                // 85: tiercel.v1.Query
-	(*QueryReply)(nil),           // 86: tiercel.v1.QueryReply
-	(*ReaderPin)(nil),            // 87: tiercel.v1.ReaderPin
+	nil,                          // 59: tiercel.v1.VolumeTotals.ByDiskEntry
+	(*Header)(nil),               // 60: tiercel.v1.Header
+	(*Error)(nil),                // 61: tiercel.v1.Error
+	(*FileRow)(nil),              // 62: tiercel.v1.FileRow
+	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
+	(*MultipartRef)(nil),         // 64: tiercel.v1.MultipartRef
+	(*Extent)(nil),               // 65: tiercel.v1.Extent
+	(*ListedFile)(nil),           // 66: tiercel.v1.ListedFile
+	(*LinkRef)(nil),              // 67: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 68: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 69: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 70: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 71: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 72: tiercel.v1.ContentByKey
+	(*ClusterRow)(nil),           // 73: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 74: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 75: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 76: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 77: tiercel.v1.Warning
+	(*EventPage)(nil),            // 78: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 79: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 80: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 81: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 82: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 83: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 84: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 85: tiercel.v1.CommitOutcome
+	(*Query)(nil),                // 86: tiercel.v1.Query
+	(*QueryReply)(nil),           // 87: tiercel.v1.QueryReply
+	(*ReaderPin)(nil),            // 88: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
-	59,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	59,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	60,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	61,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	62,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	60,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	61,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	62,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	63,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
-	59,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	63,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
-	59,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	60,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	64,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	62,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	60,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	64,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	61,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	65,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	63,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
-	59,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	60,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	59,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	60,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	65,  // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	59,  // 18: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	66,  // 19: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	67,  // 20: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	59,  // 21: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	60,  // 22: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	68,  // 23: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	62,  // 24: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	60,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	61,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	66,  // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	60,  // 18: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	67,  // 19: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	68,  // 20: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 21: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 22: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	69,  // 23: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 24: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 25: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	59,  // 26: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	60,  // 26: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
 	12,  // 27: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	69,  // 28: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	70,  // 28: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	13,  // 29: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
 	13,  // 30: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
 	58,  // 31: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	70,  // 32: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
-	71,  // 33: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
-	59,  // 34: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	60,  // 35: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	72,  // 36: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	73,  // 37: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	62,  // 38: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	74,  // 39: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	75,  // 40: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	76,  // 41: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	77,  // 42: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	78,  // 43: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	17,  // 44: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	15,  // 45: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	14,  // 46: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	79,  // 47: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	80,  // 48: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	81,  // 49: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	82,  // 50: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	59,  // 51: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	20,  // 52: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	63,  // 53: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	59,  // 54: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	60,  // 55: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	22,  // 56: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	23,  // 57: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	59,  // 58: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	59,  // 59: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	60,  // 60: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	26,  // 61: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	73,  // 62: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	59,  // 63: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	59,  // 64: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	60,  // 65: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	18,  // 66: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	30,  // 67: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	83,  // 68: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	84,  // 69: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	83,  // 70: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	60,  // 71: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	59,  // 72: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	59,  // 73: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	60,  // 74: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	60,  // 75: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	60,  // 76: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	59,  // 77: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	47,  // 78: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	72,  // 79: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 80: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 81: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 82: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	11,  // 83: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	50,  // 84: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	53,  // 85: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	19,  // 86: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	24,  // 87: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	27,  // 88: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	55,  // 89: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	9,   // 90: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	85,  // 91: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
-	59,  // 92: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	49,  // 93: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 94: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 95: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 96: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	16,  // 97: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	51,  // 98: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	54,  // 99: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	21,  // 100: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	25,  // 101: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	28,  // 102: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	56,  // 103: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	10,  // 104: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	86,  // 105: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
-	59,  // 106: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	59,  // 107: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	60,  // 108: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	52,  // 109: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	64,  // 110: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	59,  // 111: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	87,  // 112: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	59,  // 113: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	60,  // 114: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	62,  // 115: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 116: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	59,  // 117: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	59,  // 118: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	60,  // 119: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	57,  // 120: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 121: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 122: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	59,  // 32: tiercel.v1.VolumeTotals.by_disk:type_name -> tiercel.v1.VolumeTotals.ByDiskEntry
+	71,  // 33: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	72,  // 34: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	60,  // 35: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 36: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	73,  // 37: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	74,  // 38: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 39: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	75,  // 40: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	76,  // 41: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	77,  // 42: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	78,  // 43: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	79,  // 44: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	17,  // 45: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	15,  // 46: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	14,  // 47: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	80,  // 48: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	81,  // 49: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	82,  // 50: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	83,  // 51: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 52: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	20,  // 53: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	64,  // 54: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 55: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 56: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	22,  // 57: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	23,  // 58: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 59: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 60: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 61: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	26,  // 62: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	74,  // 63: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 64: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 65: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 66: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	18,  // 67: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	30,  // 68: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	84,  // 69: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	85,  // 70: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	84,  // 71: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 72: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 73: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 74: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 75: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 76: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 77: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 78: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	47,  // 79: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	73,  // 80: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 81: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 82: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 83: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	11,  // 84: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	50,  // 85: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	53,  // 86: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	19,  // 87: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	24,  // 88: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	27,  // 89: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	55,  // 90: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	9,   // 91: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	86,  // 92: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
+	60,  // 93: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	49,  // 94: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 95: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 96: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 97: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	16,  // 98: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	51,  // 99: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	54,  // 100: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	21,  // 101: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	25,  // 102: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	28,  // 103: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	56,  // 104: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	10,  // 105: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	87,  // 106: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
+	60,  // 107: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 108: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 109: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	52,  // 110: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	65,  // 111: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 112: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	88,  // 113: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 114: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 115: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 116: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 117: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 118: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 119: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 120: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	57,  // 121: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 122: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 123: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5566,7 +5580,7 @@ func file_messages_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_catalog_proto_rawDesc), len(file_messages_catalog_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

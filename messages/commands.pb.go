@@ -222,6 +222,7 @@ type Command struct {
 	//	*Command_ChangeRelease
 	//	*Command_MoveDirectory
 	//	*Command_SetMaintenance
+	//	*Command_ChangeDisks
 	//	*Command_SetEncoding
 	//	*Command_ChangeAccess
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
@@ -867,6 +868,15 @@ func (x *Command) GetSetMaintenance() *SetMaintenance {
 	return nil
 }
 
+func (x *Command) GetChangeDisks() *ChangeDisks {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeDisks); ok {
+			return x.ChangeDisks
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetEncoding() *SetEncoding {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetEncoding); ok {
@@ -1125,6 +1135,10 @@ type Command_SetMaintenance struct {
 	SetMaintenance *SetMaintenance `protobuf:"bytes,90,opt,name=set_maintenance,json=setMaintenance,proto3,oneof"`
 }
 
+type Command_ChangeDisks struct {
+	ChangeDisks *ChangeDisks `protobuf:"bytes,91,opt,name=change_disks,json=changeDisks,proto3,oneof"`
+}
+
 type Command_SetEncoding struct {
 	SetEncoding *SetEncoding `protobuf:"bytes,230,opt,name=set_encoding,json=setEncoding,proto3,oneof"`
 }
@@ -1250,6 +1264,8 @@ func (*Command_ChangeRelease) isCommand_Kind() {}
 func (*Command_MoveDirectory) isCommand_Kind() {}
 
 func (*Command_SetMaintenance) isCommand_Kind() {}
+
+func (*Command_ChangeDisks) isCommand_Kind() {}
 
 func (*Command_SetEncoding) isCommand_Kind() {}
 
@@ -3147,7 +3163,7 @@ func (x *SealVolume) GetFenced() []*FencedCopy {
 
 type FencedCopy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	End           uint64                 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3183,9 +3199,9 @@ func (*FencedCopy) Descriptor() ([]byte, []int) {
 	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
-func (x *FencedCopy) GetNode() string {
+func (x *FencedCopy) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -3314,6 +3330,67 @@ func (x *RegisterWorker) GetWorker() *WorkerRow {
 	return nil
 }
 
+// Adds disks to a worker, or sets the path, type, state and cause of those that it has.
+type ChangeDisks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disks         []*DiskRow             `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
+	Forget        []string               `protobuf:"bytes,3,rep,name=forget,proto3" json:"forget,omitempty"` // disks whose rows are deleted; refused while a volume names one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeDisks) Reset() {
+	*x = ChangeDisks{}
+	mi := &file_messages_commands_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeDisks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeDisks) ProtoMessage() {}
+
+func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
+func (*ChangeDisks) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ChangeDisks) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ChangeDisks) GetDisks() []*DiskRow {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *ChangeDisks) GetForget() []string {
+	if x != nil {
+		return x.Forget
+	}
+	return nil
+}
+
 type MasterStarted struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Node       string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -3328,7 +3405,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3417,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3430,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -3406,7 +3483,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3418,7 +3495,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3431,7 +3508,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -3476,13 +3553,14 @@ type RemoveWorker struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Forced        bool                   `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3494,7 +3572,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3585,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -3531,13 +3609,20 @@ func (x *RemoveWorker) GetCause() string {
 	return ""
 }
 
+func (x *RemoveWorker) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
 // A member's copy of a sealed volume is complete and intact: its digest is the
 // row's, or becomes it when the row has none. Compare-and-set on generation and replica_gen.
 type VerifyMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	Digest        []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	End           uint64                 `protobuf:"varint,120,opt,name=end,proto3" json:"end,omitempty"` // of the bytes that the digest covers
@@ -3547,7 +3632,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3644,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3572,7 +3657,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -3589,9 +3674,9 @@ func (x *VerifyMember) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *VerifyMember) GetNode() string {
+func (x *VerifyMember) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -3628,7 +3713,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3640,7 +3725,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3653,7 +3738,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3674,7 +3759,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +3771,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +3784,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3718,7 +3803,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3815,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3828,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3767,7 +3852,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3779,7 +3864,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3792,7 +3877,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -3835,7 +3920,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +3932,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +3945,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -3880,7 +3965,7 @@ func (x *CheckStateHash) GetHash() []byte {
 // One copy: a node and the replica generation it has there.
 type MemberRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,2,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3888,7 +3973,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3900,7 +3985,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3913,12 +3998,12 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
-func (x *MemberRef) GetNode() string {
+func (x *MemberRef) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -3950,7 +4035,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4047,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4060,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -4040,7 +4125,7 @@ type MarkDamaged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4049,7 +4134,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4146,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4159,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -4091,9 +4176,9 @@ func (x *MarkDamaged) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *MarkDamaged) GetNode() string {
+func (x *MarkDamaged) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -4118,13 +4203,14 @@ type RetireVolume struct {
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Merge         bool                   `protobuf:"varint,4,opt,name=merge,proto3" json:"merge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4222,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4235,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -4173,6 +4259,13 @@ func (x *RetireVolume) GetCause() string {
 	return ""
 }
 
+func (x *RetireVolume) GetMerge() bool {
+	if x != nil {
+		return x.Merge
+	}
+	return false
+}
+
 // Points the references to a record at its new copy. The old volume must be retiring, or have another scheme. Files
 // keep their versions. The result's id is not 0 if references are left, and the command must be repeated.
 type MoveRecord struct {
@@ -4185,7 +4278,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4290,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4303,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -4238,7 +4331,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4343,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4356,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -4291,7 +4384,7 @@ type ReplaceRecord struct {
 
 func (x *ReplaceRecord) Reset() {
 	*x = ReplaceRecord{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4303,7 +4396,7 @@ func (x *ReplaceRecord) String() string {
 func (*ReplaceRecord) ProtoMessage() {}
 
 func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4316,7 +4409,7 @@ func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRecord.ProtoReflect.Descriptor instead.
 func (*ReplaceRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReplaceRecord) GetFrom() *Extent {
@@ -4344,13 +4437,14 @@ type CreateJob struct {
 	TotalBytes     uint64                 `protobuf:"varint,5,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	TotalItems     uint64                 `protobuf:"varint,6,opt,name=total_items,json=totalItems,proto3" json:"total_items,omitempty"`
 	BytesPerSecond uint64                 `protobuf:"varint,7,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	OneDisk        bool                   `protobuf:"varint,90,opt,name=one_disk,json=oneDisk,proto3" json:"one_disk,omitempty"` // as in JobRow
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4456,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4469,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -4427,6 +4521,13 @@ func (x *CreateJob) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+func (x *CreateJob) GetOneDisk() bool {
+	if x != nil {
+		return x.OneDisk
+	}
+	return false
+}
+
 // The master's report of a job that runs or is paused.
 type UpdateJob struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -4447,7 +4548,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4560,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4573,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -4565,7 +4666,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4678,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4691,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4627,7 +4728,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4740,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4753,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4689,13 +4790,14 @@ type SetDraining struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Draining      bool                   `protobuf:"varint,2,opt,name=draining,proto3" json:"draining,omitempty"`
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4809,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4822,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4744,6 +4846,13 @@ func (x *SetDraining) GetCause() string {
 	return ""
 }
 
+func (x *SetDraining) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
 // Replaces the settings. Refused (precondition) unless if_version is 0 or their current version. auto_rebalance_asked
 // is set if the request explicitly turned that setting on, rather than leaving it on.
 type SetSettings struct {
@@ -4757,7 +4866,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4878,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4891,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4819,7 +4928,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4940,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4953,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4874,7 +4983,7 @@ type TruncateVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	End           uint64                 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4883,7 +4992,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +5004,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +5017,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4925,9 +5034,9 @@ func (x *TruncateVolume) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *TruncateVolume) GetNode() string {
+func (x *TruncateVolume) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -4960,7 +5069,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5081,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5094,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -5019,7 +5128,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5140,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5153,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -5066,7 +5175,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5078,7 +5187,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5091,7 +5200,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -5118,7 +5227,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5130,7 +5239,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5143,7 +5252,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -5165,7 +5274,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5177,7 +5286,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5190,7 +5299,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -5231,7 +5340,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5352,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5365,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{57}
+	return file_messages_commands_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -5295,7 +5404,7 @@ type AdoptCopy struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Volume         uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation     uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Node           string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Disk           string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen     uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	CopyGeneration uint64                 `protobuf:"varint,5,opt,name=copy_generation,json=copyGeneration,proto3" json:"copy_generation,omitempty"`
 	Fragment       uint32                 `protobuf:"varint,6,opt,name=fragment,proto3" json:"fragment,omitempty"`
@@ -5305,7 +5414,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5317,7 +5426,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5330,7 +5439,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{58}
+	return file_messages_commands_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5347,9 +5456,9 @@ func (x *AdoptCopy) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *AdoptCopy) GetNode() string {
+func (x *AdoptCopy) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -5395,7 +5504,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5407,7 +5516,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5420,7 +5529,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{59}
+	return file_messages_commands_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5498,7 +5607,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5619,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5632,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{60}
+	return file_messages_commands_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5557,7 +5666,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[62]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5569,7 +5678,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[62]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5710,7 @@ func (x *ChangeVersion_Step) GetVersionId() uint64 {
 
 type Evict_Need struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5609,7 +5718,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[63]
+	mi := &file_messages_commands_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5621,7 +5730,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[63]
+	mi := &file_messages_commands_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5637,9 +5746,9 @@ func (*Evict_Need) Descriptor() ([]byte, []int) {
 	return file_messages_commands_proto_rawDescGZIP(), []int{20, 0}
 }
 
-func (x *Evict_Need) GetNode() string {
+func (x *Evict_Need) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -5656,7 +5765,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xcb \n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x89!\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5738,7 +5847,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinH\x00R\x06setPin\x12B\n" +
 	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\rchangeRelease\x12B\n" +
 	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x12E\n" +
-	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12=\n" +
+	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12<\n" +
+	"\fchange_disks\x18[ \x01(\v2\x17.tiercel.v1.ChangeDisksH\x00R\vchangeDisks\x12=\n" +
 	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncoding\x12@\n" +
 	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccessB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
@@ -5919,7 +6029,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05needs\x18\x01 \x03(\v2\x16.tiercel.v1.Evict.NeedR\x05needs\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x1a0\n" +
 	"\x04Need\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x9a\x01\n" +
 	"\fStageExtents\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x16\n" +
@@ -5949,7 +6059,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06fenced\x18\a \x03(\v2\x16.tiercel.v1.FencedCopyR\x06fenced\"2\n" +
 	"\n" +
 	"FencedCopy\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\"k\n" +
 	"\fReopenVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -5959,7 +6069,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\rrecovered_end\x18\x03 \x01(\x04R\frecoveredEnd\"S\n" +
 	"\x0eRegisterWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"\x9d\x01\n" +
+	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"d\n" +
+	"\vChangeDisks\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
+	"\x05disks\x18\x02 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12\x16\n" +
+	"\x06forget\x18\x03 \x03(\tR\x06forget\"\x9d\x01\n" +
 	"\rMasterStarted\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1e\n" +
@@ -5973,17 +6087,18 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x03 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +
 	"\x06missed\x18\x04 \x01(\rR\x06missed\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\"P\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\"d\n" +
 	"\fRemoveWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xa5\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x12\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\"\xa5\x01\n" +
 	"\fVerifyMember\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x10\n" +
@@ -6008,7 +6123,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\bat_index\x18\x01 \x01(\x04R\aatIndex\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"@\n" +
 	"\tMemberRef\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +
 	"replicaGen\"\x84\x02\n" +
 	"\rChangeMembers\x12\x16\n" +
@@ -6027,16 +6142,17 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\"\\\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\"r\n" +
 	"\fRetireVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"X\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05merge\x18\x04 \x01(\bR\x05merge\"X\n" +
 	"\n" +
 	"MoveRecord\x12&\n" +
 	"\x04from\x18\x01 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
@@ -6049,7 +6165,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"generation\"[\n" +
 	"\rReplaceRecord\x12&\n" +
 	"\x04from\x18\x01 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
-	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"\xe4\x01\n" +
+	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"\xff\x01\n" +
 	"\tCreateJob\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -6059,7 +6175,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"totalBytes\x12\x1f\n" +
 	"\vtotal_items\x18\x06 \x01(\x04R\n" +
 	"totalItems\x12(\n" +
-	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\"\x8c\x03\n" +
+	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\x12\x19\n" +
+	"\bone_disk\x18Z \x01(\bR\aoneDisk\"\x8c\x03\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x10owner_generation\x18\x02 \x01(\x04R\x0fownerGeneration\x12\x1d\n" +
@@ -6087,11 +6204,12 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
 	"\vduration_ms\x18\x03 \x01(\x03R\n" +
 	"durationMs\x12\x18\n" +
-	"\aexpired\x18\x04 \x01(\x04R\aexpired\"S\n" +
+	"\aexpired\x18\x04 \x01(\x04R\aexpired\"g\n" +
 	"\vSetDraining\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\bdraining\x18\x02 \x01(\bR\bdraining\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x90\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x12\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\"\x90\x01\n" +
 	"\vSetSettings\x120\n" +
 	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\x12\x1d\n" +
 	"\n" +
@@ -6107,7 +6225,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\"w\n" +
@@ -6142,7 +6260,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12'\n" +
 	"\x0fcopy_generation\x18\x05 \x01(\x04R\x0ecopyGeneration\x12\x1a\n" +
@@ -6177,7 +6295,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
@@ -6209,72 +6327,74 @@ var file_messages_commands_proto_goTypes = []any{
 	(*FencedCopy)(nil),          // 27: tiercel.v1.FencedCopy
 	(*ReopenVolume)(nil),        // 28: tiercel.v1.ReopenVolume
 	(*RegisterWorker)(nil),      // 29: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),       // 30: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),   // 31: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),        // 32: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),        // 33: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),          // 34: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),        // 35: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),       // 36: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),     // 37: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),      // 38: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),           // 39: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),       // 40: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),         // 41: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),        // 42: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),          // 43: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),          // 44: tiercel.v1.DropVolume
-	(*ReplaceRecord)(nil),       // 45: tiercel.v1.ReplaceRecord
-	(*CreateJob)(nil),           // 46: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),           // 47: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),      // 48: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),      // 49: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),         // 50: tiercel.v1.SetDraining
-	(*SetSettings)(nil),         // 51: tiercel.v1.SetSettings
-	(*SetTier)(nil),             // 52: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),      // 53: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),          // 54: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 55: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 56: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 57: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 58: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 59: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 60: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 61: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 62: tiercel.v1.MarkScanned
-	nil,                         // 63: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 64: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 65: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),          // 66: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 67: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 68: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 69: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 70: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 71: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 72: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 73: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 74: tiercel.v1.ChangeAccess
-	(*TierRow)(nil),             // 75: tiercel.v1.TierRow
-	(*Settings)(nil),            // 76: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 77: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 78: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 79: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 80: tiercel.v1.Digests
-	(*Encryption)(nil),          // 81: tiercel.v1.Encryption
-	(*Extent)(nil),              // 82: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 83: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 84: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 85: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 86: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 87: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 88: tiercel.v1.Election
-	(WorkerState)(0),            // 89: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 90: tiercel.v1.StormBrake
-	(JobKind)(0),                // 91: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 92: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 93: tiercel.v1.JobWalk
-	(JobState)(0),               // 94: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 95: tiercel.v1.LicenseRow
+	(*ChangeDisks)(nil),         // 30: tiercel.v1.ChangeDisks
+	(*MasterStarted)(nil),       // 31: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),   // 32: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),        // 33: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),        // 34: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),          // 35: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),        // 36: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),       // 37: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),     // 38: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),      // 39: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),           // 40: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),       // 41: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),         // 42: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),        // 43: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),          // 44: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),          // 45: tiercel.v1.DropVolume
+	(*ReplaceRecord)(nil),       // 46: tiercel.v1.ReplaceRecord
+	(*CreateJob)(nil),           // 47: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 48: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 49: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 50: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 51: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 52: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 53: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 54: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),          // 55: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 56: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 57: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 58: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 59: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 60: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 61: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 62: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 63: tiercel.v1.MarkScanned
+	nil,                         // 64: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 65: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 66: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),          // 67: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 68: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 69: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 70: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 71: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 72: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 73: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 74: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 75: tiercel.v1.ChangeAccess
+	(*TierRow)(nil),             // 76: tiercel.v1.TierRow
+	(*Settings)(nil),            // 77: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 78: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 79: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 80: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 81: tiercel.v1.Digests
+	(*Encryption)(nil),          // 82: tiercel.v1.Encryption
+	(*Extent)(nil),              // 83: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 84: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 85: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 86: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 87: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 88: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 89: tiercel.v1.DiskRow
+	(*Election)(nil),            // 90: tiercel.v1.Election
+	(WorkerState)(0),            // 91: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 92: tiercel.v1.StormBrake
+	(JobKind)(0),                // 93: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 94: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 95: tiercel.v1.JobWalk
+	(JobState)(0),               // 96: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 97: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -6289,34 +6409,34 @@ var file_messages_commands_proto_depIdxs = []int32{
 	26,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
 	28,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
 	29,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	30,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	38,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	31,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	32,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	33,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	36,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	37,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	40,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	41,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	42,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	44,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	46,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	47,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	48,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	50,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	51,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	52,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	53,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	54,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	55,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	56,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	57,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	58,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	59,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	60,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	61,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	34,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	35,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	31,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	39,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	32,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	33,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	34,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	37,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	38,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	41,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	42,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	43,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	45,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	47,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	48,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	49,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	51,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	52,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	53,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	54,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	55,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	56,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	57,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	58,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	59,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	60,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	61,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	62,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	35,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	36,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
 	18,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
 	13,  // 42: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
@@ -6324,80 +6444,82 @@ var file_messages_commands_proto_depIdxs = []int32{
 	19,  // 44: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	20,  // 45: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	21,  // 46: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	66,  // 47: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	62,  // 48: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	43,  // 49: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	45,  // 50: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	67,  // 51: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	68,  // 52: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	69,  // 53: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	67,  // 47: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	63,  // 48: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	44,  // 49: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	46,  // 50: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	68,  // 51: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	69,  // 52: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	70,  // 53: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
 	22,  // 54: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	70,  // 55: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	71,  // 56: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	72,  // 57: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	49,  // 58: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	73,  // 59: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	74,  // 60: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	75,  // 61: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	76,  // 62: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	54,  // 63: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	77,  // 64: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	63,  // 65: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 66: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	78,  // 67: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	79,  // 68: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	80,  // 69: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	81,  // 70: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 71: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	82,  // 72: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 73: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	82,  // 74: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 75: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 76: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 77: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	77,  // 78: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 79: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	77,  // 80: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 81: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 82: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 83: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 84: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 85: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	83,  // 86: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 87: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	84,  // 88: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	85,  // 89: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	86,  // 90: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 91: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	64,  // 92: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	79,  // 93: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	65,  // 94: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	82,  // 95: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 96: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	87,  // 97: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	88,  // 98: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	89,  // 99: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	89,  // 100: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	90,  // 101: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	39,  // 102: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	39,  // 103: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	82,  // 104: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	82,  // 105: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	82,  // 106: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	82,  // 107: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	91,  // 108: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	92,  // 109: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	93,  // 110: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	94,  // 111: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	76,  // 112: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	75,  // 113: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	95,  // 114: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	39,  // 115: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	116, // [116:116] is the sub-list for method output_type
-	116, // [116:116] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	71,  // 55: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	72,  // 56: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	73,  // 57: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	50,  // 58: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	30,  // 59: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
+	74,  // 60: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	75,  // 61: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	76,  // 62: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	77,  // 63: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	55,  // 64: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	78,  // 65: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	64,  // 66: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 67: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	79,  // 68: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	80,  // 69: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	81,  // 70: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	82,  // 71: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 72: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	83,  // 73: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 74: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	83,  // 75: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 76: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 77: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 78: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	78,  // 79: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 80: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	78,  // 81: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 82: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 83: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 84: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 85: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 86: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	84,  // 87: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 88: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	85,  // 89: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	86,  // 90: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	87,  // 91: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 92: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	65,  // 93: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	80,  // 94: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	66,  // 95: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	83,  // 96: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 97: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	88,  // 98: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	89,  // 99: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	90,  // 100: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	91,  // 101: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	91,  // 102: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	92,  // 103: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	40,  // 104: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	40,  // 105: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	83,  // 106: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	83,  // 107: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	83,  // 108: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	83,  // 109: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	93,  // 110: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	94,  // 111: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	95,  // 112: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	96,  // 113: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	77,  // 114: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	76,  // 115: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	97,  // 116: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	40,  // 117: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	118, // [118:118] is the sub-list for method output_type
+	118, // [118:118] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6475,6 +6597,7 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeRelease)(nil),
 		(*Command_MoveDirectory)(nil),
 		(*Command_SetMaintenance)(nil),
+		(*Command_ChangeDisks)(nil),
 		(*Command_SetEncoding)(nil),
 		(*Command_ChangeAccess)(nil),
 	}
@@ -6487,7 +6610,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   64,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

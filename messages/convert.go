@@ -161,13 +161,13 @@ func StateName(s WorkerState) string {
 // OnlyOn reports whether content in use cannot be read from the verified members without that of a node.
 func (x *VolumeRow) OnlyOn(node string) bool {
 	return x.GetLiveBytes() != 0 && x.MemberOn(node) != nil &&
-		x.Tolerates(func(m *VolumeMember) bool { return m.Node != node && m.Verified }) < 0
+		x.Tolerates(func(m *VolumeMember) bool { return m.Disk != node && m.Verified }) < 0
 }
 
 // MemberOn returns the copy of a volume that a node holds; nil if it is no member, or the row is nil.
 func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 	for _, m := range x.GetMembers() {
-		if m.Node == node {
+		if m.Disk == node {
 			return m
 		}
 	}
@@ -188,7 +188,7 @@ func (x *VolumeRow) NextUnscanned() (from, below uint64, ok bool) {
 func (x *VolumeRow) Nodes() []string {
 	nodes := make([]string, len(x.GetMembers()))
 	for i, m := range x.GetMembers() {
-		nodes[i] = m.GetNode()
+		nodes[i] = m.GetDisk()
 	}
 	return nodes
 }

@@ -69,7 +69,7 @@ func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*Fragment
 	}
 	rank := func(m *VolumeMember) int {
 		switch {
-		case offline != nil && offline(m.Node):
+		case offline != nil && offline(m.Disk):
 			return 4
 		case m.Damaged:
 			return 2
@@ -83,7 +83,7 @@ func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*Fragment
 	for _, m := range slices.SortedStableFunc(slices.Values(x.Members), func(a, b *VolumeMember) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Fragment, b.Fragment))
 	}) {
-		holders = append(holders, &FragmentHolder{Node: m.Node, Fragment: m.Fragment})
+		holders = append(holders, &FragmentHolder{Node: m.Disk, Fragment: m.Fragment})
 	}
 	return holders
 }

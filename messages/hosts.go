@@ -2,8 +2,9 @@ package messages
 
 import "cmp"
 
-// HostID identifies the host of the worker on a node. A worker without a host label counts as a separate host.
-func (x *WorkerRow) HostID(node string) string { return cmp.Or(x.GetHost(), node) }
+// HostID identifies the host of a worker, given its id or that of one of its disks.
+// A worker without a host label counts as a separate host.
+func (x *WorkerRow) HostID(id string) string { return cmp.Or(x.GetHost(), NodeOf(id)) }
 
 // MaintenanceOf returns the maintenance of the host with this id, or nil if it has none.
 func (x *ClusterRow) MaintenanceOf(host string) *MaintenanceRow {

@@ -336,7 +336,7 @@ type JobStep struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`     // 0 for a change of members
 	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"` // replication.Kind
 	Volume        *VolumeRow             `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume the worker has
 	Fragment      uint32                 `protobuf:"varint,210,opt,name=fragment,proto3" json:"fragment,omitempty"`                        // of a member that is added to a coded volume
@@ -396,9 +396,9 @@ func (x *JobStep) GetVolume() *VolumeRow {
 	return nil
 }
 
-func (x *JobStep) GetNode() string {
+func (x *JobStep) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -433,7 +433,7 @@ func (x *JobStep) GetOffline() []string {
 
 type ScrubTarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	State         WorkerState            `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.WorkerState" json:"state,omitempty"`
 	Reporting     bool                   `protobuf:"varint,3,opt,name=reporting,proto3" json:"reporting,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -470,9 +470,9 @@ func (*ScrubTarget) Descriptor() ([]byte, []int) {
 	return file_messages_jobs_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *ScrubTarget) GetNode() string {
+func (x *ScrubTarget) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -495,7 +495,7 @@ func (x *ScrubTarget) GetReporting() bool {
 type StepReport struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Volume          uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	Node            string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Disk            string                 `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
 	EndedStep       uint64                 `protobuf:"varint,3,opt,name=ended_step,json=endedStep,proto3" json:"ended_step,omitempty"`                     // id of the step that has ended, or 0
 	Error           *Error                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`                                               // why that step failed
 	Succeeded       bool                   `protobuf:"varint,5,opt,name=succeeded,proto3" json:"succeeded,omitempty"`                                      // forget earlier failures of the copy, and plan again now
@@ -542,9 +542,9 @@ func (x *StepReport) GetVolume() uint64 {
 	return 0
 }
 
-func (x *StepReport) GetNode() string {
+func (x *StepReport) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -676,19 +676,19 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
 	"\x06volume\x18\x03 \x01(\v2\x15.tiercel.v1.VolumeRowR\x06volume\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x12!\n" +
 	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12\x1b\n" +
 	"\bfragment\x18\xd2\x01 \x01(\rR\bfragment\x12\x19\n" +
 	"\aoffline\x18\xd3\x01 \x03(\tR\aoffline\"n\n" +
 	"\vScrubTarget\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x05state\x12\x1c\n" +
 	"\treporting\x18\x03 \x01(\bR\treporting\"\xef\x01\n" +
 	"\n" +
 	"StepReport\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
+	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x1d\n" +
 	"\n" +
 	"ended_step\x18\x03 \x01(\x04R\tendedStep\x12'\n" +
 	"\x05error\x18\x04 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x1c\n" +

@@ -37,6 +37,7 @@ type Heartbeat struct {
 	Sequence      uint64                 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	ClusterId     string                 `protobuf:"bytes,11,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	ClockUnixMs   int64                  `protobuf:"varint,12,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"` // the worker's calendar time: no single clock decides for the cluster
+	Disks         []*CapacityReport      `protobuf:"bytes,13,rep,name=disks,proto3" json:"disks,omitempty"`                                   // as in WorkerReport; capacity is its data_dir
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,6 +154,13 @@ func (x *Heartbeat) GetClockUnixMs() int64 {
 		return x.ClockUnixMs
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetDisks() []*CapacityReport {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
 }
 
 // Membership -> placement: the median round-trip time from a worker to its peers.
@@ -279,7 +287,9 @@ type HeartbeatAck struct {
 	Candidates      []*Candidate           `protobuf:"bytes,7,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	Peers           []*Peer                `protobuf:"bytes,8,rep,name=peers,proto3" json:"peers,omitempty"`
 	IntervalMs      int64                  `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
-	Boot            uint64                 `protobuf:"varint,10,opt,name=boot,proto3" json:"boot,omitempty"` // of the process whose heartbeat it was
+	Boot            uint64                 `protobuf:"varint,10,opt,name=boot,proto3" json:"boot,omitempty"`                                       // of the process whose heartbeat it was
+	Disks           []*DiskRow             `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`                                      // of the worker
+	WithoutLogAt    uint64                 `protobuf:"varint,12,opt,name=without_log_at,json=withoutLogAt,proto3" json:"without_log_at,omitempty"` // a log index at which the worker was neither voter nor learner; 0: it is one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -380,6 +390,20 @@ func (x *HeartbeatAck) GetIntervalMs() int64 {
 func (x *HeartbeatAck) GetBoot() uint64 {
 	if x != nil {
 		return x.Boot
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetDisks() []*DiskRow {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *HeartbeatAck) GetWithoutLogAt() uint64 {
+	if x != nil {
+		return x.WithoutLogAt
 	}
 	return 0
 }
@@ -568,6 +592,7 @@ type WorkerInfo struct {
 	HostName            string                 `protobuf:"bytes,16,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`
 	Maintenance         *MaintenanceRow        `protobuf:"bytes,17,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	SilentSinceUnixMs   int64                  `protobuf:"varint,30,opt,name=silent_since_unix_ms,json=silentSinceUnixMs,proto3" json:"silent_since_unix_ms,omitempty"` // set by the gateway if the worker's capacity reports are overdue
+	Disks               []*DiskInfo            `protobuf:"bytes,31,rep,name=disks,proto3" json:"disks,omitempty"`                                                       // its content disks; capacity is their sum
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -714,6 +739,81 @@ func (x *WorkerInfo) GetSilentSinceUnixMs() int64 {
 	return 0
 }
 
+func (x *WorkerInfo) GetDisks() []*DiskInfo {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+type DiskInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           *DiskRow               `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	Capacity      *CapacityReport        `protobuf:"bytes,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Slow          bool                   `protobuf:"varint,3,opt,name=slow,proto3" json:"slow,omitempty"`
+	VolumeCount   uint64                 `protobuf:"varint,4,opt,name=volume_count,json=volumeCount,proto3" json:"volume_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskInfo) Reset() {
+	*x = DiskInfo{}
+	mi := &file_messages_membership_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskInfo) ProtoMessage() {}
+
+func (x *DiskInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_membership_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
+func (*DiskInfo) Descriptor() ([]byte, []int) {
+	return file_messages_membership_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DiskInfo) GetRow() *DiskRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *DiskInfo) GetCapacity() *CapacityReport {
+	if x != nil {
+		return x.Capacity
+	}
+	return nil
+}
+
+func (x *DiskInfo) GetSlow() bool {
+	if x != nil {
+		return x.Slow
+	}
+	return false
+}
+
+func (x *DiskInfo) GetVolumeCount() uint64 {
+	if x != nil {
+		return x.VolumeCount
+	}
+	return 0
+}
+
 type DescribeMaster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -723,7 +823,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_membership_proto_msgTypes[8]
+	mi := &file_messages_membership_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +835,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[8]
+	mi := &file_messages_membership_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +848,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{8}
+	return file_messages_membership_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -775,7 +875,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_membership_proto_msgTypes[9]
+	mi := &file_messages_membership_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +887,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[9]
+	mi := &file_messages_membership_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +900,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{9}
+	return file_messages_membership_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -876,7 +976,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_membership_proto_msgTypes[10]
+	mi := &file_messages_membership_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +988,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[10]
+	mi := &file_messages_membership_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +1001,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{10}
+	return file_messages_membership_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -932,7 +1032,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_membership_proto_msgTypes[11]
+	mi := &file_messages_membership_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1044,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[11]
+	mi := &file_messages_membership_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1057,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{11}
+	return file_messages_membership_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -1007,13 +1107,14 @@ type RemoveNode struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Forced        bool                   `protobuf:"varint,3,opt,name=forced,proto3" json:"forced,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_membership_proto_msgTypes[12]
+	mi := &file_messages_membership_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1126,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[12]
+	mi := &file_messages_membership_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1139,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{12}
+	return file_messages_membership_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -1062,6 +1163,13 @@ func (x *RemoveNode) GetForced() bool {
 	return false
 }
 
+func (x *RemoveNode) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
 type RemoveNodeReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1072,7 +1180,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_membership_proto_msgTypes[13]
+	mi := &file_messages_membership_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1192,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[13]
+	mi := &file_messages_membership_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1205,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{13}
+	return file_messages_membership_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -1123,7 +1231,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_membership_proto_msgTypes[14]
+	mi := &file_messages_membership_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1243,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[14]
+	mi := &file_messages_membership_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1256,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{14}
+	return file_messages_membership_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -1168,7 +1276,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_membership_proto_msgTypes[15]
+	mi := &file_messages_membership_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1288,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_membership_proto_msgTypes[15]
+	mi := &file_messages_membership_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1301,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_membership_proto_rawDescGZIP(), []int{15}
+	return file_messages_membership_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -1215,7 +1323,7 @@ var File_messages_membership_proto protoreflect.FileDescriptor
 const file_messages_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x19messages/membership.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x12messages/log.proto\x1a\x15messages/member.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xae\x03\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x12messages/log.proto\x1a\x15messages/member.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xe0\x03\n" +
 	"\tHeartbeat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
@@ -1230,14 +1338,15 @@ const file_messages_membership_proto_rawDesc = "" +
 	" \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\v \x01(\tR\tclusterId\x12\"\n" +
-	"\rclock_unix_ms\x18\f \x01(\x03R\vclockUnixMs\"h\n" +
+	"\rclock_unix_ms\x18\f \x01(\x03R\vclockUnixMs\x120\n" +
+	"\x05disks\x18\r \x03(\v2\x1a.tiercel.v1.CapacityReportR\x05disks\"h\n" +
 	"\rWorkerLatency\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06micros\x18\x02 \x01(\x03R\x06micros\x12+\n" +
 	"\x04ways\x18\x03 \x03(\v2\x17.tiercel.v1.PeerLatencyR\x04ways\"9\n" +
 	"\vPeerLatency\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06micros\x18\x02 \x01(\x03R\x06micros\"\xf1\x02\n" +
+	"\x06micros\x18\x02 \x01(\x03R\x06micros\"\xc2\x03\n" +
 	"\fHeartbeatAck\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
@@ -1253,7 +1362,9 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\vinterval_ms\x18\t \x01(\x03R\n" +
 	"intervalMs\x12\x12\n" +
 	"\x04boot\x18\n" +
-	" \x01(\x04R\x04boot\" \n" +
+	" \x01(\x04R\x04boot\x12)\n" +
+	"\x05disks\x18\v \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12$\n" +
+	"\x0ewithout_log_at\x18\f \x01(\x04R\fwithoutLogAt\" \n" +
 	"\n" +
 	"MasterTerm\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\"u\n" +
@@ -1264,7 +1375,7 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
 	"\aworkers\x18\x03 \x03(\v2\x16.tiercel.v1.WorkerInfoR\aworkers\x12\x1c\n" +
-	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\xd8\x04\n" +
+	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\x84\x05\n" +
 	"\n" +
 	"WorkerInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
@@ -1283,7 +1394,13 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMs\x12\x1b\n" +
 	"\thost_name\x18\x10 \x01(\tR\bhostName\x12<\n" +
 	"\vmaintenance\x18\x11 \x01(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\x12/\n" +
-	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMs\"j\n" +
+	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMs\x12*\n" +
+	"\x05disks\x18\x1f \x03(\v2\x14.tiercel.v1.DiskInfoR\x05disks\"\xa0\x01\n" +
+	"\bDiskInfo\x12%\n" +
+	"\x03row\x18\x01 \x01(\v2\x13.tiercel.v1.DiskRowR\x03row\x126\n" +
+	"\bcapacity\x18\x02 \x01(\v2\x1a.tiercel.v1.CapacityReportR\bcapacity\x12\x12\n" +
+	"\x04slow\x18\x03 \x01(\bR\x04slow\x12!\n" +
+	"\fvolume_count\x18\x04 \x01(\x04R\vvolumeCount\"j\n" +
 	"\x0eDescribeMaster\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:,\x92\xf4\x18(\x12\x13DescribeMasterReply\x1a\x0fdescribe master(\x02\"\xd9\x02\n" +
 	"\x13DescribeMasterReply\x12*\n" +
@@ -1309,12 +1426,13 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x10epoch_generation\x18\x04 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
 	"\n" +
 	"epoch_term\x18\x05 \x01(\x04R\tepochTerm\x12\x18\n" +
-	"\aalready\x18\x06 \x01(\bR\aalready\"\x8c\x01\n" +
+	"\aalready\x18\x06 \x01(\bR\aalready\"\xa0\x01\n" +
 	"\n" +
 	"RemoveNode\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
-	"\x06forced\x18\x03 \x01(\bR\x06forced:&\x92\xf4\x18\"\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
+	"\x06forced\x18\x03 \x01(\bR\x06forced\x12\x12\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk:&\x92\xf4\x18\"\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
 	"\x0fRemoveNodeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"n\n" +
@@ -1336,7 +1454,7 @@ func file_messages_membership_proto_rawDescGZIP() []byte {
 	return file_messages_membership_proto_rawDescData
 }
 
-var file_messages_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_messages_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_messages_membership_proto_goTypes = []any{
 	(*Heartbeat)(nil),           // 0: tiercel.v1.Heartbeat
 	(*WorkerLatency)(nil),       // 1: tiercel.v1.WorkerLatency
@@ -1346,59 +1464,66 @@ var file_messages_membership_proto_goTypes = []any{
 	(*ListWorkers)(nil),         // 5: tiercel.v1.ListWorkers
 	(*ListWorkersReply)(nil),    // 6: tiercel.v1.ListWorkersReply
 	(*WorkerInfo)(nil),          // 7: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),      // 8: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil), // 9: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),       // 10: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),  // 11: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),          // 12: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),     // 13: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),        // 14: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),   // 15: tiercel.v1.ReleaseBrakeReply
-	(*Header)(nil),              // 16: tiercel.v1.Header
-	(*CapacityReport)(nil),      // 17: tiercel.v1.CapacityReport
-	(*WorkerRow)(nil),           // 18: tiercel.v1.WorkerRow
-	(*Error)(nil),               // 19: tiercel.v1.Error
-	(*Candidate)(nil),           // 20: tiercel.v1.Candidate
-	(*Peer)(nil),                // 21: tiercel.v1.Peer
-	(*VolumeRow)(nil),           // 22: tiercel.v1.VolumeRow
-	(*MaintenanceRow)(nil),      // 23: tiercel.v1.MaintenanceRow
+	(*DiskInfo)(nil),            // 8: tiercel.v1.DiskInfo
+	(*DescribeMaster)(nil),      // 9: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil), // 10: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),       // 11: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),  // 12: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),          // 13: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),     // 14: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),        // 15: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),   // 16: tiercel.v1.ReleaseBrakeReply
+	(*Header)(nil),              // 17: tiercel.v1.Header
+	(*CapacityReport)(nil),      // 18: tiercel.v1.CapacityReport
+	(*WorkerRow)(nil),           // 19: tiercel.v1.WorkerRow
+	(*Error)(nil),               // 20: tiercel.v1.Error
+	(*Candidate)(nil),           // 21: tiercel.v1.Candidate
+	(*Peer)(nil),                // 22: tiercel.v1.Peer
+	(*DiskRow)(nil),             // 23: tiercel.v1.DiskRow
+	(*VolumeRow)(nil),           // 24: tiercel.v1.VolumeRow
+	(*MaintenanceRow)(nil),      // 25: tiercel.v1.MaintenanceRow
 }
 var file_messages_membership_proto_depIdxs = []int32{
-	16, // 0: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	17, // 1: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	18, // 2: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	17, // 0: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	18, // 1: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	19, // 2: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
 	2,  // 3: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	2,  // 4: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	16, // 5: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	19, // 6: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	20, // 7: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	21, // 8: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	16, // 9: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	16, // 10: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	19, // 11: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	7,  // 12: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	18, // 13: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	17, // 14: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	22, // 15: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	23, // 16: tiercel.v1.WorkerInfo.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	16, // 17: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	16, // 18: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	19, // 19: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	20, // 20: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	16, // 21: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	16, // 22: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	19, // 23: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	16, // 24: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	16, // 25: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	19, // 26: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	16, // 27: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	16, // 28: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	19, // 29: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	18, // 4: tiercel.v1.Heartbeat.disks:type_name -> tiercel.v1.CapacityReport
+	2,  // 5: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	17, // 6: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	20, // 7: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	21, // 8: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	22, // 9: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	23, // 10: tiercel.v1.HeartbeatAck.disks:type_name -> tiercel.v1.DiskRow
+	17, // 11: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	17, // 12: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	20, // 13: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	7,  // 14: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	19, // 15: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	18, // 16: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	24, // 17: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	25, // 18: tiercel.v1.WorkerInfo.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	8,  // 19: tiercel.v1.WorkerInfo.disks:type_name -> tiercel.v1.DiskInfo
+	23, // 20: tiercel.v1.DiskInfo.row:type_name -> tiercel.v1.DiskRow
+	18, // 21: tiercel.v1.DiskInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	17, // 22: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	17, // 23: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	20, // 24: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	21, // 25: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	17, // 26: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	17, // 27: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	20, // 28: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	17, // 29: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	17, // 30: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	20, // 31: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	17, // 32: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	17, // 33: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	20, // 34: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_messages_membership_proto_init() }
@@ -1418,7 +1543,7 @@ func file_messages_membership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_membership_proto_rawDesc), len(file_messages_membership_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

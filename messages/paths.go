@@ -24,7 +24,10 @@ const (
 	LinkPath        = MasterPath + "/link"
 )
 
-// VolumePath returns the path of a volume's actor, which is the same on all members.
-func VolumePath(volume, generation uint64) string {
-	return fmt.Sprintf("%s/volume/%d.%d", WorkerPath, volume, generation)
+// DiskPath returns the path of a disk's actor on its node.
+func DiskPath(disk string) string { return WorkerPath + "/disk/" + disk }
+
+// VolumePath returns the path of the actor of a volume on a disk.
+func VolumePath(disk string, volume, generation uint64) string {
+	return fmt.Sprintf("%s/disk/%s/volume/%d.%d", WorkerPath, disk, volume, generation)
 }

@@ -116,7 +116,7 @@ type ReplicateRecordsReply struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	End           uint64                 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
 	Watermark     uint64                 `protobuf:"varint,6,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	Error         *Error                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
@@ -175,9 +175,9 @@ func (x *ReplicateRecordsReply) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *ReplicateRecordsReply) GetNode() string {
+func (x *ReplicateRecordsReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -301,7 +301,7 @@ const file_messages_pipeline_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12\x1c\n" +
 	"\twatermark\x18\x06 \x01(\x04R\twatermark\x12'\n" +
 	"\x05error\x18\a \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x9d\x01\n" +

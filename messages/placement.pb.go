@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks for the state and the ranking of the workers. The coordinator sets `round`; repair and compaction do not.
-type ScoreWorkers struct {
+// Asks for the state and the ranking of the disks. The coordinator sets `round`; repair and compaction do not.
+type ScoreDisks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
 	Round         *VolumeRound           `protobuf:"bytes,2,opt,name=round,proto3" json:"round,omitempty"`
@@ -32,20 +32,20 @@ type ScoreWorkers struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ScoreWorkers) Reset() {
-	*x = ScoreWorkers{}
+func (x *ScoreDisks) Reset() {
+	*x = ScoreDisks{}
 	mi := &file_messages_placement_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ScoreWorkers) String() string {
+func (x *ScoreDisks) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ScoreWorkers) ProtoMessage() {}
+func (*ScoreDisks) ProtoMessage() {}
 
-func (x *ScoreWorkers) ProtoReflect() protoreflect.Message {
+func (x *ScoreDisks) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -57,48 +57,48 @@ func (x *ScoreWorkers) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ScoreWorkers.ProtoReflect.Descriptor instead.
-func (*ScoreWorkers) Descriptor() ([]byte, []int) {
+// Deprecated: Use ScoreDisks.ProtoReflect.Descriptor instead.
+func (*ScoreDisks) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *ScoreWorkers) GetRequest() uint64 {
+func (x *ScoreDisks) GetRequest() uint64 {
 	if x != nil {
 		return x.Request
 	}
 	return 0
 }
 
-func (x *ScoreWorkers) GetRound() *VolumeRound {
+func (x *ScoreDisks) GetRound() *VolumeRound {
 	if x != nil {
 		return x.Round
 	}
 	return nil
 }
 
-type ScoreWorkersReply struct {
+type ScoreDisksReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
-	Workers       map[string]*WorkerView `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by node
+	Disks         map[string]*DiskView   `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by id
 	Rankings      []*TierRanking         `protobuf:"bytes,3,rep,name=rankings,proto3" json:"rankings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ScoreWorkersReply) Reset() {
-	*x = ScoreWorkersReply{}
+func (x *ScoreDisksReply) Reset() {
+	*x = ScoreDisksReply{}
 	mi := &file_messages_placement_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ScoreWorkersReply) String() string {
+func (x *ScoreDisksReply) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ScoreWorkersReply) ProtoMessage() {}
+func (*ScoreDisksReply) ProtoMessage() {}
 
-func (x *ScoreWorkersReply) ProtoReflect() protoreflect.Message {
+func (x *ScoreDisksReply) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -110,37 +110,37 @@ func (x *ScoreWorkersReply) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ScoreWorkersReply.ProtoReflect.Descriptor instead.
-func (*ScoreWorkersReply) Descriptor() ([]byte, []int) {
+// Deprecated: Use ScoreDisksReply.ProtoReflect.Descriptor instead.
+func (*ScoreDisksReply) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *ScoreWorkersReply) GetRequest() uint64 {
+func (x *ScoreDisksReply) GetRequest() uint64 {
 	if x != nil {
 		return x.Request
 	}
 	return 0
 }
 
-func (x *ScoreWorkersReply) GetWorkers() map[string]*WorkerView {
+func (x *ScoreDisksReply) GetDisks() map[string]*DiskView {
 	if x != nil {
-		return x.Workers
+		return x.Disks
 	}
 	return nil
 }
 
-func (x *ScoreWorkersReply) GetRankings() []*TierRanking {
+func (x *ScoreDisksReply) GetRankings() []*TierRanking {
 	if x != nil {
 		return x.Rankings
 	}
 	return nil
 }
 
-// The workers in the order of their scores for one tier, the best first.
+// The disks in the order of their scores for one tier, the best first.
 type TierRanking struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tier          uint32                 `protobuf:"varint,1,opt,name=tier,proto3" json:"tier,omitempty"`
-	Workers       []*WorkerScore         `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty"`
+	Disks         []*DiskScore           `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,41 +182,41 @@ func (x *TierRanking) GetTier() uint32 {
 	return 0
 }
 
-func (x *TierRanking) GetWorkers() []*WorkerScore {
+func (x *TierRanking) GetDisks() []*DiskScore {
 	if x != nil {
-		return x.Workers
+		return x.Disks
 	}
 	return nil
 }
 
-type WorkerScore struct {
+type DiskScore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Score         float64                `protobuf:"fixed64,2,opt,name=score,proto3" json:"score,omitempty"`
 	StableScore   float64                `protobuf:"fixed64,3,opt,name=stable_score,json=stableScore,proto3" json:"stable_score,omitempty"`   // with neutral load and latency, because a volume's own writes raise both
 	CostPerByte   float64                `protobuf:"fixed64,4,opt,name=cost_per_byte,json=costPerByte,proto3" json:"cost_per_byte,omitempty"` // what the score loses for each byte that a plan puts on the worker
 	Free          float64                `protobuf:"fixed64,5,opt,name=free,proto3" json:"free,omitempty"`
-	Disk          float64                `protobuf:"fixed64,6,opt,name=disk,proto3" json:"disk,omitempty"`
+	DiskType      float64                `protobuf:"fixed64,6,opt,name=disk_type,json=diskType,proto3" json:"disk_type,omitempty"`
 	Load          float64                `protobuf:"fixed64,7,opt,name=load,proto3" json:"load,omitempty"`
 	Latency       float64                `protobuf:"fixed64,8,opt,name=latency,proto3" json:"latency,omitempty"` // the terms, each 0..1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *WorkerScore) Reset() {
-	*x = WorkerScore{}
+func (x *DiskScore) Reset() {
+	*x = DiskScore{}
 	mi := &file_messages_placement_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *WorkerScore) String() string {
+func (x *DiskScore) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*WorkerScore) ProtoMessage() {}
+func (*DiskScore) ProtoMessage() {}
 
-func (x *WorkerScore) ProtoReflect() protoreflect.Message {
+func (x *DiskScore) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -228,61 +228,61 @@ func (x *WorkerScore) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use WorkerScore.ProtoReflect.Descriptor instead.
-func (*WorkerScore) Descriptor() ([]byte, []int) {
+// Deprecated: Use DiskScore.ProtoReflect.Descriptor instead.
+func (*DiskScore) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *WorkerScore) GetNode() string {
+func (x *DiskScore) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
 
-func (x *WorkerScore) GetScore() float64 {
+func (x *DiskScore) GetScore() float64 {
 	if x != nil {
 		return x.Score
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetStableScore() float64 {
+func (x *DiskScore) GetStableScore() float64 {
 	if x != nil {
 		return x.StableScore
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetCostPerByte() float64 {
+func (x *DiskScore) GetCostPerByte() float64 {
 	if x != nil {
 		return x.CostPerByte
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetFree() float64 {
+func (x *DiskScore) GetFree() float64 {
 	if x != nil {
 		return x.Free
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetDisk() float64 {
+func (x *DiskScore) GetDiskType() float64 {
 	if x != nil {
-		return x.Disk
+		return x.DiskType
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetLoad() float64 {
+func (x *DiskScore) GetLoad() float64 {
 	if x != nil {
 		return x.Load
 	}
 	return 0
 }
 
-func (x *WorkerScore) GetLatency() float64 {
+func (x *DiskScore) GetLatency() float64 {
 	if x != nil {
 		return x.Latency
 	}
@@ -293,7 +293,7 @@ func (x *WorkerScore) GetLatency() float64 {
 type VolumeRound struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Status        *ClusterStatusReply    `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`                                                                             // the catalog's workers and open volumes
-	Reached       map[string]*WorkerView `protobuf:"bytes,2,rep,name=reached,proto3" json:"reached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by node; only report and granted_bytes are set
+	Reached       map[string]*DiskView   `protobuf:"bytes,2,rep,name=reached,proto3" json:"reached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by id; only report and granted_bytes are set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -335,15 +335,15 @@ func (x *VolumeRound) GetStatus() *ClusterStatusReply {
 	return nil
 }
 
-func (x *VolumeRound) GetReached() map[string]*WorkerView {
+func (x *VolumeRound) GetReached() map[string]*DiskView {
 	if x != nil {
 		return x.Reached
 	}
 	return nil
 }
 
-// What the master knows of a worker, apart from its catalog row.
-type WorkerView struct {
+// What the master knows of a disk, apart from its catalog row.
+type DiskView struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Report          *CapacityReport        `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"` // the newest; absent if there is none
 	ReportAgeMicros int64                  `protobuf:"varint,2,opt,name=report_age_micros,json=reportAgeMicros,proto3" json:"report_age_micros,omitempty"`
@@ -354,24 +354,25 @@ type WorkerView struct {
 	// These concern client writes, and are set only for a round.
 	GrantedBytes  uint64 `protobuf:"varint,6,opt,name=granted_bytes,json=grantedBytes,proto3" json:"granted_bytes,omitempty"` // granted to writes since the report
 	Suspect       string `protobuf:"bytes,7,opt,name=suspect,proto3" json:"suspect,omitempty"`                                // why it is suspected, or empty
+	Busy          string `protobuf:"bytes,9,opt,name=busy,proto3" json:"busy,omitempty"`                                      // why it has more than its share of the current writes, or empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *WorkerView) Reset() {
-	*x = WorkerView{}
+func (x *DiskView) Reset() {
+	*x = DiskView{}
 	mi := &file_messages_placement_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *WorkerView) String() string {
+func (x *DiskView) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*WorkerView) ProtoMessage() {}
+func (*DiskView) ProtoMessage() {}
 
-func (x *WorkerView) ProtoReflect() protoreflect.Message {
+func (x *DiskView) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -383,71 +384,78 @@ func (x *WorkerView) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use WorkerView.ProtoReflect.Descriptor instead.
-func (*WorkerView) Descriptor() ([]byte, []int) {
+// Deprecated: Use DiskView.ProtoReflect.Descriptor instead.
+func (*DiskView) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *WorkerView) GetReport() *CapacityReport {
+func (x *DiskView) GetReport() *CapacityReport {
 	if x != nil {
 		return x.Report
 	}
 	return nil
 }
 
-func (x *WorkerView) GetReportAgeMicros() int64 {
+func (x *DiskView) GetReportAgeMicros() int64 {
 	if x != nil {
 		return x.ReportAgeMicros
 	}
 	return 0
 }
 
-func (x *WorkerView) GetReached() bool {
+func (x *DiskView) GetReached() bool {
 	if x != nil {
 		return x.Reached
 	}
 	return false
 }
 
-func (x *WorkerView) GetSlow() string {
+func (x *DiskView) GetSlow() string {
 	if x != nil {
 		return x.Slow
 	}
 	return ""
 }
 
-func (x *WorkerView) GetSlowLink() *SlowLink {
+func (x *DiskView) GetSlowLink() *SlowLink {
 	if x != nil {
 		return x.SlowLink
 	}
 	return nil
 }
 
-func (x *WorkerView) GetLatencyMicros() int64 {
+func (x *DiskView) GetLatencyMicros() int64 {
 	if x != nil {
 		return x.LatencyMicros
 	}
 	return 0
 }
 
-func (x *WorkerView) GetGrantedBytes() uint64 {
+func (x *DiskView) GetGrantedBytes() uint64 {
 	if x != nil {
 		return x.GrantedBytes
 	}
 	return 0
 }
 
-func (x *WorkerView) GetSuspect() string {
+func (x *DiskView) GetSuspect() string {
 	if x != nil {
 		return x.Suspect
 	}
 	return ""
 }
 
+func (x *DiskView) GetBusy() string {
+	if x != nil {
+		return x.Busy
+	}
+	return ""
+}
+
 // Coordinator -> placement: a worker failed a write or an order. `by` is the reporting worker; empty: the master.
-type SuspectWorker struct {
+type SuspectDisk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
@@ -455,20 +463,20 @@ type SuspectWorker struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SuspectWorker) Reset() {
-	*x = SuspectWorker{}
+func (x *SuspectDisk) Reset() {
+	*x = SuspectDisk{}
 	mi := &file_messages_placement_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SuspectWorker) String() string {
+func (x *SuspectDisk) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SuspectWorker) ProtoMessage() {}
+func (*SuspectDisk) ProtoMessage() {}
 
-func (x *SuspectWorker) ProtoReflect() protoreflect.Message {
+func (x *SuspectDisk) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -480,33 +488,33 @@ func (x *SuspectWorker) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SuspectWorker.ProtoReflect.Descriptor instead.
-func (*SuspectWorker) Descriptor() ([]byte, []int) {
+// Deprecated: Use SuspectDisk.ProtoReflect.Descriptor instead.
+func (*SuspectDisk) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *SuspectWorker) GetNode() string {
+func (x *SuspectDisk) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
 
-func (x *SuspectWorker) GetBy() string {
+func (x *SuspectDisk) GetBy() string {
 	if x != nil {
 		return x.By
 	}
 	return ""
 }
 
-func (x *SuspectWorker) GetReason() string {
+func (x *SuspectDisk) GetReason() string {
 	if x != nil {
 		return x.Reason
 	}
 	return ""
 }
 
-func (x *SuspectWorker) GetAddress() string {
+func (x *SuspectDisk) GetAddress() string {
 	if x != nil {
 		return x.Address
 	}
@@ -674,7 +682,7 @@ type ExplainPlacementReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"`
 	Copies        uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"`
-	Workers       []*JudgedWorker        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
+	Disks         []*JudgedDisk          `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`
 	OpenVolumes   []uint64               `protobuf:"varint,6,rep,packed,name=open_volumes,json=openVolumes,proto3" json:"open_volumes,omitempty"`
 	Chosen        []string               `protobuf:"bytes,7,rep,name=chosen,proto3" json:"chosen,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,8,rep,name=volumes,proto3" json:"volumes,omitempty"` // open ones of the tier, which a write goes to now
@@ -746,9 +754,9 @@ func (x *ExplainPlacementReply) GetCopies() uint32 {
 	return 0
 }
 
-func (x *ExplainPlacementReply) GetWorkers() []*JudgedWorker {
+func (x *ExplainPlacementReply) GetDisks() []*JudgedDisk {
 	if x != nil {
-		return x.Workers
+		return x.Disks
 	}
 	return nil
 }
@@ -816,11 +824,11 @@ func (x *ExplainPlacementReply) GetFallback() string {
 	return ""
 }
 
-type JudgedWorker struct {
+type JudgedDisk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Free          float64                `protobuf:"fixed64,2,opt,name=free,proto3" json:"free,omitempty"`
-	Disk          float64                `protobuf:"fixed64,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	DiskType      float64                `protobuf:"fixed64,3,opt,name=disk_type,json=diskType,proto3" json:"disk_type,omitempty"`
 	Load          float64                `protobuf:"fixed64,4,opt,name=load,proto3" json:"load,omitempty"`
 	Latency       float64                `protobuf:"fixed64,5,opt,name=latency,proto3" json:"latency,omitempty"`
 	Score         float64                `protobuf:"fixed64,6,opt,name=score,proto3" json:"score,omitempty"`
@@ -832,20 +840,20 @@ type JudgedWorker struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *JudgedWorker) Reset() {
-	*x = JudgedWorker{}
+func (x *JudgedDisk) Reset() {
+	*x = JudgedDisk{}
 	mi := &file_messages_placement_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *JudgedWorker) String() string {
+func (x *JudgedDisk) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*JudgedWorker) ProtoMessage() {}
+func (*JudgedDisk) ProtoMessage() {}
 
-func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
+func (x *JudgedDisk) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_placement_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -857,75 +865,75 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
-func (*JudgedWorker) Descriptor() ([]byte, []int) {
+// Deprecated: Use JudgedDisk.ProtoReflect.Descriptor instead.
+func (*JudgedDisk) Descriptor() ([]byte, []int) {
 	return file_messages_placement_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *JudgedWorker) GetNode() string {
+func (x *JudgedDisk) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
 
-func (x *JudgedWorker) GetFree() float64 {
+func (x *JudgedDisk) GetFree() float64 {
 	if x != nil {
 		return x.Free
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetDisk() float64 {
+func (x *JudgedDisk) GetDiskType() float64 {
 	if x != nil {
-		return x.Disk
+		return x.DiskType
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetLoad() float64 {
+func (x *JudgedDisk) GetLoad() float64 {
 	if x != nil {
 		return x.Load
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetLatency() float64 {
+func (x *JudgedDisk) GetLatency() float64 {
 	if x != nil {
 		return x.Latency
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetScore() float64 {
+func (x *JudgedDisk) GetScore() float64 {
 	if x != nil {
 		return x.Score
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetRefusal() string {
+func (x *JudgedDisk) GetRefusal() string {
 	if x != nil {
 		return x.Refusal
 	}
 	return ""
 }
 
-func (x *JudgedWorker) GetDetail() string {
+func (x *JudgedDisk) GetDetail() string {
 	if x != nil {
 		return x.Detail
 	}
 	return ""
 }
 
-func (x *JudgedWorker) GetChosen() uint32 {
+func (x *JudgedDisk) GetChosen() uint32 {
 	if x != nil {
 		return x.Chosen
 	}
 	return 0
 }
 
-func (x *JudgedWorker) GetOpen() uint32 {
+func (x *JudgedDisk) GetOpen() uint32 {
 	if x != nil {
 		return x.Open
 	}
@@ -937,37 +945,38 @@ var File_messages_placement_proto protoreflect.FileDescriptor
 const file_messages_placement_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/placement.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"W\n" +
-	"\fScoreWorkers\x12\x18\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"U\n" +
+	"\n" +
+	"ScoreDisks\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12-\n" +
-	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xfc\x01\n" +
-	"\x11ScoreWorkersReply\x12\x18\n" +
-	"\arequest\x18\x01 \x01(\x04R\arequest\x12D\n" +
-	"\aworkers\x18\x02 \x03(\v2*.tiercel.v1.ScoreWorkersReply.WorkersEntryR\aworkers\x123\n" +
-	"\brankings\x18\x03 \x03(\v2\x17.tiercel.v1.TierRankingR\brankings\x1aR\n" +
-	"\fWorkersEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"T\n" +
+	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xee\x01\n" +
+	"\x0fScoreDisksReply\x12\x18\n" +
+	"\arequest\x18\x01 \x01(\x04R\arequest\x12<\n" +
+	"\x05disks\x18\x02 \x03(\v2&.tiercel.v1.ScoreDisksReply.DisksEntryR\x05disks\x123\n" +
+	"\brankings\x18\x03 \x03(\v2\x17.tiercel.v1.TierRankingR\brankings\x1aN\n" +
+	"\n" +
+	"DisksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.tiercel.v1.DiskViewR\x05value:\x028\x01\"N\n" +
 	"\vTierRanking\x12\x12\n" +
-	"\x04tier\x18\x01 \x01(\rR\x04tier\x121\n" +
-	"\aworkers\x18\x02 \x03(\v2\x17.tiercel.v1.WorkerScoreR\aworkers\"\xd4\x01\n" +
-	"\vWorkerScore\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x04tier\x18\x01 \x01(\rR\x04tier\x12+\n" +
+	"\x05disks\x18\x02 \x03(\v2\x15.tiercel.v1.DiskScoreR\x05disks\"\xdb\x01\n" +
+	"\tDiskScore\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
 	"\x05score\x18\x02 \x01(\x01R\x05score\x12!\n" +
 	"\fstable_score\x18\x03 \x01(\x01R\vstableScore\x12\"\n" +
 	"\rcost_per_byte\x18\x04 \x01(\x01R\vcostPerByte\x12\x12\n" +
-	"\x04free\x18\x05 \x01(\x01R\x04free\x12\x12\n" +
-	"\x04disk\x18\x06 \x01(\x01R\x04disk\x12\x12\n" +
+	"\x04free\x18\x05 \x01(\x01R\x04free\x12\x1b\n" +
+	"\tdisk_type\x18\x06 \x01(\x01R\bdiskType\x12\x12\n" +
 	"\x04load\x18\a \x01(\x01R\x04load\x12\x18\n" +
-	"\alatency\x18\b \x01(\x01R\alatency\"\xd9\x01\n" +
+	"\alatency\x18\b \x01(\x01R\alatency\"\xd7\x01\n" +
 	"\vVolumeRound\x126\n" +
 	"\x06status\x18\x01 \x01(\v2\x1e.tiercel.v1.ClusterStatusReplyR\x06status\x12>\n" +
-	"\areached\x18\x02 \x03(\v2$.tiercel.v1.VolumeRound.ReachedEntryR\areached\x1aR\n" +
+	"\areached\x18\x02 \x03(\v2$.tiercel.v1.VolumeRound.ReachedEntryR\areached\x1aP\n" +
 	"\fReachedEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"\xb3\x02\n" +
-	"\n" +
-	"WorkerView\x122\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.tiercel.v1.DiskViewR\x05value:\x028\x01\"\xc5\x02\n" +
+	"\bDiskView\x122\n" +
 	"\x06report\x18\x01 \x01(\v2\x1a.tiercel.v1.CapacityReportR\x06report\x12*\n" +
 	"\x11report_age_micros\x18\x02 \x01(\x03R\x0freportAgeMicros\x12\x18\n" +
 	"\areached\x18\x03 \x01(\bR\areached\x12\x12\n" +
@@ -975,9 +984,10 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\tslow_link\x18\b \x01(\v2\x14.tiercel.v1.SlowLinkR\bslowLink\x12%\n" +
 	"\x0elatency_micros\x18\x05 \x01(\x03R\rlatencyMicros\x12#\n" +
 	"\rgranted_bytes\x18\x06 \x01(\x04R\fgrantedBytes\x12\x18\n" +
-	"\asuspect\x18\a \x01(\tR\asuspect\"e\n" +
-	"\rSuspectWorker\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
+	"\asuspect\x18\a \x01(\tR\asuspect\x12\x12\n" +
+	"\x04busy\x18\t \x01(\tR\x04busy\"c\n" +
+	"\vSuspectDisk\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\"\xd2\x01\n" +
@@ -992,13 +1002,13 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x12\n" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x19\n" +
-	"\aerasure\x18\xe6\x01 \x01(\rR\aerasure:2\x92\xf4\x18.\b\x02\x12\x15ExplainPlacementReply\x1a\x11explain placement(\x01\"\xfa\x03\n" +
+	"\aerasure\x18\xe6\x01 \x01(\rR\aerasure:2\x92\xf4\x18.\b\x02\x12\x15ExplainPlacementReply\x1a\x11explain placement(\x01\"\xf4\x03\n" +
 	"\x15ExplainPlacementReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04tier\x18\x03 \x01(\rR\x04tier\x12\x16\n" +
-	"\x06copies\x18\x04 \x01(\rR\x06copies\x122\n" +
-	"\aworkers\x18\x05 \x03(\v2\x18.tiercel.v1.JudgedWorkerR\aworkers\x12!\n" +
+	"\x06copies\x18\x04 \x01(\rR\x06copies\x12,\n" +
+	"\x05disks\x18\x05 \x03(\v2\x16.tiercel.v1.JudgedDiskR\x05disks\x12!\n" +
 	"\fopen_volumes\x18\x06 \x03(\x04R\vopenVolumes\x12\x16\n" +
 	"\x06chosen\x18\a \x03(\tR\x06chosen\x12/\n" +
 	"\avolumes\x18\b \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1f\n" +
@@ -1011,11 +1021,12 @@ const file_messages_placement_proto_rawDesc = "" +
 	"weightLoad\x12%\n" +
 	"\x0eweight_latency\x18\f \x01(\x01R\rweightLatency\x12\x19\n" +
 	"\aerasure\x18\xe6\x01 \x01(\rR\aerasure\x12\x1b\n" +
-	"\bfallback\x18\xe7\x01 \x01(\tR\bfallback\"\xec\x01\n" +
-	"\fJudgedWorker\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
-	"\x04free\x18\x02 \x01(\x01R\x04free\x12\x12\n" +
-	"\x04disk\x18\x03 \x01(\x01R\x04disk\x12\x12\n" +
+	"\bfallback\x18\xe7\x01 \x01(\tR\bfallback\"\xf3\x01\n" +
+	"\n" +
+	"JudgedDisk\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x12\n" +
+	"\x04free\x18\x02 \x01(\x01R\x04free\x12\x1b\n" +
+	"\tdisk_type\x18\x03 \x01(\x01R\bdiskType\x12\x12\n" +
 	"\x04load\x18\x04 \x01(\x01R\x04load\x12\x18\n" +
 	"\alatency\x18\x05 \x01(\x01R\alatency\x12\x14\n" +
 	"\x05score\x18\x06 \x01(\x01R\x05score\x12\x18\n" +
@@ -1039,18 +1050,18 @@ func file_messages_placement_proto_rawDescGZIP() []byte {
 
 var file_messages_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_messages_placement_proto_goTypes = []any{
-	(*ScoreWorkers)(nil),          // 0: tiercel.v1.ScoreWorkers
-	(*ScoreWorkersReply)(nil),     // 1: tiercel.v1.ScoreWorkersReply
+	(*ScoreDisks)(nil),            // 0: tiercel.v1.ScoreDisks
+	(*ScoreDisksReply)(nil),       // 1: tiercel.v1.ScoreDisksReply
 	(*TierRanking)(nil),           // 2: tiercel.v1.TierRanking
-	(*WorkerScore)(nil),           // 3: tiercel.v1.WorkerScore
+	(*DiskScore)(nil),             // 3: tiercel.v1.DiskScore
 	(*VolumeRound)(nil),           // 4: tiercel.v1.VolumeRound
-	(*WorkerView)(nil),            // 5: tiercel.v1.WorkerView
-	(*SuspectWorker)(nil),         // 6: tiercel.v1.SuspectWorker
+	(*DiskView)(nil),              // 5: tiercel.v1.DiskView
+	(*SuspectDisk)(nil),           // 6: tiercel.v1.SuspectDisk
 	(*ExplainScores)(nil),         // 7: tiercel.v1.ExplainScores
 	(*ExplainPlacement)(nil),      // 8: tiercel.v1.ExplainPlacement
 	(*ExplainPlacementReply)(nil), // 9: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),          // 10: tiercel.v1.JudgedWorker
-	nil,                           // 11: tiercel.v1.ScoreWorkersReply.WorkersEntry
+	(*JudgedDisk)(nil),            // 10: tiercel.v1.JudgedDisk
+	nil,                           // 11: tiercel.v1.ScoreDisksReply.DisksEntry
 	nil,                           // 12: tiercel.v1.VolumeRound.ReachedEntry
 	(*ClusterStatusReply)(nil),    // 13: tiercel.v1.ClusterStatusReply
 	(*CapacityReport)(nil),        // 14: tiercel.v1.CapacityReport
@@ -1060,24 +1071,24 @@ var file_messages_placement_proto_goTypes = []any{
 	(*VolumeRow)(nil),             // 18: tiercel.v1.VolumeRow
 }
 var file_messages_placement_proto_depIdxs = []int32{
-	4,  // 0: tiercel.v1.ScoreWorkers.round:type_name -> tiercel.v1.VolumeRound
-	11, // 1: tiercel.v1.ScoreWorkersReply.workers:type_name -> tiercel.v1.ScoreWorkersReply.WorkersEntry
-	2,  // 2: tiercel.v1.ScoreWorkersReply.rankings:type_name -> tiercel.v1.TierRanking
-	3,  // 3: tiercel.v1.TierRanking.workers:type_name -> tiercel.v1.WorkerScore
+	4,  // 0: tiercel.v1.ScoreDisks.round:type_name -> tiercel.v1.VolumeRound
+	11, // 1: tiercel.v1.ScoreDisksReply.disks:type_name -> tiercel.v1.ScoreDisksReply.DisksEntry
+	2,  // 2: tiercel.v1.ScoreDisksReply.rankings:type_name -> tiercel.v1.TierRanking
+	3,  // 3: tiercel.v1.TierRanking.disks:type_name -> tiercel.v1.DiskScore
 	13, // 4: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
 	12, // 5: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
-	14, // 6: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
-	15, // 7: tiercel.v1.WorkerView.slow_link:type_name -> tiercel.v1.SlowLink
+	14, // 6: tiercel.v1.DiskView.report:type_name -> tiercel.v1.CapacityReport
+	15, // 7: tiercel.v1.DiskView.slow_link:type_name -> tiercel.v1.SlowLink
 	16, // 8: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
 	8,  // 9: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
 	4,  // 10: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
 	16, // 11: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
 	16, // 12: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
 	17, // 13: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	10, // 14: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	10, // 14: tiercel.v1.ExplainPlacementReply.disks:type_name -> tiercel.v1.JudgedDisk
 	18, // 15: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	5,  // 16: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
-	5,  // 17: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
+	5,  // 16: tiercel.v1.ScoreDisksReply.DisksEntry.value:type_name -> tiercel.v1.DiskView
+	5,  // 17: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.DiskView
 	18, // [18:18] is the sub-list for method output_type
 	18, // [18:18] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name

@@ -31,7 +31,7 @@ type AskBandwidth struct {
 	Job         uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
 	Bytes       uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Volume      uint64                 `protobuf:"varint,4,opt,name=volume,proto3" json:"volume,omitempty"`
-	Node        string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                                                                                                             // the worker that receives the bytes, if it is one
+	Disk        string                 `protobuf:"bytes,5,opt,name=disk,proto3" json:"disk,omitempty"`                                                                                                             // the disk that receives the bytes, if it is one
 	CopiedBytes uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`                                                                           // how much of the volume this worker has
 	MemberBytes map[string]uint64      `protobuf:"bytes,7,rep,name=member_bytes,json=memberBytes,proto3" json:"member_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // what the members of a volume receive of bytes that were granted earlier
 	// The receivers are chosen later, so the bytes count for every node. At most one piece is granted.
@@ -98,9 +98,9 @@ func (x *AskBandwidth) GetVolume() uint64 {
 	return 0
 }
 
-func (x *AskBandwidth) GetNode() string {
+func (x *AskBandwidth) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -462,6 +462,7 @@ type DrainWorker struct {
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Cancel        bool                   `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Disk          string                 `protobuf:"bytes,5,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -522,6 +523,13 @@ func (x *DrainWorker) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *DrainWorker) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
 }
 
 // POST and DELETE /cluster/hosts/{id}/drain. host is a name or an id.
@@ -1459,7 +1467,7 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06volume\x18\x04 \x01(\x04R\x06volume\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\x12!\n" +
+	"\x04disk\x18\x05 \x01(\tR\x04disk\x12!\n" +
 	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12L\n" +
 	"\fmember_bytes\x18\a \x03(\v2).tiercel.v1.AskBandwidth.MemberBytesEntryR\vmemberBytes\x12\x19\n" +
 	"\bany_node\x18\b \x01(\bR\aanyNode\x1a>\n" +
@@ -1495,12 +1503,13 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"\x9e\x01\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\"\xb2\x01\n" +
 	"\vDrainWorker\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun:\x1e\x92\xf4\x18\x1a\b\x01\x12\rStartJobReply\x1a\x05drain \x01\"\x9c\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04disk\x18\x05 \x01(\tR\x04disk:\x1e\x92\xf4\x18\x1a\b\x01\x12\rStartJobReply\x1a\x05drain \x01\"\x9c\x01\n" +
 	"\tDrainHost\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x16\n" +

@@ -125,6 +125,61 @@ func (VersioningState) EnumDescriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{1}
 }
 
+type DiskState int32
+
+const (
+	DiskState_DISK_HEALTHY  DiskState = 0
+	DiskState_DISK_FAILED   DiskState = 1 // it returns errors or hangs. Some of its copies may still be readable
+	DiskState_DISK_MISSING  DiskState = 2 // its worker runs, and does not have it
+	DiskState_DISK_REPLACED DiskState = 3 // missing, and another disk is at its path
+	DiskState_DISK_REMOVED  DiskState = 4 // by an operator; permanent
+)
+
+// Enum value maps for DiskState.
+var (
+	DiskState_name = map[int32]string{
+		0: "DISK_HEALTHY",
+		1: "DISK_FAILED",
+		2: "DISK_MISSING",
+		3: "DISK_REPLACED",
+		4: "DISK_REMOVED",
+	}
+	DiskState_value = map[string]int32{
+		"DISK_HEALTHY":  0,
+		"DISK_FAILED":   1,
+		"DISK_MISSING":  2,
+		"DISK_REPLACED": 3,
+		"DISK_REMOVED":  4,
+	}
+)
+
+func (x DiskState) Enum() *DiskState {
+	p := new(DiskState)
+	*p = x
+	return p
+}
+
+func (x DiskState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DiskState) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_rows_proto_enumTypes[2].Descriptor()
+}
+
+func (DiskState) Type() protoreflect.EnumType {
+	return &file_messages_rows_proto_enumTypes[2]
+}
+
+func (x DiskState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DiskState.Descriptor instead.
+func (DiskState) EnumDescriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+}
+
 // LEFT is permanent: the node id is rejected from then on.
 type WorkerState int32
 
@@ -168,11 +223,11 @@ func (x WorkerState) String() string {
 }
 
 func (WorkerState) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[2].Descriptor()
+	return file_messages_rows_proto_enumTypes[3].Descriptor()
 }
 
 func (WorkerState) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[2]
+	return &file_messages_rows_proto_enumTypes[3]
 }
 
 func (x WorkerState) Number() protoreflect.EnumNumber {
@@ -181,7 +236,7 @@ func (x WorkerState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WorkerState.Descriptor instead.
 func (WorkerState) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
 }
 
 type JobKind int32
@@ -241,11 +296,11 @@ func (x JobKind) String() string {
 }
 
 func (JobKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[3].Descriptor()
+	return file_messages_rows_proto_enumTypes[4].Descriptor()
 }
 
 func (JobKind) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[3]
+	return &file_messages_rows_proto_enumTypes[4]
 }
 
 func (x JobKind) Number() protoreflect.EnumNumber {
@@ -254,7 +309,7 @@ func (x JobKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobKind.Descriptor instead.
 func (JobKind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 type JobState int32
@@ -299,11 +354,11 @@ func (x JobState) String() string {
 }
 
 func (JobState) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[4].Descriptor()
+	return file_messages_rows_proto_enumTypes[5].Descriptor()
 }
 
 func (JobState) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[4]
+	return &file_messages_rows_proto_enumTypes[5]
 }
 
 func (x JobState) Number() protoreflect.EnumNumber {
@@ -312,7 +367,7 @@ func (x JobState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobState.Descriptor instead.
 func (JobState) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
 }
 
 type StagingRow_State int32
@@ -348,11 +403,11 @@ func (x StagingRow_State) String() string {
 }
 
 func (StagingRow_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[5].Descriptor()
+	return file_messages_rows_proto_enumTypes[6].Descriptor()
 }
 
 func (StagingRow_State) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[5]
+	return &file_messages_rows_proto_enumTypes[6]
 }
 
 func (x StagingRow_State) Number() protoreflect.EnumNumber {
@@ -361,7 +416,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type ActivationRow_Pass int32
@@ -418,11 +473,11 @@ func (x ActivationRow_Pass) String() string {
 }
 
 func (ActivationRow_Pass) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[6].Descriptor()
+	return file_messages_rows_proto_enumTypes[7].Descriptor()
 }
 
 func (ActivationRow_Pass) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[6]
+	return &file_messages_rows_proto_enumTypes[7]
 }
 
 func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
@@ -431,7 +486,7 @@ func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Pass.Descriptor instead.
 func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{48, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{49, 0}
 }
 
 type ActivationRow_Kind int32
@@ -470,11 +525,11 @@ func (x ActivationRow_Kind) String() string {
 }
 
 func (ActivationRow_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[7].Descriptor()
+	return file_messages_rows_proto_enumTypes[8].Descriptor()
 }
 
 func (ActivationRow_Kind) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[7]
+	return &file_messages_rows_proto_enumTypes[8]
 }
 
 func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
@@ -483,7 +538,7 @@ func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Kind.Descriptor instead.
 func (ActivationRow_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{48, 1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{49, 1}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -2112,7 +2167,7 @@ func (x *ManifestRow) GetExtents() []*Extent {
 
 type VolumeMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,2,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"` // from the log; stored next to the file
 	Verified      bool                   `protobuf:"varint,3,opt,name=verified,proto3" json:"verified,omitempty"`
 	Fenced        bool                   `protobuf:"varint,4,opt,name=fenced,proto3" json:"fenced,omitempty"`                        // fenced_end is known from the seal
@@ -2158,9 +2213,9 @@ func (*VolumeMember) Descriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
-func (x *VolumeMember) GetNode() string {
+func (x *VolumeMember) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -2336,6 +2391,8 @@ type VolumeRow struct {
 	Unscanned     []*VolumeRange   `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"`                                                                                                       // byte ranges whose records are not under /lost+found yet. Ascending
 	Erasure       uint32           `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`                                                                                                           // of a coded volume. Its offsets and live_bytes are those of one member
 	ConvertBytes  map[uint32]int64 `protobuf:"bytes,220,rep,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the live bytes that should have another scheme, by that scheme
+	Merges        uint32           `protobuf:"varint,21,opt,name=merges,proto3" json:"merges,omitempty"`                                                                                                             // at least the number of times that any of its records was merged
+	Merging       bool             `protobuf:"varint,22,opt,name=merging,proto3" json:"merging,omitempty"`                                                                                                           // it was retired because it is small
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2557,6 +2614,20 @@ func (x *VolumeRow) GetConvertBytes() map[uint32]int64 {
 		return x.ConvertBytes
 	}
 	return nil
+}
+
+func (x *VolumeRow) GetMerges() uint32 {
+	if x != nil {
+		return x.Merges
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetMerging() bool {
+	if x != nil {
+		return x.Merging
+	}
+	return false
 }
 
 // tenant row: t/<tenant>
@@ -3348,10 +3419,12 @@ type WorkerRow struct {
 	ChangedAt         uint64                 `protobuf:"varint,13,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`                           // log index of the newest change of address, incarnation or raft_id
 	Draining          bool                   `protobuf:"varint,14,opt,name=draining,proto3" json:"draining,omitempty"`                                              // it gets no new data, and its copies are moved away
 	// URL of the node's HTTP interface, as clients reach it; empty: not known.
-	Http          string `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
-	DcAsked       string `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"` // datacenter label of its newest start, if the licence does not allow that label yet
-	Name          string `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                      // as configured; cluster/names validates it and makes it unique
-	Hostname      string `protobuf:"bytes,21,opt,name=hostname,proto3" json:"hostname,omitempty"`              // of the machine; empty if an operator has set the host label
+	Http          string     `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
+	DcAsked       string     `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"`                 // datacenter label of its newest start, if the licence does not allow that label yet
+	Name          string     `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                                      // as configured; cluster/names validates it and makes it unique
+	Hostname      string     `protobuf:"bytes,21,opt,name=hostname,proto3" json:"hostname,omitempty"`                              // of the machine; empty if an operator has set the host label
+	Disks         []*DiskRow `protobuf:"bytes,22,rep,name=disks,proto3" json:"disks,omitempty"`                                    // ascending by id; read them with ContentDisks. RegisterWorker does not change them
+	MetadataOnly  bool       `protobuf:"varint,23,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"` // the data directory takes no volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3512,6 +3585,121 @@ func (x *WorkerRow) GetHostname() string {
 	return ""
 }
 
+func (x *WorkerRow) GetDisks() []*DiskRow {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *WorkerRow) GetMetadataOnly() bool {
+	if x != nil {
+		return x.MetadataOnly
+	}
+	return false
+}
+
+// A disk of a worker. Volumes name disks as their members.
+type DiskRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`     // see NodeOf
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"` // at which it was last seen
+	DiskType      string                 `protobuf:"bytes,3,opt,name=disk_type,json=diskType,proto3" json:"disk_type,omitempty"`
+	State         DiskState              `protobuf:"varint,4,opt,name=state,proto3,enum=tiercel.v1.DiskState" json:"state,omitempty"`
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`                                         // of the state
+	ChangedAt     uint64                 `protobuf:"varint,6,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`               // log index of the newest change of the state
+	ChangedUnixMs int64                  `protobuf:"varint,7,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // the proposer's, for display
+	Draining      bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`                                  // it gets no new data, and its copies are moved away
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskRow) Reset() {
+	*x = DiskRow{}
+	mi := &file_messages_rows_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskRow) ProtoMessage() {}
+
+func (x *DiskRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskRow.ProtoReflect.Descriptor instead.
+func (*DiskRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *DiskRow) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DiskRow) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DiskRow) GetDiskType() string {
+	if x != nil {
+		return x.DiskType
+	}
+	return ""
+}
+
+func (x *DiskRow) GetState() DiskState {
+	if x != nil {
+		return x.State
+	}
+	return DiskState_DISK_HEALTHY
+}
+
+func (x *DiskRow) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *DiskRow) GetChangedAt() uint64 {
+	if x != nil {
+		return x.ChangedAt
+	}
+	return 0
+}
+
+func (x *DiskRow) GetChangedUnixMs() int64 {
+	if x != nil {
+		return x.ChangedUnixMs
+	}
+	return 0
+}
+
+func (x *DiskRow) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
 // WorkerTransition is one change of a worker's health, with its cause.
 type WorkerTransition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3527,7 +3715,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3727,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3740,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+	return file_messages_rows_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -3640,7 +3828,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3652,7 +3840,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3665,7 +3853,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{35}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -3871,7 +4059,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4071,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4084,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{36}
+	return file_messages_rows_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -3944,7 +4132,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4144,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4157,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{37}
+	return file_messages_rows_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -4014,7 +4202,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4214,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4227,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{38}
+	return file_messages_rows_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -4164,7 +4352,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4364,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4377,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{39}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -4213,6 +4401,7 @@ type Settings struct {
 	BackgroundBytesPerSecond     uint64                 `protobuf:"varint,2,opt,name=background_bytes_per_second,json=backgroundBytesPerSecond,proto3" json:"background_bytes_per_second,omitempty"`
 	NodeBackgroundBytesPerSecond uint64                 `protobuf:"varint,3,opt,name=node_background_bytes_per_second,json=nodeBackgroundBytesPerSecond,proto3" json:"node_background_bytes_per_second,omitempty"`
 	ScrubBytesPerSecond          uint64                 `protobuf:"varint,4,opt,name=scrub_bytes_per_second,json=scrubBytesPerSecond,proto3" json:"scrub_bytes_per_second,omitempty"`
+	ScrubPeriodSeconds           uint64                 `protobuf:"varint,310,opt,name=scrub_period_seconds,json=scrubPeriodSeconds,proto3" json:"scrub_period_seconds,omitempty"`
 	WeightFree                   float64                `protobuf:"fixed64,5,opt,name=weight_free,json=weightFree,proto3" json:"weight_free,omitempty"`
 	WeightDisk                   float64                `protobuf:"fixed64,6,opt,name=weight_disk,json=weightDisk,proto3" json:"weight_disk,omitempty"`
 	WeightLoad                   float64                `protobuf:"fixed64,7,opt,name=weight_load,json=weightLoad,proto3" json:"weight_load,omitempty"`
@@ -4237,7 +4426,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4438,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4451,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{40}
+	return file_messages_rows_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -4289,6 +4478,13 @@ func (x *Settings) GetNodeBackgroundBytesPerSecond() uint64 {
 func (x *Settings) GetScrubBytesPerSecond() uint64 {
 	if x != nil {
 		return x.ScrubBytesPerSecond
+	}
+	return 0
+}
+
+func (x *Settings) GetScrubPeriodSeconds() uint64 {
+	if x != nil {
+		return x.ScrubPeriodSeconds
 	}
 	return 0
 }
@@ -4426,8 +4622,9 @@ type JobRow struct {
 	Id              uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // log index of CreateJob
 	Kind            JobKind                `protobuf:"varint,2,opt,name=kind,proto3,enum=tiercel.v1.JobKind" json:"kind,omitempty"`
 	State           JobState               `protobuf:"varint,3,opt,name=state,proto3,enum=tiercel.v1.JobState" json:"state,omitempty"`
-	Subject         string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"` // worker it is about; empty: the cluster
-	Tier            uint32                 `protobuf:"varint,5,opt,name=tier,proto3" json:"tier,omitempty"`      // ADAPT; else 0
+	Subject         string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`                  // worker it is about; empty: the cluster
+	OneDisk         bool                   `protobuf:"varint,90,opt,name=one_disk,json=oneDisk,proto3" json:"one_disk,omitempty"` // the subject is a disk, not a worker with all its disks
+	Tier            uint32                 `protobuf:"varint,5,opt,name=tier,proto3" json:"tier,omitempty"`                       // ADAPT; else 0
 	Cause           string                 `protobuf:"bytes,6,opt,name=cause,proto3" json:"cause,omitempty"`
 	OwnerGeneration uint64                 `protobuf:"varint,7,opt,name=owner_generation,json=ownerGeneration,proto3" json:"owner_generation,omitempty"`
 	OwnerTerm       uint64                 `protobuf:"varint,8,opt,name=owner_term,json=ownerTerm,proto3" json:"owner_term,omitempty"` // epoch of the master that reported last
@@ -4450,7 +4647,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4462,7 +4659,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4475,7 +4672,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{41}
+	return file_messages_rows_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -4504,6 +4701,13 @@ func (x *JobRow) GetSubject() string {
 		return x.Subject
 	}
 	return ""
+}
+
+func (x *JobRow) GetOneDisk() bool {
+	if x != nil {
+		return x.OneDisk
+	}
+	return false
 }
 
 func (x *JobRow) GetTier() uint32 {
@@ -4640,7 +4844,7 @@ type JobWalk struct {
 
 func (x *JobWalk) Reset() {
 	*x = JobWalk{}
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4652,7 +4856,7 @@ func (x *JobWalk) String() string {
 func (*JobWalk) ProtoMessage() {}
 
 func (x *JobWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4665,7 +4869,7 @@ func (x *JobWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobWalk.ProtoReflect.Descriptor instead.
 func (*JobWalk) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{42}
+	return file_messages_rows_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *JobWalk) GetRestarts() uint64 {
@@ -4722,7 +4926,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4938,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4951,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43}
+	return file_messages_rows_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -4784,7 +4988,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +5000,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +5013,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{44}
+	return file_messages_rows_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -4855,7 +5059,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4867,7 +5071,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4880,7 +5084,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{45}
+	return file_messages_rows_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -4956,7 +5160,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4968,7 +5172,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4981,7 +5185,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{46}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -5101,7 +5305,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5113,7 +5317,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5126,7 +5330,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -5170,7 +5374,7 @@ type ActivationRow struct {
 
 func (x *ActivationRow) Reset() {
 	*x = ActivationRow{}
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5386,7 @@ func (x *ActivationRow) String() string {
 func (*ActivationRow) ProtoMessage() {}
 
 func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5399,7 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{48}
+	return file_messages_rows_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ActivationRow) GetRequest() *ChangeRelease {
@@ -5334,7 +5538,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[50]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5346,7 +5550,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[50]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5591,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5399,7 +5603,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5654,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[53]
+	mi := &file_messages_rows_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5666,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[53]
+	mi := &file_messages_rows_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5694,7 +5898,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vManifestRow\x12,\n" +
 	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xcb\x02\n" +
 	"\fVolumeMember\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +
 	"replicaGen\x12\x1a\n" +
 	"\bverified\x18\x03 \x01(\bR\bverified\x12\x16\n" +
@@ -5715,7 +5919,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xae\b\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xe0\b\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -5752,7 +5956,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
 	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\x12\x18\n" +
 	"\aerasure\x18\x14 \x01(\rR\aerasure\x12M\n" +
-	"\rconvert_bytes\x18\xdc\x01 \x03(\v2'.tiercel.v1.VolumeRow.ConvertBytesEntryR\fconvertBytes\x1a?\n" +
+	"\rconvert_bytes\x18\xdc\x01 \x03(\v2'.tiercel.v1.VolumeRow.ConvertBytesEntryR\fconvertBytes\x12\x16\n" +
+	"\x06merges\x18\x15 \x01(\rR\x06merges\x12\x18\n" +
+	"\amerging\x18\x16 \x01(\bR\amerging\x1a?\n" +
 	"\x11ConvertBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
@@ -5835,7 +6041,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x16\n" +
 	"\x06result\x18\x05 \x01(\fR\x06result\x12 \n" +
-	"\vfingerprint\x18\x06 \x01(\x06R\vfingerprint\"\xad\x04\n" +
+	"\vfingerprint\x18\x06 \x01(\x06R\vfingerprint\"\xfd\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -5856,7 +6062,19 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04http\x18\x10 \x01(\tR\x04http\x12\x19\n" +
 	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\x12\x12\n" +
 	"\x04name\x18\x14 \x01(\tR\x04name\x12\x1a\n" +
-	"\bhostname\x18\x15 \x01(\tR\bhostname\"\xca\x01\n" +
+	"\bhostname\x18\x15 \x01(\tR\bhostname\x12)\n" +
+	"\x05disks\x18\x16 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12#\n" +
+	"\rmetadata_only\x18\x17 \x01(\bR\fmetadataOnly\"\xf0\x01\n" +
+	"\aDiskRow\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
+	"\tdisk_type\x18\x03 \x01(\tR\bdiskType\x12+\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x15.tiercel.v1.DiskStateR\x05state\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x1d\n" +
+	"\n" +
+	"changed_at\x18\x06 \x01(\x04R\tchangedAt\x12&\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\x12\x1a\n" +
+	"\bdraining\x18\b \x01(\bR\bdraining\"\xca\x01\n" +
 	"\x10WorkerTransition\x12+\n" +
 	"\x04from\x18\x01 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +
@@ -5937,7 +6155,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xe6\x1d\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\x9f\x1f\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -5945,7 +6163,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	" node_background_bytes_per_second\x18\x03 \x01(\x04B\x9c\x01\xe2\xf4\x18\x97\x01\n" +
 	" node_background_bytes_per_second\x12sBytes per second that one node receives for jobs, or reads to verify a copy before another is deleted; 0: no limit.R\x1cnodeBackgroundBytesPerSecond\x12\xac\x01\n" +
 	"\x16scrub_bytes_per_second\x18\x04 \x01(\x04Bw\xe2\xf4\x18s\n" +
-	"\x16scrub_bytes_per_second\x12PBytes per second that one node reads to check its copies; 0: no automatic scrub.\x1a\a8388608R\x13scrubBytesPerSecond\x12\x99\x01\n" +
+	"\x16scrub_bytes_per_second\x12PBytes per second that one disk reads to check its copies; 0: no automatic scrub.\x1a\a8388608R\x13scrubBytesPerSecond\x12\xb6\x01\n" +
+	"\x14scrub_period_seconds\x18\xb6\x02 \x01(\x04B\x82\x01\xe2\xf4\x18~\n" +
+	"\x14scrub_period_seconds\x12]Seconds within which every copy is checked. A disk exceeds scrub_bytes_per_second if it must.\x1a\a2592000R\x12scrubPeriodSeconds\x12\x99\x01\n" +
 	"\vweight_free\x18\x05 \x01(\x01Bx\xe2\xf4\x18t\n" +
 	"\x1fplacement.weights.free_capacity\x12LWeight of free capacity in the score of a worker. The four weights sum to 1.\x1a\x030.4R\n" +
 	"weightFree\x12|\n" +
@@ -5985,12 +6205,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x11erasure_min_bytes\x18] \x01(\x04B|\xe2\xf4\x18x\n" +
 	"\x18erasure.min_record_bytes\x12TRecords that are smaller than this stay replicated under a rule with erasure coding.\x1a\x06262144R\x0ferasureMinBytes\x12\x92\x02\n" +
 	"\x14access_lease_seconds\x18\x84\x02 \x01(\x04B\xde\x01\xe2\xf4\x18\xd9\x01\n" +
-	"\x14access.lease_seconds\x12\xbc\x01How long a node that cannot reach a quorum still accepts the credentials of the cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those above 604800 as 604800.\x1a\x0260R\x12accessLeaseSeconds\"\xdc\x05\n" +
+	"\x14access.lease_seconds\x12\xbc\x01How long a node that cannot reach a quorum still accepts the credentials of the cluster, which may have been revoked meanwhile. Values below 5 count as 5, and those above 604800 as 604800.\x1a\x0260R\x12accessLeaseSeconds\"\xf7\x05\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x14.tiercel.v1.JobStateR\x05state\x12\x18\n" +
-	"\asubject\x18\x04 \x01(\tR\asubject\x12\x12\n" +
+	"\asubject\x18\x04 \x01(\tR\asubject\x12\x19\n" +
+	"\bone_disk\x18Z \x01(\bR\aoneDisk\x12\x12\n" +
 	"\x04tier\x18\x05 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05cause\x18\x06 \x01(\tR\x05cause\x12)\n" +
 	"\x10owner_generation\x18\a \x01(\x04R\x0fownerGeneration\x12\x1d\n" +
@@ -6122,7 +6343,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0fVersioningState\x12\x12\n" +
 	"\x0eVERSIONING_OFF\x10\x00\x12\x16\n" +
 	"\x12VERSIONING_ENABLED\x10\x01\x12\x18\n" +
-	"\x14VERSIONING_SUSPENDED\x10\x02*u\n" +
+	"\x14VERSIONING_SUSPENDED\x10\x02*e\n" +
+	"\tDiskState\x12\x10\n" +
+	"\fDISK_HEALTHY\x10\x00\x12\x0f\n" +
+	"\vDISK_FAILED\x10\x01\x12\x10\n" +
+	"\fDISK_MISSING\x10\x02\x12\x11\n" +
+	"\rDISK_REPLACED\x10\x03\x12\x10\n" +
+	"\fDISK_REMOVED\x10\x04*u\n" +
 	"\vWorkerState\x12\x1c\n" +
 	"\x18WORKER_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aHEALTHY\x10\x01\x12\f\n" +
@@ -6169,156 +6396,160 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 	return file_messages_rows_proto_rawDescData
 }
 
-var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
-	(WorkerState)(0),             // 2: tiercel.v1.WorkerState
-	(JobKind)(0),                 // 3: tiercel.v1.JobKind
-	(JobState)(0),                // 4: tiercel.v1.JobState
-	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
-	(ActivationRow_Pass)(0),      // 6: tiercel.v1.ActivationRow.Pass
-	(ActivationRow_Kind)(0),      // 7: tiercel.v1.ActivationRow.Kind
-	(*BucketRow)(nil),            // 8: tiercel.v1.BucketRow
-	(*NamedBucket)(nil),          // 9: tiercel.v1.NamedBucket
-	(*MultipartRow)(nil),         // 10: tiercel.v1.MultipartRow
-	(*Assembly)(nil),             // 11: tiercel.v1.Assembly
-	(*MultipartRef)(nil),         // 12: tiercel.v1.MultipartRef
-	(*ListedUpload)(nil),         // 13: tiercel.v1.ListedUpload
-	(*UploadLeaseRow)(nil),       // 14: tiercel.v1.UploadLeaseRow
-	(*XetEntryRow)(nil),          // 15: tiercel.v1.XetEntryRow
-	(*XetTotalsRow)(nil),         // 16: tiercel.v1.XetTotalsRow
-	(*Extent)(nil),               // 17: tiercel.v1.Extent
-	(*FileRow)(nil),              // 18: tiercel.v1.FileRow
-	(*ListedFile)(nil),           // 19: tiercel.v1.ListedFile
-	(*Digests)(nil),              // 20: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 21: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 22: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 23: tiercel.v1.LinkStamp
-	(*ReleaseRow)(nil),           // 24: tiercel.v1.ReleaseRow
-	(*ListedRelease)(nil),        // 25: tiercel.v1.ListedRelease
-	(*ManifestRow)(nil),          // 26: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 27: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 28: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 29: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 30: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 31: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 32: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 33: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 34: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 35: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 36: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 37: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 38: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 39: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 40: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 41: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 42: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 43: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 44: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 45: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 46: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 47: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 48: tiercel.v1.Settings
-	(*JobRow)(nil),               // 49: tiercel.v1.JobRow
-	(*JobWalk)(nil),              // 50: tiercel.v1.JobWalk
-	(*JobQuarantine)(nil),        // 51: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 52: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 53: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 54: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 55: tiercel.v1.StagingRow
-	(*ActivationRow)(nil),        // 56: tiercel.v1.ActivationRow
-	nil,                          // 57: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 58: tiercel.v1.LinkStamp.Seen
-	nil,                          // 59: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 60: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 61: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 62: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 63: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 64: tiercel.v1.Encryption
-	(*Release)(nil),              // 65: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 66: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 67: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 68: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 69: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 70: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 71: tiercel.v1.ChangeRelease
+	(DiskState)(0),               // 2: tiercel.v1.DiskState
+	(WorkerState)(0),             // 3: tiercel.v1.WorkerState
+	(JobKind)(0),                 // 4: tiercel.v1.JobKind
+	(JobState)(0),                // 5: tiercel.v1.JobState
+	(StagingRow_State)(0),        // 6: tiercel.v1.StagingRow.State
+	(ActivationRow_Pass)(0),      // 7: tiercel.v1.ActivationRow.Pass
+	(ActivationRow_Kind)(0),      // 8: tiercel.v1.ActivationRow.Kind
+	(*BucketRow)(nil),            // 9: tiercel.v1.BucketRow
+	(*NamedBucket)(nil),          // 10: tiercel.v1.NamedBucket
+	(*MultipartRow)(nil),         // 11: tiercel.v1.MultipartRow
+	(*Assembly)(nil),             // 12: tiercel.v1.Assembly
+	(*MultipartRef)(nil),         // 13: tiercel.v1.MultipartRef
+	(*ListedUpload)(nil),         // 14: tiercel.v1.ListedUpload
+	(*UploadLeaseRow)(nil),       // 15: tiercel.v1.UploadLeaseRow
+	(*XetEntryRow)(nil),          // 16: tiercel.v1.XetEntryRow
+	(*XetTotalsRow)(nil),         // 17: tiercel.v1.XetTotalsRow
+	(*Extent)(nil),               // 18: tiercel.v1.Extent
+	(*FileRow)(nil),              // 19: tiercel.v1.FileRow
+	(*ListedFile)(nil),           // 20: tiercel.v1.ListedFile
+	(*Digests)(nil),              // 21: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 22: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 23: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 24: tiercel.v1.LinkStamp
+	(*ReleaseRow)(nil),           // 25: tiercel.v1.ReleaseRow
+	(*ListedRelease)(nil),        // 26: tiercel.v1.ListedRelease
+	(*ManifestRow)(nil),          // 27: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 28: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 29: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 30: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 31: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 32: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 33: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 34: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 35: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 36: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 37: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 38: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 39: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 40: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 41: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 42: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),              // 43: tiercel.v1.DiskRow
+	(*WorkerTransition)(nil),     // 44: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 45: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 46: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 47: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 48: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 49: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 50: tiercel.v1.Settings
+	(*JobRow)(nil),               // 51: tiercel.v1.JobRow
+	(*JobWalk)(nil),              // 52: tiercel.v1.JobWalk
+	(*JobQuarantine)(nil),        // 53: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 54: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 55: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 56: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 57: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),        // 58: tiercel.v1.ActivationRow
+	nil,                          // 59: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 60: tiercel.v1.LinkStamp.Seen
+	nil,                          // 61: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 62: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 63: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 64: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 65: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 66: tiercel.v1.Encryption
+	(*Release)(nil),              // 67: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 68: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 69: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 70: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),           // 71: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 72: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 73: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
-	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
-	18, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
-	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
-	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
-	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	63, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
-	17, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	57, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	20, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	23, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	21, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	64, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
-	18, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	58, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	23, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	65, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
-	23, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	24, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	66, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
-	17, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
+	19, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
+	12, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
+	13, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
+	11, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
+	65, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	18, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	59, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	21, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	24, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	22, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	66, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	19, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	24, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	67, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	24, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	25, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	68, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	18, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	27, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	28, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	67, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
-	47, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	47, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	59, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
-	32, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	31, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	33, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	28, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	29, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	69, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	49, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	49, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	61, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	33, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	32, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	34, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	22, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	60, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	33, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	68, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	68, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	38, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	54, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	61, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	42, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 41: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 42: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	53, // 43: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	52, // 44: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	48, // 45: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	46, // 46: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	47, // 47: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	45, // 48: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	47, // 49: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	69, // 50: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	70, // 51: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	44, // 52: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 53: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 54: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	51, // 55: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	50, // 56: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
-	62, // 57: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	65, // 58: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 59: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	71, // 60: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	65, // 61: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 62: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 63: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	23, // 64: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	23, // 65: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	23, // 66: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	65, // 67: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	23, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	62, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	34, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	70, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	70, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	39, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	56, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	63, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	3,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	44, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	43, // 41: tiercel.v1.WorkerRow.disks:type_name -> tiercel.v1.DiskRow
+	2,  // 42: tiercel.v1.DiskRow.state:type_name -> tiercel.v1.DiskState
+	3,  // 43: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	3,  // 44: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	55, // 45: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	54, // 46: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	50, // 47: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	48, // 48: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	49, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	47, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	49, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	71, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	72, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	46, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	4,  // 55: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	5,  // 56: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	53, // 57: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	52, // 58: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
+	64, // 59: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	67, // 60: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	6,  // 61: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	73, // 62: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	67, // 63: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	7,  // 64: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	8,  // 65: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	24, // 66: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 67: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	24, // 68: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	67, // 69: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6338,8 +6569,8 @@ func file_messages_rows_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
-			NumEnums:      8,
-			NumMessages:   55,
+			NumEnums:      9,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -115,6 +115,8 @@ const (
 	EventRow_MAINTENANCE_STARTED EventRow_Kind = 33 // subject: the host; number: milliseconds
 	EventRow_MAINTENANCE_ENDED   EventRow_Kind = 34
 	EventRow_MAINTENANCE_EXPIRED EventRow_Kind = 35 // subject: the host
+	EventRow_DISK_ADDED          EventRow_Kind = 36
+	EventRow_DISK_CHANGED        EventRow_Kind = 37 // subject: its path; number: its DiskState
 )
 
 // Enum value maps for EventRow_Kind.
@@ -157,6 +159,8 @@ var (
 		33:  "MAINTENANCE_STARTED",
 		34:  "MAINTENANCE_ENDED",
 		35:  "MAINTENANCE_EXPIRED",
+		36:  "DISK_ADDED",
+		37:  "DISK_CHANGED",
 	}
 	EventRow_Kind_value = map[string]int32{
 		"UNKNOWN":             0,
@@ -196,6 +200,8 @@ var (
 		"MAINTENANCE_STARTED": 33,
 		"MAINTENANCE_ENDED":   34,
 		"MAINTENANCE_EXPIRED": 35,
+		"DISK_ADDED":          36,
+		"DISK_CHANGED":        37,
 	}
 )
 
@@ -1040,7 +1046,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSTARTED\x10\x01\x12\v\n" +
 	"\aSILENCE\x10\x02\x12\x0f\n" +
-	"\vHANDED_OVER\x10\x03\"\x88\n" +
+	"\vHANDED_OVER\x10\x03\"\xaa\n" +
 	"\n" +
 	"\bEventRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
@@ -1058,7 +1064,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\tjob_state\x18\v \x01(\x0e2\x14.tiercel.v1.JobStateR\bjobState\x127\n" +
 	"\fold_settings\x18\f \x01(\v2\x14.tiercel.v1.SettingsR\voldSettings\x127\n" +
 	"\fnew_settings\x18\r \x01(\v2\x14.tiercel.v1.SettingsR\vnewSettings\x12+\n" +
-	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xce\x05\n" +
+	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xf0\x05\n" +
 	"\x04Kind\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aFOUNDED\x10\x01\x12\x12\n" +
@@ -1099,7 +1105,10 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\x12FILE_LIMIT_REMOVED\x10 \x12\x17\n" +
 	"\x13MAINTENANCE_STARTED\x10!\x12\x15\n" +
 	"\x11MAINTENANCE_ENDED\x10\"\x12\x17\n" +
-	"\x13MAINTENANCE_EXPIRED\x10#\"G\n" +
+	"\x13MAINTENANCE_EXPIRED\x10#\x12\x0e\n" +
+	"\n" +
+	"DISK_ADDED\x10$\x12\x10\n" +
+	"\fDISK_CHANGED\x10%\"G\n" +
 	"\n" +
 	"EventQuery\x12\x19\n" +
 	"\x05after\x18\x01 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x14\n" +

@@ -422,7 +422,7 @@ func (x *ReportVolumes) GetAfter() uint64 {
 type ReportVolumesReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
 	Volumes       []*VolumeReport        `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Capacity      *CapacityReport        `protobuf:"bytes,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
@@ -469,9 +469,9 @@ func (x *ReportVolumesReply) GetHeader() *Header {
 	return nil
 }
 
-func (x *ReportVolumesReply) GetNode() string {
+func (x *ReportVolumesReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -677,7 +677,7 @@ func (x *VolumeReport) GetFragment() uint32 {
 
 type FollowerLag struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	LagBytes      uint64                 `protobuf:"varint,2,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
 	LagMs         int64                  `protobuf:"varint,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -714,9 +714,9 @@ func (*FollowerLag) Descriptor() ([]byte, []int) {
 	return file_messages_worker_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *FollowerLag) GetNode() string {
+func (x *FollowerLag) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -735,10 +735,330 @@ func (x *FollowerLag) GetLagMs() int64 {
 	return 0
 }
 
-// A worker's report of its disk, sent with each heartbeat. The option worker_field shows a field to users.
+// Worker -> coordinator and member: the newest reports of all disks of a node.
+type WorkerReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DataDir       *CapacityReport        `protobuf:"bytes,1,opt,name=data_dir,json=dataDir,proto3" json:"data_dir,omitempty"` // also has the fields that concern the whole node
+	Disks         []*CapacityReport      `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`                    // all others that the node knows, ascending by id
+	Opening       bool                   `protobuf:"varint,3,opt,name=opening,proto3" json:"opening,omitempty"`               // some disks are still being opened, so one that is not listed may be there
+	Incarnation   uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerReport) Reset() {
+	*x = WorkerReport{}
+	mi := &file_messages_worker_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerReport) ProtoMessage() {}
+
+func (x *WorkerReport) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerReport.ProtoReflect.Descriptor instead.
+func (*WorkerReport) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WorkerReport) GetDataDir() *CapacityReport {
+	if x != nil {
+		return x.DataDir
+	}
+	return nil
+}
+
+func (x *WorkerReport) GetDisks() []*CapacityReport {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *WorkerReport) GetOpening() bool {
+	if x != nil {
+		return x.Opening
+	}
+	return false
+}
+
+func (x *WorkerReport) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+// Disk -> worker.
+type DiskReport struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Capacity        *CapacityReport        `protobuf:"bytes,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Master          string                 `protobuf:"bytes,2,opt,name=master,proto3" json:"master,omitempty"` // address of the newest master that has sent an order; empty: none
+	EpochGeneration uint64                 `protobuf:"varint,3,opt,name=epoch_generation,json=epochGeneration,proto3" json:"epoch_generation,omitempty"`
+	EpochTerm       uint64                 `protobuf:"varint,4,opt,name=epoch_term,json=epochTerm,proto3" json:"epoch_term,omitempty"` // of that master
+	Urgent          bool                   `protobuf:"varint,5,opt,name=urgent,proto3" json:"urgent,omitempty"`                        // it must not wait for the next regular WorkerReport
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *DiskReport) Reset() {
+	*x = DiskReport{}
+	mi := &file_messages_worker_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskReport) ProtoMessage() {}
+
+func (x *DiskReport) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
+func (*DiskReport) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DiskReport) GetCapacity() *CapacityReport {
+	if x != nil {
+		return x.Capacity
+	}
+	return nil
+}
+
+func (x *DiskReport) GetMaster() string {
+	if x != nil {
+		return x.Master
+	}
+	return ""
+}
+
+func (x *DiskReport) GetEpochGeneration() uint64 {
+	if x != nil {
+		return x.EpochGeneration
+	}
+	return 0
+}
+
+func (x *DiskReport) GetEpochTerm() uint64 {
+	if x != nil {
+		return x.EpochTerm
+	}
+	return 0
+}
+
+func (x *DiskReport) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
+	}
+	return false
+}
+
+// Edge -> worker: use another directory as a disk, now and after restarts.
+type AddDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	DiskType      string                 `protobuf:"bytes,3,opt,name=disk_type,json=diskType,proto3" json:"disk_type,omitempty"`
+	CapacityBytes uint64                 `protobuf:"varint,4,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddDisk) Reset() {
+	*x = AddDisk{}
+	mi := &file_messages_worker_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddDisk) ProtoMessage() {}
+
+func (x *AddDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
+func (*AddDisk) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AddDisk) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AddDisk) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AddDisk) GetDiskType() string {
+	if x != nil {
+		return x.DiskType
+	}
+	return ""
+}
+
+func (x *AddDisk) GetCapacityBytes() uint64 {
+	if x != nil {
+		return x.CapacityBytes
+	}
+	return 0
+}
+
+type AddDiskReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddDiskReply) Reset() {
+	*x = AddDiskReply{}
+	mi := &file_messages_worker_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddDiskReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddDiskReply) ProtoMessage() {}
+
+func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
+func (*AddDiskReply) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AddDiskReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AddDiskReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *AddDiskReply) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+// Member -> worker: the node's disks according to the log.
+type DisksChanged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disks         []*DiskRow             `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisksChanged) Reset() {
+	*x = DisksChanged{}
+	mi := &file_messages_worker_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisksChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisksChanged) ProtoMessage() {}
+
+func (x *DisksChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisksChanged.ProtoReflect.Descriptor instead.
+func (*DisksChanged) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DisksChanged) GetDisks() []*DiskRow {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+// The state of one disk. The option worker_field shows a field to users.
 type CapacityReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	TotalBytes    uint64                 `protobuf:"varint,2,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	UsedBytes     uint64                 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	FreeBytes     uint64                 `protobuf:"varint,4,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
@@ -768,13 +1088,19 @@ type CapacityReport struct {
 	SlowDisks              []string      `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`           // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
 	MetadataRoom           *MetadataRoom `protobuf:"bytes,100,opt,name=metadata_room,json=metadataRoom,proto3" json:"metadata_room,omitempty"` // empty: the disk has no reserve
 	TokenFile              uint64        `protobuf:"fixed64,260,opt,name=token_file,json=tokenFile,proto3" json:"token_file,omitempty"`        // digest of the node's token file; 0: the node has no authentication
+	Path                   string        `protobuf:"bytes,50,opt,name=path,proto3" json:"path,omitempty"`
+	MetadataOnly           bool          `protobuf:"varint,51,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"`                     // of a data directory that takes no volumes
+	Missing                bool          `protobuf:"varint,52,opt,name=missing,proto3" json:"missing,omitempty"`                                                   // the node does not have the disk; failing says why
+	Attachment             uint64        `protobuf:"fixed64,53,opt,name=attachment,proto3" json:"attachment,omitempty"`                                            // changes whenever the disk is opened, after which its copies may differ
+	OldestCheckSeconds     uint64        `protobuf:"varint,54,opt,name=oldest_check_seconds,json=oldestCheckSeconds,proto3" json:"oldest_check_seconds,omitempty"` // since the copy that scrub has left longest was checked or written
+	Unreadable             bool          `protobuf:"varint,56,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                             // it is failing, and reads fail or hang, too
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
 }
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_worker_proto_msgTypes[8]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +1112,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[8]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,12 +1125,12 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{8}
+	return file_messages_worker_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *CapacityReport) GetNode() string {
+func (x *CapacityReport) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -984,6 +1310,48 @@ func (x *CapacityReport) GetTokenFile() uint64 {
 	return 0
 }
 
+func (x *CapacityReport) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CapacityReport) GetMetadataOnly() bool {
+	if x != nil {
+		return x.MetadataOnly
+	}
+	return false
+}
+
+func (x *CapacityReport) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
+func (x *CapacityReport) GetAttachment() uint64 {
+	if x != nil {
+		return x.Attachment
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetOldestCheckSeconds() uint64 {
+	if x != nil {
+		return x.OldestCheckSeconds
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
 // How many more bytes metadata may take on a disk. The numbers may be negative.
 type MetadataRoom struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -995,7 +1363,7 @@ type MetadataRoom struct {
 
 func (x *MetadataRoom) Reset() {
 	*x = MetadataRoom{}
-	mi := &file_messages_worker_proto_msgTypes[9]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1375,7 @@ func (x *MetadataRoom) String() string {
 func (*MetadataRoom) ProtoMessage() {}
 
 func (x *MetadataRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[9]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1388,7 @@ func (x *MetadataRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataRoom.ProtoReflect.Descriptor instead.
 func (*MetadataRoom) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{9}
+	return file_messages_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MetadataRoom) GetLogBytes() int64 {
@@ -1048,7 +1416,7 @@ type TrimMetadata struct {
 
 func (x *TrimMetadata) Reset() {
 	*x = TrimMetadata{}
-	mi := &file_messages_worker_proto_msgTypes[10]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1428,7 @@ func (x *TrimMetadata) String() string {
 func (*TrimMetadata) ProtoMessage() {}
 
 func (x *TrimMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[10]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1441,7 @@ func (x *TrimMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimMetadata.ProtoReflect.Descriptor instead.
 func (*TrimMetadata) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{10}
+	return file_messages_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TrimMetadata) GetCatalogBytes() uint64 {
@@ -1094,13 +1462,14 @@ func (x *TrimMetadata) GetFreeBytes() uint64 {
 type SlowDisks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Disks         []string               `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_worker_proto_msgTypes[11]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1481,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[11]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,12 +1494,19 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{11}
+	return file_messages_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SlowDisks) GetNodes() []string {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *SlowDisks) GetDisks() []string {
+	if x != nil {
+		return x.Disks
 	}
 	return nil
 }
@@ -1145,7 +1521,7 @@ type ReadmitWorkers struct {
 
 func (x *ReadmitWorkers) Reset() {
 	*x = ReadmitWorkers{}
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1533,7 @@ func (x *ReadmitWorkers) String() string {
 func (*ReadmitWorkers) ProtoMessage() {}
 
 func (x *ReadmitWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1546,7 @@ func (x *ReadmitWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadmitWorkers.ProtoReflect.Descriptor instead.
 func (*ReadmitWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+	return file_messages_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadmitWorkers) GetNodes() []string {
@@ -1190,7 +1566,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1578,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1591,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{13}
+	return file_messages_worker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -1244,7 +1620,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1632,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1645,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{14}
+	return file_messages_worker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -1334,14 +1710,14 @@ type OpenVolumeReply struct {
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	Error         *Error                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,5,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1729,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1742,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{15}
+	return file_messages_worker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -1397,9 +1773,9 @@ func (x *OpenVolumeReply) GetError() *Error {
 	return nil
 }
 
-func (x *OpenVolumeReply) GetNode() string {
+func (x *OpenVolumeReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -1416,7 +1792,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1804,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1817,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{16}
+	return file_messages_worker_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -1473,7 +1849,7 @@ type FenceVolumeReply struct {
 	Watermark     uint64                 `protobuf:"varint,4,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	Digest        []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	Error         *Error                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	Node          string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,7,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,8,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1481,7 +1857,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1869,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1882,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{17}
+	return file_messages_worker_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -1551,9 +1927,9 @@ func (x *FenceVolumeReply) GetError() *Error {
 	return nil
 }
 
-func (x *FenceVolumeReply) GetNode() string {
+func (x *FenceVolumeReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -1595,7 +1971,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1983,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1996,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{18}
+	return file_messages_worker_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -1734,7 +2110,7 @@ type SettleVolumeReply struct {
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,5,opt,name=disk,proto3" json:"disk,omitempty"`
 	End           uint64                 `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
 	Digest        []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`
 	Error         *Error                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
@@ -1745,7 +2121,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +2133,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +2146,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{19}
+	return file_messages_worker_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -1801,9 +2177,9 @@ func (x *SettleVolumeReply) GetReplicaGen() uint64 {
 	return 0
 }
 
-func (x *SettleVolumeReply) GetNode() string {
+func (x *SettleVolumeReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -1853,7 +2229,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2241,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2254,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{20}
+	return file_messages_worker_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -1944,7 +2320,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2332,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2345,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{21}
+	return file_messages_worker_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -2028,7 +2404,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2416,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2429,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{22}
+	return file_messages_worker_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -2105,7 +2481,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2493,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2506,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{23}
+	return file_messages_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -2190,7 +2566,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2578,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2591,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{24}
+	return file_messages_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -2258,7 +2634,7 @@ type DropCopyReply struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,3,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	Error         *Error                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2266,7 +2642,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2654,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2667,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{25}
+	return file_messages_worker_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -2315,9 +2691,9 @@ func (x *DropCopyReply) GetReplicaGen() uint64 {
 	return 0
 }
 
-func (x *DropCopyReply) GetNode() string {
+func (x *DropCopyReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -2332,7 +2708,7 @@ func (x *DropCopyReply) GetError() *Error {
 // Worker -> coordinator: a copy was found damaged, by a scrub or by a read.
 type CopyDamaged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
@@ -2343,7 +2719,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2731,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,12 +2744,12 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{26}
+	return file_messages_worker_proto_rawDescGZIP(), []int{31}
 }
 
-func (x *CopyDamaged) GetNode() string {
+func (x *CopyDamaged) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -2419,7 +2795,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2807,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2820,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{27}
+	return file_messages_worker_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -2486,7 +2862,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2874,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2887,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{28}
+	return file_messages_worker_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -2543,7 +2919,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2931,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2944,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{29}
+	return file_messages_worker_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -2611,7 +2987,7 @@ type VerifyCopyReply struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,3,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	Error         *Error                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2619,7 +2995,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +3007,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +3020,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{30}
+	return file_messages_worker_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -2668,9 +3044,9 @@ func (x *VerifyCopyReply) GetReplicaGen() uint64 {
 	return 0
 }
 
-func (x *VerifyCopyReply) GetNode() string {
+func (x *VerifyCopyReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -2696,7 +3072,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +3084,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +3097,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{31}
+	return file_messages_worker_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -2756,7 +3132,7 @@ type ScrubCopiesReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Job           uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	Error         *Error                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	TotalBytes    uint64                 `protobuf:"varint,5,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	DoneBytes     uint64                 `protobuf:"varint,6,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
@@ -2769,7 +3145,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +3157,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +3170,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{32}
+	return file_messages_worker_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -2811,9 +3187,9 @@ func (x *ScrubCopiesReply) GetJob() uint64 {
 	return 0
 }
 
-func (x *ScrubCopiesReply) GetNode() string {
+func (x *ScrubCopiesReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -2870,7 +3246,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +3258,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +3271,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{33}
+	return file_messages_worker_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -2922,7 +3298,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3310,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3323,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{34}
+	return file_messages_worker_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -3004,7 +3380,7 @@ type ReadExtentReply struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Body   []byte                 `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	Error  *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	Node   string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Disk   string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	Tenant string                 `protobuf:"bytes,120,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path   string                 `protobuf:"bytes,121,opt,name=path,proto3" json:"path,omitempty"`
 	Part   uint32                 `protobuf:"varint,122,opt,name=part,proto3" json:"part,omitempty"`
@@ -3018,7 +3394,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3406,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3419,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{35}
+	return file_messages_worker_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -3067,9 +3443,9 @@ func (x *ReadExtentReply) GetError() *Error {
 	return nil
 }
 
-func (x *ReadExtentReply) GetNode() string {
+func (x *ReadExtentReply) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -3137,7 +3513,7 @@ type CopyRecord struct {
 
 func (x *CopyRecord) Reset() {
 	*x = CopyRecord{}
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3149,7 +3525,7 @@ func (x *CopyRecord) String() string {
 func (*CopyRecord) ProtoMessage() {}
 
 func (x *CopyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3162,7 +3538,7 @@ func (x *CopyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecord.ProtoReflect.Descriptor instead.
 func (*CopyRecord) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{36}
+	return file_messages_worker_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CopyRecord) GetHeader() *Header {
@@ -3249,7 +3625,7 @@ type CopyRecordReply struct {
 
 func (x *CopyRecordReply) Reset() {
 	*x = CopyRecordReply{}
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3261,7 +3637,7 @@ func (x *CopyRecordReply) String() string {
 func (*CopyRecordReply) ProtoMessage() {}
 
 func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3274,7 +3650,7 @@ func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecordReply.ProtoReflect.Descriptor instead.
 func (*CopyRecordReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{37}
+	return file_messages_worker_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CopyRecordReply) GetHeader() *Header {
@@ -3326,7 +3702,7 @@ type VolumeStopped struct {
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Watermark     uint64                 `protobuf:"varint,3,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	Cause         string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
-	Node          string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
+	Disk          string                 `protobuf:"bytes,6,opt,name=disk,proto3" json:"disk,omitempty"`
 	Suspect       string                 `protobuf:"bytes,7,opt,name=suspect,proto3" json:"suspect,omitempty"` // the member that did not answer, empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3334,7 +3710,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3722,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3735,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{38}
+	return file_messages_worker_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -3390,9 +3766,9 @@ func (x *VolumeStopped) GetCause() string {
 	return ""
 }
 
-func (x *VolumeStopped) GetNode() string {
+func (x *VolumeStopped) GetDisk() string {
 	if x != nil {
-		return x.Node
+		return x.Disk
 	}
 	return ""
 }
@@ -3415,7 +3791,7 @@ type VolumeFilled struct {
 
 func (x *VolumeFilled) Reset() {
 	*x = VolumeFilled{}
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3427,7 +3803,7 @@ func (x *VolumeFilled) String() string {
 func (*VolumeFilled) ProtoMessage() {}
 
 func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3440,7 +3816,7 @@ func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFilled.ProtoReflect.Descriptor instead.
 func (*VolumeFilled) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{39}
+	return file_messages_worker_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VolumeFilled) GetVolume() uint64 {
@@ -3471,7 +3847,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_worker_proto_msgTypes[40]
+	mi := &file_messages_worker_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3859,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[40]
+	mi := &file_messages_worker_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3872,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{23, 0}
+	return file_messages_worker_proto_rawDescGZIP(), []int{28, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -3586,7 +3962,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\"\x9f\x02\n" +
 	"\x12ReportVolumesReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\x122\n" +
+	"\x04disk\x18\x02 \x01(\tR\x04disk\x122\n" +
 	"\avolumes\x18\x03 \x03(\v2\x18.tiercel.v1.VolumeReportR\avolumes\x126\n" +
 	"\bcapacity\x18\x04 \x01(\v2\x1a.tiercel.v1.CapacityReportR\bcapacity\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12'\n" +
@@ -3614,11 +3990,36 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\aerasure\x18\x0f \x01(\rR\aerasure\x12\x1a\n" +
 	"\bfragment\x18\x10 \x01(\rR\bfragment\"U\n" +
 	"\vFollowerLag\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xf9\b\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xb3\x01\n" +
+	"\fWorkerReport\x125\n" +
+	"\bdata_dir\x18\x01 \x01(\v2\x1a.tiercel.v1.CapacityReportR\adataDir\x120\n" +
+	"\x05disks\x18\x02 \x03(\v2\x1a.tiercel.v1.CapacityReportR\x05disks\x12\x18\n" +
+	"\aopening\x18\x03 \x01(\bR\aopening\x12 \n" +
+	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\xbe\x01\n" +
+	"\n" +
+	"DiskReport\x126\n" +
+	"\bcapacity\x18\x01 \x01(\v2\x1a.tiercel.v1.CapacityReportR\bcapacity\x12\x16\n" +
+	"\x06master\x18\x02 \x01(\tR\x06master\x12)\n" +
+	"\x10epoch_generation\x18\x03 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
+	"\n" +
+	"epoch_term\x18\x04 \x01(\x04R\tepochTerm\x12\x16\n" +
+	"\x06urgent\x18\x05 \x01(\bR\x06urgent\"\x8d\x01\n" +
+	"\aAddDisk\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
+	"\tdisk_type\x18\x03 \x01(\tR\bdiskType\x12%\n" +
+	"\x0ecapacity_bytes\x18\x04 \x01(\x04R\rcapacityBytes\"w\n" +
+	"\fAddDiskReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\"9\n" +
+	"\fDisksChanged\x12)\n" +
+	"\x05disks\x18\x01 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\"\xbe\n" +
+	"\n" +
 	"\x0eCapacityReport\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
 	"1Size of its disk, or of the part that it may use.R\n" +
 	"totalBytes\x12;\n" +
@@ -3656,16 +4057,27 @@ const file_messages_worker_proto_rawDesc = "" +
 	"slow_disks\x18\x14 \x03(\tR\tslowDisks\x12=\n" +
 	"\rmetadata_room\x18d \x01(\v2\x18.tiercel.v1.MetadataRoomR\fmetadataRoom\x12\x1e\n" +
 	"\n" +
-	"token_file\x18\x84\x02 \x01(\x06R\ttokenFile\"P\n" +
+	"token_file\x18\x84\x02 \x01(\x06R\ttokenFile\x12\x12\n" +
+	"\x04path\x182 \x01(\tR\x04path\x12#\n" +
+	"\rmetadata_only\x183 \x01(\bR\fmetadataOnly\x12\x18\n" +
+	"\amissing\x184 \x01(\bR\amissing\x12\x1e\n" +
+	"\n" +
+	"attachment\x185 \x01(\x06R\n" +
+	"attachment\x120\n" +
+	"\x14oldest_check_seconds\x186 \x01(\x04R\x12oldestCheckSeconds\x12\x1e\n" +
+	"\n" +
+	"unreadable\x188 \x01(\bR\n" +
+	"unreadable\"P\n" +
 	"\fMetadataRoom\x12\x1b\n" +
 	"\tlog_bytes\x18\x01 \x01(\x12R\blogBytes\x12#\n" +
 	"\rarchive_bytes\x18\x02 \x01(\x12R\farchiveBytes\"R\n" +
 	"\fTrimMetadata\x12#\n" +
 	"\rcatalog_bytes\x18\x01 \x01(\x04R\fcatalogBytes\x12\x1d\n" +
 	"\n" +
-	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\"!\n" +
+	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\"7\n" +
 	"\tSlowDisks\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"&\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\tR\x05disks\"&\n" +
 	"\x0eReadmitWorkers\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\")\n" +
 	"\vWrongClocks\x12\x1a\n" +
@@ -3690,7 +4102,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12'\n" +
 	"\x05error\x18\x04 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"q\n" +
+	"\x04disk\x18\x05 \x01(\tR\x04disk\"q\n" +
 	"\vFenceVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -3706,7 +4118,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\twatermark\x18\x04 \x01(\x04R\twatermark\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12'\n" +
 	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04node\x18\a \x01(\tR\x04node\x12\x1f\n" +
+	"\x04disk\x18\a \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\b \x01(\x04R\n" +
 	"replicaGen\"\xe3\x03\n" +
 	"\fSettleVolume\x12*\n" +
@@ -3738,7 +4150,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\x12\x10\n" +
+	"\x04disk\x18\x05 \x01(\tR\x04disk\x12\x10\n" +
 	"\x03end\x18\x06 \x01(\x04R\x03end\x12\x16\n" +
 	"\x06digest\x18\a \x01(\fR\x06digest\x12'\n" +
 	"\x05error\x18\b \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
@@ -3795,10 +4207,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +
 	"\vreplica_gen\x18\x03 \x01(\x04R\n" +
 	"replicaGen\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\x12'\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12'\n" +
 	"\x05error\x18\x05 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x90\x01\n" +
 	"\vCopyDamaged\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
@@ -3831,7 +4243,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +
 	"\vreplica_gen\x18\x03 \x01(\x04R\n" +
 	"replicaGen\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\x12'\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12'\n" +
 	"\x05error\x18\x05 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x8b\x01\n" +
 	"\vScrubCopies\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
@@ -3841,7 +4253,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x10ScrubCopiesReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\x12'\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12'\n" +
 	"\x05error\x18\x04 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x1f\n" +
 	"\vtotal_bytes\x18\x05 \x01(\x04R\n" +
 	"totalBytes\x12\x1d\n" +
@@ -3866,7 +4278,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12'\n" +
 	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x16\n" +
 	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
 	"\x04part\x18z \x01(\rR\x04part\x12+\n" +
@@ -3903,7 +4315,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x12\x1c\n" +
 	"\twatermark\x18\x03 \x01(\x04R\twatermark\x12\x14\n" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\tR\x04node\x12\x18\n" +
+	"\x04disk\x18\x06 \x01(\tR\x04disk\x12\x18\n" +
 	"\asuspect\x18\a \x01(\tR\asuspect\"F\n" +
 	"\fVolumeFilled\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -3923,7 +4335,7 @@ func file_messages_worker_proto_rawDescGZIP() []byte {
 	return file_messages_worker_proto_rawDescData
 }
 
-var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_messages_worker_proto_goTypes = []any{
 	(*AppendRecords)(nil),          // 0: tiercel.v1.AppendRecords
 	(*AppendItem)(nil),             // 1: tiercel.v1.AppendItem
@@ -3933,110 +4345,123 @@ var file_messages_worker_proto_goTypes = []any{
 	(*ReportVolumesReply)(nil),     // 5: tiercel.v1.ReportVolumesReply
 	(*VolumeReport)(nil),           // 6: tiercel.v1.VolumeReport
 	(*FollowerLag)(nil),            // 7: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),         // 8: tiercel.v1.CapacityReport
-	(*MetadataRoom)(nil),           // 9: tiercel.v1.MetadataRoom
-	(*TrimMetadata)(nil),           // 10: tiercel.v1.TrimMetadata
-	(*SlowDisks)(nil),              // 11: tiercel.v1.SlowDisks
-	(*ReadmitWorkers)(nil),         // 12: tiercel.v1.ReadmitWorkers
-	(*WrongClocks)(nil),            // 13: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),             // 14: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),        // 15: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),            // 16: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),       // 17: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),           // 18: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),      // 19: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),             // 20: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),        // 21: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),             // 22: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),        // 23: tiercel.v1.ScanVolumeReply
-	(*DropCopy)(nil),               // 24: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),          // 25: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),            // 26: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),             // 27: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),              // 28: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),             // 29: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),        // 30: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),            // 31: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),       // 32: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),        // 33: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),             // 34: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),        // 35: tiercel.v1.ReadExtentReply
-	(*CopyRecord)(nil),             // 36: tiercel.v1.CopyRecord
-	(*CopyRecordReply)(nil),        // 37: tiercel.v1.CopyRecordReply
-	(*VolumeStopped)(nil),          // 38: tiercel.v1.VolumeStopped
-	(*VolumeFilled)(nil),           // 39: tiercel.v1.VolumeFilled
-	(*ScanVolumeReply_Record)(nil), // 40: tiercel.v1.ScanVolumeReply.Record
-	(*Header)(nil),                 // 41: tiercel.v1.Header
-	(*Encoding)(nil),               // 42: tiercel.v1.Encoding
-	(*FragmentChecksums)(nil),      // 43: tiercel.v1.FragmentChecksums
-	(*Error)(nil),                  // 44: tiercel.v1.Error
-	(*Extent)(nil),                 // 45: tiercel.v1.Extent
-	(*Warning)(nil),                // 46: tiercel.v1.Warning
-	(*FragmentHolder)(nil),         // 47: tiercel.v1.FragmentHolder
-	(*Settings)(nil),               // 48: tiercel.v1.Settings
+	(*WorkerReport)(nil),           // 8: tiercel.v1.WorkerReport
+	(*DiskReport)(nil),             // 9: tiercel.v1.DiskReport
+	(*AddDisk)(nil),                // 10: tiercel.v1.AddDisk
+	(*AddDiskReply)(nil),           // 11: tiercel.v1.AddDiskReply
+	(*DisksChanged)(nil),           // 12: tiercel.v1.DisksChanged
+	(*CapacityReport)(nil),         // 13: tiercel.v1.CapacityReport
+	(*MetadataRoom)(nil),           // 14: tiercel.v1.MetadataRoom
+	(*TrimMetadata)(nil),           // 15: tiercel.v1.TrimMetadata
+	(*SlowDisks)(nil),              // 16: tiercel.v1.SlowDisks
+	(*ReadmitWorkers)(nil),         // 17: tiercel.v1.ReadmitWorkers
+	(*WrongClocks)(nil),            // 18: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),             // 19: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),        // 20: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),            // 21: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),       // 22: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),           // 23: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),      // 24: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),             // 25: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),        // 26: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),             // 27: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),        // 28: tiercel.v1.ScanVolumeReply
+	(*DropCopy)(nil),               // 29: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),          // 30: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),            // 31: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),             // 32: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),              // 33: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),             // 34: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),        // 35: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),            // 36: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),       // 37: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),        // 38: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),             // 39: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),        // 40: tiercel.v1.ReadExtentReply
+	(*CopyRecord)(nil),             // 41: tiercel.v1.CopyRecord
+	(*CopyRecordReply)(nil),        // 42: tiercel.v1.CopyRecordReply
+	(*VolumeStopped)(nil),          // 43: tiercel.v1.VolumeStopped
+	(*VolumeFilled)(nil),           // 44: tiercel.v1.VolumeFilled
+	(*ScanVolumeReply_Record)(nil), // 45: tiercel.v1.ScanVolumeReply.Record
+	(*Header)(nil),                 // 46: tiercel.v1.Header
+	(*Encoding)(nil),               // 47: tiercel.v1.Encoding
+	(*FragmentChecksums)(nil),      // 48: tiercel.v1.FragmentChecksums
+	(*Error)(nil),                  // 49: tiercel.v1.Error
+	(*Extent)(nil),                 // 50: tiercel.v1.Extent
+	(*DiskRow)(nil),                // 51: tiercel.v1.DiskRow
+	(*Warning)(nil),                // 52: tiercel.v1.Warning
+	(*FragmentHolder)(nil),         // 53: tiercel.v1.FragmentHolder
+	(*Settings)(nil),               // 54: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
-	41, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	46, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	42, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
-	43, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
-	41, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	47, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
+	48, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
+	46, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	3,  // 5: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	44, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	45, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	41, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	41, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	49, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	50, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	46, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	46, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
 	6,  // 10: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	8,  // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	44, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	13, // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	49, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	7,  // 13: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	46, // 14: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	9,  // 15: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
-	41, // 16: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	41, // 17: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	44, // 18: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	41, // 19: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	41, // 20: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	44, // 21: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	41, // 22: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	47, // 23: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
-	41, // 24: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	44, // 25: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	41, // 26: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	41, // 27: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	44, // 28: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	41, // 29: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	41, // 30: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	44, // 31: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 32: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	41, // 33: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	41, // 34: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	44, // 35: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	41, // 36: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	41, // 37: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	44, // 38: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	41, // 39: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	41, // 40: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	44, // 41: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	48, // 42: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	41, // 43: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	45, // 44: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	41, // 45: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	44, // 46: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	45, // 47: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
-	41, // 48: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	45, // 49: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	47, // 50: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
-	41, // 51: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	44, // 52: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	45, // 53: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	45, // 54: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	45, // 55: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	13, // 14: tiercel.v1.WorkerReport.data_dir:type_name -> tiercel.v1.CapacityReport
+	13, // 15: tiercel.v1.WorkerReport.disks:type_name -> tiercel.v1.CapacityReport
+	13, // 16: tiercel.v1.DiskReport.capacity:type_name -> tiercel.v1.CapacityReport
+	46, // 17: tiercel.v1.AddDisk.header:type_name -> tiercel.v1.Header
+	46, // 18: tiercel.v1.AddDiskReply.header:type_name -> tiercel.v1.Header
+	49, // 19: tiercel.v1.AddDiskReply.error:type_name -> tiercel.v1.Error
+	51, // 20: tiercel.v1.DisksChanged.disks:type_name -> tiercel.v1.DiskRow
+	52, // 21: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	14, // 22: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
+	46, // 23: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	46, // 24: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	49, // 25: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	46, // 26: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	46, // 27: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	49, // 28: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	46, // 29: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	53, // 30: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
+	46, // 31: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	49, // 32: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	46, // 33: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	46, // 34: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	49, // 35: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	46, // 36: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	46, // 37: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	49, // 38: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	45, // 39: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	46, // 40: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	46, // 41: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	49, // 42: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	46, // 43: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	46, // 44: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	49, // 45: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	46, // 46: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	46, // 47: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	49, // 48: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	54, // 49: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	46, // 50: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	50, // 51: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	46, // 52: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	49, // 53: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	50, // 54: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
+	46, // 55: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	50, // 56: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	53, // 57: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
+	46, // 58: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	49, // 59: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	50, // 60: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	50, // 61: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	50, // 62: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }
@@ -4049,14 +4474,14 @@ func file_messages_worker_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_watch_proto_init()
-	file_messages_worker_proto_msgTypes[34].OneofWrappers = []any{}
+	file_messages_worker_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_worker_proto_rawDesc), len(file_messages_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

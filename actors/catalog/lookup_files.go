@@ -120,9 +120,9 @@ func (c files) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
 func (c files) away(rows []*messages.VolumeRow) (nodes []string) {
 	for _, row := range rows {
 		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Node); ok && w.State >= messages.WorkerState_UNREACHABLE &&
-				!slices.Contains(nodes, m.Node) {
-				nodes = append(nodes, m.Node)
+			if w, ok := c.cat.Worker(m.Disk); ok && w.State >= messages.WorkerState_UNREACHABLE &&
+				!slices.Contains(nodes, m.Disk) {
+				nodes = append(nodes, m.Disk)
 			}
 		}
 	}
@@ -135,9 +135,9 @@ func (c files) locations(rows []*messages.VolumeRow) []*messages.NodeLocation {
 	seen := make(map[string]bool, 4)
 	for _, row := range rows {
 		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Node); ok && !seen[m.Node] {
-				seen[m.Node] = true
-				all = append(all, &messages.NodeLocation{Node: m.Node, Host: w.Host, Rack: w.Rack, Dc: w.Dc})
+			if w, ok := c.cat.Worker(m.Disk); ok && !seen[m.Disk] {
+				seen[m.Disk] = true
+				all = append(all, &messages.NodeLocation{Node: m.Disk, Host: w.Host, Rack: w.Rack, Dc: w.Dc})
 			}
 		}
 	}

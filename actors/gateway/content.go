@@ -197,7 +197,7 @@ type target struct {
 
 // appendTo sends content to a volume's primary and watches it, so that the writes are retried immediately if it dies.
 func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRecords) {
-	pid := ctx.Runtime().Peer(model.NodeID(t.primary), messages.VolumePath(t.volume, t.generation))
+	pid := runtime.VolumeActor(ctx.Runtime(), t.primary, t.volume, t.generation)
 	if key := pid.Address + "/" + pid.Id; g.watched[key] == 0 {
 		g.watched[key] = t.volume
 		ctx.Watch(pid)

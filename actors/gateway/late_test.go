@@ -204,7 +204,7 @@ func TestPut_ItsReceiptCallsOnlyThoseCopiesDurableThatAre(t *testing.T) {
 	require.Len(t, r.received, 1)
 	durable := make(map[string]bool)
 	for _, m := range r.received[0].(*messages.PutReply).Volumes[0].Members {
-		durable[m.Node] = m.Verified
+		durable[m.Disk] = m.Verified
 	}
 	assert.Equal(t, map[string]bool{"there": true, "behind": false}, durable)
 }

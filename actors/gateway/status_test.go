@@ -52,7 +52,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	}, warning.Texts(s.Warnings))
 
 	member := func(node string, verified, damaged bool) *messages.VolumeMember {
-		return &messages.VolumeMember{Node: node, Verified: verified, Damaged: damaged, Job: 1}
+		return &messages.VolumeMember{Disk: node, Verified: verified, Damaged: damaged, Job: 1}
 	}
 	sealed := func(id uint64, members ...*messages.VolumeMember) *messages.VolumeRow {
 		return &messages.VolumeRow{

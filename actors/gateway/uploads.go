@@ -48,7 +48,7 @@ func (u *upload) hold(v *messages.VolumeRow) {
 	}
 	for _, m := range u.volumes[at].Members {
 		m.Verified = m.Verified && slices.ContainsFunc(v.Members, func(now *messages.VolumeMember) bool {
-			return now.Node == m.Node && now.Verified
+			return now.Disk == m.Disk && now.Verified
 		})
 	}
 }

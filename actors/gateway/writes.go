@@ -116,7 +116,7 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	}
 	for i, node := range o.replicas {
 		v.Members = append(v.Members, &messages.VolumeMember{
-			Node: node, Verified: slices.Contains(o.durableOn, node), Fragment: uint32(i % o.scheme.Fragments()),
+			Disk: node, Verified: slices.Contains(o.durableOn, node), Fragment: uint32(i % o.scheme.Fragments()),
 		})
 	}
 	g.described = describedVolume{row: v, master: g.master, replicas: o.replicas, durableOn: o.durableOn}

@@ -96,7 +96,7 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 				continue
 			}
 			r.volume++
-			r.spawn("there", messages.VolumePath(r.volume, 1), func() runtime.Actor { return actorFunc(r.append) })
+			r.spawn("there", messages.VolumePath("there", r.volume, 1), func() runtime.Actor { return actorFunc(r.append) })
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{
 				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.replicas,
 			})
@@ -270,7 +270,7 @@ func TestUpload_ItsReceiptNamesWhereItsPartsAre(t *testing.T) {
 	require.Nil(t, reply.Error, "%v", reply.Error)
 	var held []string
 	for _, v := range reply.Volumes {
-		held = append(held, fmt.Sprintf("%d on %s: %v", v.Id, v.Members[0].Node, v.Members[0].Verified))
+		held = append(held, fmt.Sprintf("%d on %s: %v", v.Id, v.Members[0].Disk, v.Members[0].Verified))
 	}
 	assert.Equal(t, []string{"1 on there: true", "2 on there: true"}, held)
 }

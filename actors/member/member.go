@@ -159,8 +159,8 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onMasterReady(ctx, msg)
 	case *messages.HeartbeatAck:
 		m.onHeartbeatAck(ctx, msg)
-	case *messages.CapacityReport:
-		m.capacity = msg
+	case *messages.WorkerReport:
+		m.capacity = msg.DataDir
 	case *adopted:
 		m.onAdopted(ctx, msg)
 	case *peersSaved:

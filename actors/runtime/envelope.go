@@ -159,7 +159,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.DescribeLog": true, "tiercel.v1.DescribeLogReply": true, "tiercel.v1.StandbyMatch": true,
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
 	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
-	"tiercel.v1.ScoreWorkers": true, "tiercel.v1.ScoreWorkersReply": true, "tiercel.v1.SuspectWorker": true,
+	"tiercel.v1.ScoreDisks": true, "tiercel.v1.ScoreDisksReply": true, "tiercel.v1.SuspectDisk": true,
 	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true, "tiercel.v1.ReadmitWorkers": true,
 }
 

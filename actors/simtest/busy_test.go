@@ -88,7 +88,7 @@ func TestStory_TheVolumesOfAWorkerThatStopsRespondingAreSealedWithoutAWrite(t *t
 	paused := c.follower()
 	leads := func() (volumes int) {
 		for _, row := range c.catalogRows() {
-			if row.State == messages.VolumeState_OPEN && row.Tier == 2 && row.Members[0].Node == string(paused.name) {
+			if row.State == messages.VolumeState_OPEN && row.Tier == 2 && row.Members[0].Disk == string(paused.name) {
 				volumes++
 			}
 		}

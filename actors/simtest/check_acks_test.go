@@ -92,7 +92,7 @@ func (o *observer) checkPromise(id stream, end uint64) {
 func (o *observer) checkFenced(m *messages.FenceVolumeReply) {
 	o.checkOnDisk(m.Volume, m.Watermark)
 	w := o.story.streamOf(stream{m.Volume, m.Generation})
-	w.fenced[m.Node] = max(w.fenced[m.Node], m.Watermark)
+	w.fenced[m.Disk] = max(w.fenced[m.Disk], m.Watermark)
 }
 
 // checkAppended checks a primary's reply: the members that it names, and those that the tier needs, have the record.
@@ -141,7 +141,7 @@ func (o *observer) checkProposed(m *messages.Propose) {
 			continue
 		}
 		for _, member := range row.Members {
-			h := o.story.hostOf(member.Node)
+			h := o.story.hostOf(member.Disk)
 			if h != nil && o.isNewest() && h.durableEnd(to.Volume) < to.Offset+to.RecordBytes {
 				o.story.violate("compaction moves a record to %v, which is not durable on %s", to, h.name)
 			}

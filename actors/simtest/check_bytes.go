@@ -37,7 +37,7 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	}
 	for _, e := range m.Row.Extents {
 		for i, member := range m.Volumes[0].Members {
-			h := s.hostOf(member.Node)
+			h := s.hostOf(member.Disk)
 			if h == nil || h.gone || !h.node.Up() || h.data == nil || i > 0 && !syncsAllMembers(m.Volumes[0]) {
 				continue
 			}
@@ -45,13 +45,13 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 				durable := state.Watermark
 				if h.since >= sent {
 					durable = state.End
-					if s.corruptedOn[e.Volume] == member.Node { // its scan may have ended at the flipped byte
+					if s.corruptedOn[e.Volume] == member.Disk { // its scan may have ended at the flipped byte
 						durable = uint64(h.node.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, e.Volume)))
 					}
 				}
 				if uint64(state.ID) == e.Volume && state.Damage == "" && durable < e.Offset+e.RecordBytes {
 					s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier,
-						member.Node, durable, e)
+						member.Disk, durable, e)
 				}
 			}
 		}
@@ -134,7 +134,7 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 	var body []byte
 	err := fmt.Errorf("no member holds it")
 	for _, m := range volume.Members {
-		h := s.hostOf(m.Node)
+		h := s.hostOf(m.Disk)
 		if h == nil || h.gone || h.data == nil {
 			continue
 		}
@@ -145,7 +145,7 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 			continue
 		}
 		if body == nil {
-			err = fmt.Errorf("%s: %w", m.Node, readErr)
+			err = fmt.Errorf("%s: %w", m.Disk, readErr)
 		}
 		s.checkFailedRead(h, e, readErr)
 	}
@@ -186,7 +186,7 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		return true
 	}
 	for i, m := range v.Members {
-		h := s.hostOf(m.Node)
+		h := s.hostOf(m.Disk)
 		switch {
 		case h == nil:
 		case h.gone && len(v.Members) == 1:

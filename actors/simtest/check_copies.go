@@ -115,9 +115,9 @@ func (s *story) whole() (bool, string) {
 		}
 		good, hosts := 0, make(map[string]bool)
 		for _, m := range row.Members {
-			if h := s.hostOf(m.Node); h != nil && !h.gone && m.Verified {
+			if h := s.hostOf(m.Disk); h != nil && !h.gone && m.Verified {
 				good++
-				hosts[hostOf[m.Node]] = true
+				hosts[hostOf[m.Disk]] = true
 			}
 		}
 		wanted := min(len(able), tier.WantedOf(row, c.Cluster().Tiers, int(c.Cluster().ReplicationFactor)))
@@ -144,7 +144,7 @@ func (s *story) whole() (bool, string) {
 // mayBeGone reports whether the faults may have taken every copy.
 func (s *story) mayBeGone(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		h := s.hostOf(m.Node)
+		h := s.hostOf(m.Disk)
 		return h != nil && !h.gone
 	}) || len(row.Lost) > 0
 }
@@ -202,13 +202,13 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 	}
 	var first []byte
 	for _, m := range row.Members {
-		h := s.hostOf(m.Node)
+		h := s.hostOf(m.Disk)
 		if h == nil || h.gone || h.data == nil || !m.Verified {
 			continue
 		}
 		got, _, err := h.data.Volumes.ReadRaw(model.VolumeID(row.Id), 0, int(row.SealedEnd))
 		if err != nil || uint64(len(got)) != row.SealedEnd {
-			s.violate("%s is a whole copy of volume %d and has %d of %d bytes (%v)", m.Node, row.Id, len(got),
+			s.violate("%s is a whole copy of volume %d and has %d of %d bytes (%v)", m.Disk, row.Id, len(got),
 				row.SealedEnd, err)
 			continue
 		}

@@ -35,7 +35,7 @@ func (o *observer) checkDropCopy(m *messages.DropCopy) {
 		s.violate("%s is ordered to drop a copy that the catalog lists (%s): %v", o.name, m.Cause, row)
 	}
 	holds := func(member *messages.VolumeMember) bool {
-		h := s.hostOf(member.Node)
+		h := s.hostOf(member.Disk)
 		return h != nil && h != o.host && h.durableEnd(row.Id) >= row.SealedEnd
 	}
 	if row.LiveBytes > 0 && !m.SetAside && row.Tolerates(holds) < 0 {

@@ -40,13 +40,13 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 	var failures error
 	pieces := make(map[string]erasure.Piece)
 	for _, m := range row.Members {
-		piece, err := s.hostOf(m.Node).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
+		piece, err := s.hostOf(m.Disk).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
 		if err == nil {
-			holders, pieces[m.Node] = append(holders, erasure.Holder{Node: m.Node, Fragment: int(m.Fragment)}), piece
+			holders, pieces[m.Disk] = append(holders, erasure.Holder{Node: m.Disk, Fragment: int(m.Fragment)}), piece
 			continue
 		}
-		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Node, err))
-		if h := s.hostOf(m.Node); h != nil && !h.gone && h.data != nil && !h.hasOlderCopy(row.Id, m) {
+		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Disk, err))
+		if h := s.hostOf(m.Disk); h != nil && !h.gone && h.data != nil && !h.hasOlderCopy(row.Id, m) {
 			s.checkFailedRead(h, e, err)
 		}
 	}
@@ -85,8 +85,8 @@ func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
 		return
 	}
 	for _, old := range before.GetMembers() {
-		h := s.hostOf(old.Node)
-		if !old.Verified || h == nil || h.gone || s.corruptedOn[row.Id] == old.Node {
+		h := s.hostOf(old.Disk)
+		if !old.Verified || h == nil || h.gone || s.corruptedOn[row.Id] == old.Disk {
 			continue
 		}
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
@@ -100,12 +100,12 @@ func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
 // compareFragments checks that all members of a whole volume have the same records, each with its own fragment.
 func (s *story) compareFragments(row *messages.VolumeRow) {
 	for _, m := range row.Members {
-		if !s.covers(s.hostOf(m.Node),
+		if !s.covers(s.hostOf(m.Disk),
 			&messages.Extent{Volume: row.Id, Generation: row.Generation, Offset: row.SealedEnd}) {
-			s.violate("%s is a whole member of volume %d and does not reach its end", m.Node, row.Id)
+			s.violate("%s is a whole member of volume %d and does not reach its end", m.Disk, row.Id)
 		}
 	}
-	first := s.hostOf(row.Members[0].Node).data.Volumes
+	first := s.hostOf(row.Members[0].Disk).data.Volumes
 	for offset := uint64(volume.DataStart); offset < row.SealedEnd; {
 		raw, _, readErr := first.RawHeader(model.VolumeID(row.Id), offset, offset)
 		_, at, err := volume.HeaderFor(model.Fragment{Scheme: row.Scheme()}, raw, offset)

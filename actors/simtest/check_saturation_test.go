@@ -27,8 +27,8 @@ func (o loadObserver) Receiving(self, from *actor.PID, msg any) {
 		return
 	}
 	switch m := msg.(type) {
-	case *messages.SuspectWorker:
-		o.story.violate("the healthy worker %s was suspected under load: %s", m.Node, m.Reason)
+	case *messages.SuspectDisk:
+		o.story.violate("the healthy worker %s was suspected under load: %s", m.Disk, m.Reason)
 	case *messages.VolumeStopped:
 		if m.Suspect != "" {
 			o.story.violate("the healthy worker %s was suspected under load: %s", m.Suspect, m.Cause)

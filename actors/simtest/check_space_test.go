@@ -219,7 +219,7 @@ func (w *spaceWorld) fits(n *siteNode) bool {
 			bytes += w.disk.unsealedDead()
 		}
 		for _, m := range row.Members {
-			if needed[m.Node] += bytes + copyOverhead; needed[m.Node]+writingRoom > w.disk.usable() {
+			if needed[m.Disk] += bytes + copyOverhead; needed[m.Disk]+writingRoom > w.disk.usable() {
 				return false
 			}
 		}

@@ -257,15 +257,15 @@ func TestStory_AWorkerObeysNobodyOfAnOlderEpoch(t *testing.T) {
 			require.True(t, p.story.world.RunUntil(func() bool { return p.host.node.Up() }, 10*time.Second))
 			p.story.world.Run(2 * time.Second)
 		}
-		r := ask[*messages.ReportVolumesReply](p, workerPath, &messages.ReportVolumes{Header: order()})
+		r := ask[*messages.ReportVolumesReply](p, p.diskPath(), &messages.ReportVolumes{Header: order()})
 		assert.Equal(t, "stale_epoch", r.Error.GetCode(), "restarted: %v", restarted)
-		f := ask[*messages.FenceVolumeReply](p, workerPath,
+		f := ask[*messages.FenceVolumeReply](p, p.diskPath(),
 			&messages.FenceVolume{Header: order(), Volume: 1, Generation: 1})
 		assert.Equal(t, "stale_epoch", f.Error.GetCode(), "restarted: %v", restarted)
 	}
 }
 
-const workerPath = messages.WorkerPath
+func (p *probe) diskPath() string { return messages.DiskPath(string(p.host.name)) }
 
 func TestStory_AWorkerThatLeftIsNotTakenInAgain(t *testing.T) {
 	p := newClusterProbe(t, 5, 4)

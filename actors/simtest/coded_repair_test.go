@@ -25,7 +25,7 @@ func (p *probe) putCoded(name string) (paths []string, extents []*messages.Exten
 		require.NotZero(p.t, r.Volumes[0].Erasure)
 		require.Equal(p.t, extents[0].Volume, extents[i].Volume)
 		for _, m := range r.Volumes[0].Members {
-			hosts = append(hosts, p.story.hostOf(m.Node))
+			hosts = append(hosts, p.story.hostOf(m.Disk))
 		}
 	}
 	return paths, extents, hosts
@@ -69,7 +69,7 @@ func TestStory_FragmentsAreDrainedHealedAndRebuilt(t *testing.T) {
 	p.requireThere(paths)
 
 	for i, e := range extents { // more members than the parity, but in different records
-		fs := p.story.hostOf(row.Members[i].Node).node.FS()
+		fs := p.story.hostOf(row.Members[i].Disk).node.FS()
 		require.NoError(t, fs.Damage(volumeFileOf(e), int64(e.Offset+e.RecordBytes-1)))
 	}
 	p.scrub()

@@ -32,14 +32,14 @@ func TestStory_TheFirstWriteIsCodedAndSurvivesTwoLostHosts(t *testing.T) {
 	p.host = p.story.master()
 	r := p.large("/models/a", "coded", 4000)
 	require.Equal(t, scheme, r.Volumes[0].Scheme())
-	assert.EqualValues(t, p.host.name, r.Volumes[0].Members[0].Node)
+	assert.EqualValues(t, p.host.name, r.Volumes[0].Members[0].Disk)
 	assert.Equal(t, 2, r.Volumes[0].Tolerates((*messages.VolumeMember).GetVerified))
 	assert.Zero(t, r.ErasureWanted)
 	small := p.large("/models/small", "small", erasureMinBytes-1)
 	assert.Zero(t, small.Volumes[0].Erasure+small.ErasureWanted)
 
 	for _, m := range r.Volumes[0].Members[1:3] {
-		p.story.hostOf(m.Node).turnOff(true)
+		p.story.hostOf(m.Disk).turnOff(true)
 	}
 	p.story.faultsEnded = true // so that a failed read is a violation
 	r = p.large("/models/b", "replicated", 4000)
@@ -68,7 +68,7 @@ func TestStory_ACodedWriteOfTier2WaitsForAllMembers(t *testing.T) {
 func TestStory_ADrainSealsACodedVolumeAndMovesItsFragment(t *testing.T) {
 	p := newCodedProbe(t, 4303, 4, "/sessions/", model.SchemeOf(2, 1))
 	old := p.large("/sessions/a", "coded", 4000).Volumes[0]
-	drained := old.Members[1].Node
+	drained := old.Members[1].Disk
 	p.send(gatewayPath, &messages.DrainWorker{Header: p.header(), Node: drained})
 	require.True(t, p.story.world.RunUntil(func() bool {
 		row, _ := p.story.masterCatalog().Volume(old.Id)

@@ -227,7 +227,7 @@ func TestStory_ACommitThatComesAfterItsVolumeWasRetiredGoesElsewhere(t *testing.
 			}
 			return volume != 0
 		}, 5*time.Second)
-		if row := p.volumes()[volume]; row == nil || row.Members[0].Node == string(away.name) {
+		if row := p.volumes()[volume]; row == nil || row.Members[0].Disk == string(away.name) {
 			continue // it will be sealed because its primary is down
 		}
 		p.story.world.Cut(away.name, m.name)

@@ -131,7 +131,7 @@ func TestStory_TheOtherRecordsLeaveACodedVolumeWithOneBeyondRepair(t *testing.T)
 	p.story.world.Run(5 * time.Second)
 	for _, m := range row.Members[1:] {
 		name := fmt.Sprintf("volumes/t1/%d.vol", row.Id)
-		require.NoError(t, p.story.hostOf(m.Node).node.FS().Damage(name, volume.DataStart+1500))
+		require.NoError(t, p.story.hostOf(m.Disk).node.FS().Damage(name, volume.DataStart+1500))
 	}
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
 	moved := p.story.world.RunUntil(func() bool {
@@ -154,7 +154,7 @@ func TestStory_ConversionCodesOnSeveralWorkers(t *testing.T) {
 	c, primaries := p.story.masterCatalog(), make(map[string]bool)
 	for _, n := range allExtents(c) {
 		if row, _ := c.Volume(n.Extent.Volume); n.Tenant == clientTenant {
-			primaries[row.Members[0].Node] = true
+			primaries[row.Members[0].Disk] = true
 		}
 	}
 	require.Len(t, primaries, 2)

@@ -59,7 +59,7 @@ func (h hearing) Receive(ctx *runtime.Context, msg any) { h(ctx, msg) }
 func (c *copies) at(i int) *host {
 	c.host = c.story.hosts[i]
 	require.Nil(c.t,
-		ask[*messages.ReportVolumesReply](c.probe, workerPath, &messages.ReportVolumes{Header: c.order()}).Error)
+		ask[*messages.ReportVolumesReply](c.probe, c.diskPath(), &messages.ReportVolumes{Header: c.order()}).Error)
 	return c.host
 }
 
@@ -147,12 +147,12 @@ func (c *copies) settleOrder(s *sealedCopy, replicaGen uint64, sources ...int) *
 
 func (c *copies) settle(m *messages.SettleVolume) *messages.SettleVolumeReply {
 	c.t.Helper()
-	return ask[*messages.SettleVolumeReply](c.probe, workerPath, m)
+	return ask[*messages.SettleVolumeReply](c.probe, c.diskPath(), m)
 }
 
 func (c *copies) drop(s *sealedCopy, replicaGen uint64, setAside bool) *messages.DropCopyReply {
 	c.t.Helper()
-	return ask[*messages.DropCopyReply](c.probe, workerPath, &messages.DropCopy{
+	return ask[*messages.DropCopyReply](c.probe, c.diskPath(), &messages.DropCopy{
 		Header: c.order(), Volume: s.id, ReplicaGen: replicaGen, SetAside: setAside, Cause: "a test",
 	})
 }
@@ -160,7 +160,7 @@ func (c *copies) drop(s *sealedCopy, replicaGen uint64, setAside bool) *messages
 // report of a copy on the host spoken to; nil: there is none.
 func (c *copies) report(id uint64) *messages.VolumeReport {
 	c.t.Helper()
-	r := ask[*messages.ReportVolumesReply](c.probe, workerPath,
+	r := ask[*messages.ReportVolumesReply](c.probe, c.diskPath(),
 		&messages.ReportVolumes{Header: c.order(), Volumes: []uint64{id}})
 	require.Nil(c.t, r.Error)
 	if len(r.Volumes) == 0 {

@@ -77,7 +77,7 @@ func TestStory_ACopyThatIsCutShortByCrashesBecomesWholeAndNeverCountsBefore(t *t
 			require.Nil(t, c.drop(s, 7, false).Error)
 		}
 		h.node.FS().CrashAfter(n, nil)
-		c.send(workerPath, c.settleOrder(s, 7, 0))
+		c.send(c.diskPath(), c.settleOrder(s, 7, 0))
 		c.story.world.Run(200 * time.Millisecond)
 		h.node.FS().CrashAfter(0, nil)
 		h.node.Crash(n%2 == 0)
@@ -107,7 +107,7 @@ func TestStory_AnAdoptedCopyIsSafeFromTheDeleteThatNamesTheOldOne(t *testing.T) 
 		Volume: s.id, Generation: 1, Offset: s.placed[0].Offset, RecordBytes: s.placed[0].RecordBytes,
 		BodyBytes: s.placed[0].BodyBytes, HeaderCrc32C: s.placed[0].HeaderCRC,
 	}
-	read := ask[*messages.ReadExtentReply](c.probe, workerPath,
+	read := ask[*messages.ReadExtentReply](c.probe, c.diskPath(),
 		&messages.ReadExtent{Header: c.header(), Extent: e, To: 1})
 	assert.Equal(t, "unavailable", read.Error.GetCode())
 	assert.Contains(t, read.Error.Message, "not on this node")
@@ -164,7 +164,7 @@ func TestStory_ASourceThatHasOtherBytesIsPassedOverInTheEnd(t *testing.T) {
 	assert.Nil(t, c.report(s.id), "nothing is left of it")
 	require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) > 0 }, 10*time.Second),
 		"the source looks at what it has")
-	assert.Equal(t, "n-3", c.damaged[0].Node)
+	assert.Equal(t, "n-3", c.damaged[0].Disk)
 	c.at(1)
 	c.requireWhole(s, c.settle(c.settleOrder(s, 7, 2, 0)), 7)
 
@@ -202,7 +202,7 @@ func TestStory_ACopyThatStillTakesAppendsIsFencedAndDropped(t *testing.T) {
 	c := newCopies(t, 507)
 	const gen = 5
 	me := string(c.host.name)
-	opened := ask[*messages.OpenVolumeReply](c.probe, workerPath, &messages.OpenVolume{
+	opened := ask[*messages.OpenVolumeReply](c.probe, c.diskPath(), &messages.OpenVolume{
 		Header: c.order(), Volume: testVolume, Tier: 1, Generation: 1, Members: []string{me}, ReplicaGen: gen,
 	})
 	require.Nil(t, opened.Error)
@@ -235,14 +235,14 @@ func TestStory_BytesOfAJobFlowWhenTheMasterAndTheNodeAllowIt(t *testing.T) {
 		})
 	}
 	limit := &messages.SettingsChanged{Settings: &messages.Settings{NodeBackgroundBytesPerSecond: 100_000}}
-	c.send(workerPath, limit)
+	c.send(c.diskPath(), limit)
 	c.got = nil
 	began := c.story.world.Now()
-	c.send(workerPath, order())
+	c.send(c.diskPath(), order())
 	var reply *messages.SettleVolumeReply
 	require.True(t, c.story.world.RunUntil(func() bool {
 		c.story.world.Run(500 * time.Millisecond)
-		c.send(workerPath, limit) // the cluster's own settings come now and then
+		c.send(c.diskPath(), limit) // the cluster's own settings come now and then
 		for _, m := range c.got {
 			if r, ok := m.(*messages.SettleVolumeReply); ok {
 				reply = r
@@ -281,7 +281,7 @@ func TestStory_AFailingDiskTakesNothingNewUntilItWorksAgain(t *testing.T) {
 	}
 	capacity := func() *messages.CapacityReport {
 		c.story.world.Run(1100 * time.Millisecond)
-		return ask[*messages.ReportVolumesReply](c.probe, workerPath,
+		return ask[*messages.ReportVolumesReply](c.probe, c.diskPath(),
 			&messages.ReportVolumes{Header: c.order()}).Capacity
 	}
 	for _, s := range all {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/model"
+	"tiercel/actors/runtime"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/edge/fetch"
 	"tiercel/messages"
@@ -53,7 +53,7 @@ func newDownloads(t *testing.T) *downloads {
 	t.Cleanup(d.tasks.release)
 	d.edge = edge.New(edge.Config{
 		Asker: d.tasks, Gateway: rt.Local(gatewayPath), StepTimeout: time.Minute, Env: d.tasks,
-		Worker:   func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
+		Disk:     func(id string) *actor.PID { return runtime.DiskActor(rt, id) },
 		Location: &messages.NodeLocation{Host: row.Host, Rack: row.Rack, Dc: row.Dc},
 		Reads:    fetch.Config{CacheBytes: 16 << 20, ReadAheadBytes: 16 << 20},
 	})
@@ -104,7 +104,7 @@ func TestDownloads_StayInTheDatacenter(t *testing.T) {
 func TestDownloads_LeaveTheDatacenterIfItsHoldersHang(t *testing.T) {
 	d := newDownloads(t)
 	for _, h := range d.near {
-		h.node.Stall(messages.WorkerPath, time.Hour)
+		h.node.Stall(messages.DiskPath(string(h.name)), time.Hour)
 	}
 	_, far := d.load(4, 12_500_000)
 	assert.InDelta(t, 1.1, float64(far)/hotBytes, 0.1)

@@ -31,7 +31,7 @@ func (n *siteNode) startEdge(h *host, stepTimeout time.Duration) {
 	n.config = edge.Config{
 		Asker: tap, Env: n.coroutines, Node: string(h.name),
 		Gateway: n.Local(gatewayPath), Catalog: n.Local(messages.CatalogPath),
-		Worker:  func(node model.NodeID) *actor.PID { return n.Peer(node, messages.WorkerPath) },
+		Disk:    func(id string) *actor.PID { return runtime.DiskActor(n, id) },
 		Volumes: h.data.Volumes, StepTimeout: stepTimeout, Shrink: s.both.shrink,
 		BodyCredit: 32 << 20 << (n.Random() % 3),
 		Ready:      func() (bool, string) { return h.ready, h.reason },

@@ -132,7 +132,7 @@ func (s *story) survivesWithout(victim *host) bool {
 		needed := model.Tier(row.Tier) != model.TierRebuildable &&
 			(row.LiveBytes > 0 || row.State == messages.VolumeState_OPEN)
 		return needed && row.Tolerates(func(m *messages.VolumeMember) bool {
-			return stays(s.hostOf(m.Node)) && s.corruptedOn[row.Id] != m.Node && !m.Damaged &&
+			return stays(s.hostOf(m.Disk)) && s.corruptedOn[row.Id] != m.Disk && !m.Damaged &&
 				(m.Verified || m.Job == 0 && !m.Absent)
 		}) < 0
 	})

@@ -85,11 +85,11 @@ func (s *story) flip() {
 			continue
 		}
 		spare := row.Tolerates(func(m *messages.VolumeMember) bool {
-			h := s.hostOf(m.Node)
+			h := s.hostOf(m.Disk)
 			return h != nil && !h.gone && m.Verified && h.node.Up()
 		})
 		for _, m := range row.Members {
-			h := s.hostOf(m.Node)
+			h := s.hostOf(m.Disk)
 			if spare < 1 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.corruptedOn[row.Id] != "" {
 				continue
 			}
@@ -97,7 +97,7 @@ func (s *story) flip() {
 				int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
-					s.corruptedOn[row.Id] = m.Node // corrupt at most one copy of each volume
+					s.corruptedOn[row.Id] = m.Disk // corrupt at most one copy of each volume
 					s.fragile = s.fragile || row.Scheme().Coded() && spare == 1
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {

@@ -177,7 +177,7 @@ func TestStory_ACopyThatAForgottenPeriodHasMovedIsFoundWhereItIs(t *testing.T) {
 		require.True(t, c.story.world.RunUntil(func() bool {
 			return !slices.ContainsFunc(c.master.catalog.Volumes(), func(v *messages.VolumeRow) bool {
 				return slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
-					return m.Node == string(c.worker.name)
+					return m.Disk == string(c.worker.name)
 				})
 			})
 		}, 2*time.Minute))

@@ -119,7 +119,7 @@ func (p *probe) bringing(job uint64) (out []string) {
 	for _, row := range p.catalogRows() {
 		for _, m := range row.Members {
 			if m.Job == job && !m.Verified {
-				out = append(out, fmt.Sprint(row.Id, " on ", m.Node))
+				out = append(out, fmt.Sprint(row.Id, " on ", m.Disk))
 			}
 		}
 	}

@@ -25,8 +25,8 @@ func TestStory_APlacementIsExplainedAsAWorkerSeesItAndACopySaysWhyItCame(t *test
 	}
 	r := explain(string(at.name))
 	require.Nil(t, r.Error)
-	for _, w := range r.Workers {
-		if w.Node == string(at.name) {
+	for _, w := range r.Disks {
+		if w.Disk == string(at.name) {
 			assert.EqualValues(t, 1, w.Latency, "it is at no distance from itself")
 		} else {
 			assert.Less(t, w.Latency, 1.0)
@@ -45,7 +45,7 @@ func TestStory_APlacementIsExplainedAsAWorkerSeesItAndACopySaysWhyItCame(t *test
 			if m.Cause == "" {
 				continue
 			}
-			assert.Contains(t, m.Cause, ": "+m.Node+" 0.", "the score of a copy of volume %d", row.Id)
+			assert.Contains(t, m.Cause, ": "+m.Disk+" 0.", "the score of a copy of volume %d", row.Id)
 			if strings.Contains(m.Cause, string(victim.name)+" missed 5 heartbeats: ") {
 				later++
 			}
@@ -116,7 +116,7 @@ func TestStory_NoJobWaitsForTheOnlyCopyOnADeadWorker(t *testing.T) {
 		return row.Tier == uint32(model.TierRebuildable) && row.LiveBytes > 0
 	})
 	require.GreaterOrEqual(t, i, 0)
-	only := p.catalogRows()[i].Members[0].Node
+	only := p.catalogRows()[i].Members[0].Disk
 	victim := p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return string(h.name) == only })]
 	victim.turnOff(false)
 	p.host = p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return h != victim })]
@@ -198,7 +198,7 @@ func TestStory_ABadCopyIsFoundByAScrubAndReplacedFromAGoodOne(t *testing.T) {
 		}
 	}
 	require.NotNil(t, row)
-	liar := p.story.hostOf(row.Members[0].Node)
+	liar := p.story.hostOf(row.Members[0].Disk)
 	require.NoError(t,
 		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
@@ -237,7 +237,7 @@ func TestStory_ABadRecordOfAnOpenVolumeIsFoundByAScrubAndMended(t *testing.T) {
 		}
 	}
 	require.NotNil(t, row)
-	liar := p.story.hostOf(row.Members[0].Node)
+	liar := p.story.hostOf(row.Members[0].Disk)
 	require.NoError(t,
 		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
@@ -335,11 +335,11 @@ func TestStory_ACopyThatWentBadWhileItsVolumeWasOpenIsNoVoiceWhenItIsSealed(t *t
 			}
 		}
 		require.NotNil(t, row)
-		bad := p.story.hostOf(row.Members[liar].Node)
+		bad := p.story.hostOf(row.Members[liar].Disk)
 		require.NoError(t,
 			bad.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
 		require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{
-			Header: p.header(), Node: row.Members[(liar+1)%3].Node,
+			Header: p.header(), Node: row.Members[(liar+1)%3].Disk,
 		}).Error)
 		require.True(t, p.story.world.RunUntil(func() bool {
 			m := p.story.master()

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -35,10 +34,10 @@ func targets(p *probe) []string {
 	out := []string{
 		"node", "node/member", "node/log", "node/catalog", messages.WorkerPath, messages.GatewayPath, "node/master",
 		messages.CoordinatorPath, messages.MembershipPath, messages.CompactionPath, messages.QuotasPath,
-		messages.ArchivePath, messages.RepairPath, messages.PlacementPath, "nobody", "",
+		messages.ArchivePath, messages.RepairPath, messages.PlacementPath, p.diskPath(), "nobody", "",
 	}
 	for _, v := range p.story.catalogAt(0).Volumes() {
-		out = append(out, fmt.Sprintf("%s/volume/%d.%d", messages.WorkerPath, v.Id, v.Generation))
+		out = append(out, messages.VolumePath(string(p.host.name), v.Id, v.Generation))
 	}
 	return out
 }

@@ -67,14 +67,14 @@ func newObserver(h *host, disk vfs.FS) *observer {
 	}
 }
 
-func isVolume(pid *actor.PID) bool { return path.Dir(pid.Id) == messages.WorkerPath+"/volume" }
+func isVolume(pid *actor.PID) bool { return path.Base(path.Dir(pid.Id)) == "volume" }
 
 // Receiving implements runtime.Tracer.
 func (o *observer) Receiving(self, from *actor.PID, msg any) {
 	if count := o.story.watch.copies.traffic; count != nil {
 		o.traffic.receiving(msg, count)
 	}
-	if m, ok := msg.(messages.Headed); ok && self.Id == messages.WorkerPath {
+	if m, ok := msg.(messages.Headed); ok && path.Dir(self.Id) == messages.WorkerPath+"/disk" {
 		o.noteOrder(exchangeOf(self, from, m), m)
 		o.repeatOrder(self, from, m)
 	}

@@ -15,7 +15,7 @@ import (
 func (s *story) failPipelines() {
 	for _, h := range s.hosts {
 		for _, peer := range s.hosts {
-			h.node.Fail(messages.WorkerPath + "/pipeline/" + string(peer.name))
+			h.node.Fail(messages.DiskPath(string(h.name)) + "/pipeline/" + string(peer.name))
 		}
 	}
 }

@@ -23,9 +23,9 @@ func TestStory_ACrashOfPlacementChangesNoExplanationAndMovesNoVolume(t *testing.
 		p.crashPlacement()
 		after := p.explain(1)
 		assert.Equal(t, before.Chosen, after.Chosen)
-		require.Len(t, after.Workers, 4)
-		for _, w := range after.Workers {
-			require.Empty(t, w.Refusal, "%s is refused after the crash", w.Node)
+		require.Len(t, after.Disks, 4)
+		for _, w := range after.Disks {
+			require.Empty(t, w.Refusal, "%s is refused after the crash", w.Disk)
 		}
 		p.story.world.Run(3130 * time.Millisecond)
 		require.Equal(t, open, p.openVolumes(), "volumes move after the crash")
@@ -70,7 +70,7 @@ func TestStory_RepairSurvivesCrashesOfPlacement(t *testing.T) {
 	for _, row := range p.catalogRows() {
 		if row.State == messages.VolumeState_SEALED && row.Tier == 1 {
 			assert.Len(t, slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
-				return m.Node == string(victim.name) || !m.Verified
+				return m.Disk == string(victim.name) || !m.Verified
 			}), 3, "volume %d", row.Id)
 		}
 	}

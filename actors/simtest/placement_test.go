@@ -61,7 +61,7 @@ func (p *probe) present(n int) {
 // members returns where a write went.
 func members(r *messages.PutReply) (nodes []string) {
 	for _, m := range r.Volumes[0].Members {
-		nodes = append(nodes, m.Node)
+		nodes = append(nodes, m.Disk)
 	}
 	return nodes
 }

@@ -104,7 +104,7 @@ func (s *readSeed) loseFiles() {
 	})
 	row, _ := s.a.newestCatalog().Stat(clientTenant, path)
 	volume, _ := s.a.newestCatalog().Volume(row.Extents[0].Volume)
-	holder := volume.Members[0].Node
+	holder := volume.Members[0].Disk
 	s.a.hostOf(holder).turnOff(false)
 	s.run(15 * time.Second) // it counts as unreachable
 	s.a.must(func(n *siteNode) error {

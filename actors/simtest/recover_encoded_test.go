@@ -54,7 +54,7 @@ func TestStory_ARestoreDoesNotDuplicateConvertedContent(t *testing.T) {
 	p.host = p.story.master()
 	p.large(path, "value of "+path, 4000)
 	file := p.backup()
-	first := p.story.hostOf(p.convert(path, model.Replicated).Members[0].Node)
+	first := p.story.hostOf(p.convert(path, model.Replicated).Members[0].Disk)
 	p.backup() // it holds the first copy
 	p.story.world.Run(time.Second)
 	second, member := p.convert(path, coded).Id, p.story.other(p.host)

@@ -299,17 +299,17 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndNewerVolumesAreScanned(t *test
 	volumes := p.story.master().catalog.Volumes()
 	at := slices.IndexFunc(volumes, func(v *messages.VolumeRow) bool {
 		return v.State == messages.VolumeState_OPEN && v.LiveBytes > 0 &&
-			v.Members[0].Node != string(p.story.master().name)
+			v.Members[0].Disk != string(p.story.master().name)
 	})
 	require.GreaterOrEqual(t, at, 0)
-	victim := p.story.hostOf(volumes[at].Members[0].Node)
+	victim := p.story.hostOf(volumes[at].Members[0].Disk)
 	p.host = p.story.hosts[0]
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath,
 		&messages.DrainWorker{Header: p.header(), Node: string(victim.name)}).Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		for _, v := range p.story.master().catalog.Volumes() {
 			for _, m := range v.Members {
-				if m.Node == string(victim.name) {
+				if m.Disk == string(victim.name) {
 					return false
 				}
 			}
@@ -369,7 +369,7 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndNewerVolumesAreScanned(t *test
 func (s *story) unfound() (out []*messages.VolumeRow) {
 	for _, v := range s.master().catalog.Volumes() {
 		there := slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
-			h := s.hostOf(m.Node)
+			h := s.hostOf(m.Disk)
 			return m.Verified && !m.Damaged && h != nil &&
 				slices.ContainsFunc(h.node.FS().Names(), func(name string) bool {
 					return name == fmt.Sprintf("volumes/t%d/%s.vol", v.Tier, model.VolumeID(v.Id))

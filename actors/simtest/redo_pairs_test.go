@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors/runtime"
 	"tiercel/actors/task"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
@@ -30,7 +31,7 @@ func (c *forgetfulCluster) replayLostPeriod() *edge.Client {
 	c.t.Cleanup(co.release)
 	replayer := &recovery.Replayer{FS: co.FS(), Log: co.Log(), Cluster: edge.New(edge.Config{
 		Asker: co, Gateway: co.Local(gatewayPath), Volumes: c.master.data.Volumes, Node: string(c.master.name),
-		Worker:     func(n model.NodeID) *actor.PID { return co.Peer(n, messages.WorkerPath) },
+		Disk:       func(id string) *actor.PID { return runtime.DiskActor(co, id) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Env: co,
 	})}
 	co.supervise(c.t, task.Task{Name: "replay", Run: replayer.Run})

@@ -64,7 +64,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 	in := q.inside()
 	return edge.New(edge.Config{
 		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
-		Worker:     func(n model.NodeID) *actor.PID { return in.rt.Peer(n, messages.WorkerPath) },
+		Disk:       func(id string) *actor.PID { return runtime.DiskActor(in.rt, id) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
 		Env: inline{probe: in},
 	})

@@ -31,7 +31,7 @@ func (p *probe) sealedOf(tier model.Tier) *messages.VolumeRow {
 func (p *probe) spoil(row *messages.VolumeRow) {
 	p.t.Helper()
 	for i, m := range row.Members {
-		p.host = p.story.hostOf(m.Node)
+		p.host = p.story.hostOf(m.Disk)
 		at := volume.DataStart + int64(2000+5000*i)
 		require.NoError(p.t, p.host.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), at))
 	}

@@ -29,7 +29,7 @@ func (c *saturated) holdersOf(path string) (hosts []*host) {
 	r := ask[*messages.StatReply](c.probe, gatewayPath,
 		&messages.Stat{Header: c.header(), Tenant: clientTenant, Path: path, WithVolumes: true})
 	for _, m := range r.Volumes[0].Members {
-		hosts = append(hosts, c.story.hostOf(m.Node))
+		hosts = append(hosts, c.story.hostOf(m.Disk))
 	}
 	return hosts
 }

@@ -40,8 +40,8 @@ func (c *saturated) status() *messages.ClusterStatusReply {
 // refusalOf returns why explain refuses a worker.
 func (c *saturated) refusalOf(h *host) string {
 	all := ask[*messages.ExplainPlacementReply](c.probe, gatewayPath,
-		&messages.ExplainPlacement{Header: c.header(), Tier: 1}).Workers
-	return all[slices.IndexFunc(all, func(w *messages.JudgedWorker) bool { return w.Node == string(h.name) })].Refusal
+		&messages.ExplainPlacement{Header: c.header(), Tier: 1}).Disks
+	return all[slices.IndexFunc(all, func(w *messages.JudgedDisk) bool { return w.Disk == string(h.name) })].Refusal
 }
 
 func TestStory_WritesAvoidASlowLinkUntilItRecovers(t *testing.T) {

@@ -20,7 +20,7 @@ func TestStory_NobodyOfAnOlderEpochDropsOrScrubs(t *testing.T) {
 	s := c.seal(c.story.hosts[0], testVolume, 100)
 	c.term--
 	assert.Equal(t, "stale_epoch", c.drop(s, 1, false).Error.GetCode())
-	r := ask[*messages.ScrubCopiesReply](c.probe, workerPath, &messages.ScrubCopies{Header: c.order(), Job: 3})
+	r := ask[*messages.ScrubCopiesReply](c.probe, c.diskPath(), &messages.ScrubCopies{Header: c.order(), Job: 3})
 	assert.Equal(t, "stale_epoch", r.Error.GetCode())
 	c.term++
 	assert.NotNil(t, c.report(s.id))
@@ -39,21 +39,21 @@ func TestStory_ADamagedCopyIsFoundToldAndIsNoSource(t *testing.T) {
 				Volume: s.id, Generation: 1, Offset: p.Offset, RecordBytes: p.RecordBytes, BodyBytes: p.BodyBytes,
 				HeaderCrc32C: p.HeaderCRC,
 			}
-			r := ask[*messages.ReadExtentReply](c.probe, workerPath,
+			r := ask[*messages.ReadExtentReply](c.probe, c.diskPath(),
 				&messages.ReadExtent{Header: c.header(), Extent: e, To: p.BodyBytes})
 			require.Equal(t, "corrupt", r.Error.GetCode())
 		case "a local read":
 			_, err := h.data.Volumes.ReadBody(testVolume, p.Offset, p.RecordBytes, p.HeaderCRC, 0, p.BodyBytes, nil)
 			require.Equal(t, model.CodeCorrupt, model.CodeOf(err))
 		case "a doubt":
-			c.send(workerPath, &messages.CheckCopy{Volume: s.id, Cause: "a test"})
+			c.send(c.diskPath(), &messages.CheckCopy{Volume: s.id, Cause: "a test"})
 		case "itself":
-			c.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{ScrubBytesPerSecond: 1 << 20}})
+			c.send(c.diskPath(), &messages.SettingsChanged{Settings: &messages.Settings{ScrubBytesPerSecond: 1 << 20}})
 		}
 		require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) >= 2 }, 10*time.Second),
 			"%s: told, and told again", by)
 		m := c.damaged[0]
-		assert.Equal(t, []any{"n-1", s.id, uint64(1), uint64(1)}, []any{m.Node, m.Volume, m.Generation, m.ReplicaGen})
+		assert.Equal(t, []any{"n-1", s.id, uint64(1), uint64(1)}, []any{m.Disk, m.Volume, m.Generation, m.ReplicaGen})
 		v := c.report(s.id)
 		assert.Contains(t, v.Damage, "volume 900 is damaged at byte")
 		q := s.placed[1]
@@ -83,7 +83,7 @@ func TestStory_AScrubJobChecksEveryCopyAndSaysHowFarItIs(t *testing.T) {
 	next := func() *messages.ScrubCopiesReply {
 		m := proto.Clone(order).(*messages.ScrubCopies)
 		m.Header = c.order()
-		return ask[*messages.ScrubCopiesReply](c.probe, workerPath, m)
+		return ask[*messages.ScrubCopiesReply](c.probe, c.diskPath(), m)
 	}
 	began := c.story.world.Now()
 	first := next()
@@ -129,8 +129,8 @@ func TestStory_AMasterHearsWhetherACopyIsSound(t *testing.T) {
 		if change != nil {
 			change(m)
 		}
-		r := ask[*messages.VerifyCopyReply](c.probe, workerPath, m)
-		assert.Equal(t, []any{"n-1", m.Volume, m.ReplicaGen}, []any{r.Node, r.Volume, r.ReplicaGen})
+		r := ask[*messages.VerifyCopyReply](c.probe, c.diskPath(), m)
+		assert.Equal(t, []any{"n-1", m.Volume, m.ReplicaGen}, []any{r.Disk, r.Volume, r.ReplicaGen})
 		return r.Error.GetCode()
 	}
 	assert.Empty(t, order(nil))
@@ -141,7 +141,7 @@ func TestStory_AMasterHearsWhetherACopyIsSound(t *testing.T) {
 	assert.Equal(t, "stale_epoch", order(func(m *messages.VerifyCopy) { m.Header.EpochTerm-- }))
 	assert.Empty(t, c.damaged)
 
-	c.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{NodeBackgroundBytesPerSecond: 100_000}})
+	c.send(c.diskPath(), &messages.SettingsChanged{Settings: &messages.Settings{NodeBackgroundBytesPerSecond: 100_000}})
 	began := c.story.world.Now()
 	assert.Empty(t, order(nil))
 	assert.GreaterOrEqual(t, c.story.world.Now().Sub(began), time.Second, "under the node's limit")
@@ -165,15 +165,15 @@ func TestStory_ARepeatedVerifyOrderWaitsForTheRead(t *testing.T) {
 		Header: &messages.Header{EpochGeneration: cluster.Generation, EpochTerm: cluster.Term}, Volume: row.Id,
 		Generation: row.Generation, ReplicaGen: replicaOn(row, p.host).ReplicaGen, SealedEnd: row.SealedEnd,
 	}
-	p.host.node.Stall(workerPath, 50*time.Millisecond) // so that both orders arrive before the read
-	p.send(workerPath, order)
-	assert.Nil(t, ask[*messages.VerifyCopyReply](p, workerPath, order).Error)
+	p.host.node.Stall(p.diskPath(), 50*time.Millisecond) // so that both orders arrive before the read
+	p.send(p.diskPath(), order)
+	assert.Nil(t, ask[*messages.VerifyCopyReply](p, p.diskPath(), order).Error)
 	assert.Empty(t, p.story.bad)
 }
 
 // noScrub keeps the worker spoken to from reading copies by itself.
 func (p *probe) noScrub() {
-	p.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{}})
+	p.send(p.diskPath(), &messages.SettingsChanged{Settings: &messages.Settings{}})
 }
 
 func TestStory_TheCopyThatStaysIsReadBeforeTheOtherOneGoes(t *testing.T) {
@@ -191,8 +191,8 @@ func TestStory_TheCopyThatStaysIsReadBeforeTheOtherOneGoes(t *testing.T) {
 	here := make([]*host, 0, 2)
 	for _, m := range row.Members {
 		require.True(t, m.Verified)
-		if m.Node != string(away.name) {
-			here = append(here, p.story.hostOf(m.Node))
+		if m.Disk != string(away.name) {
+			here = append(here, p.story.hostOf(m.Disk))
 		}
 	}
 	liar, drained := here[0], here[1]

@@ -47,7 +47,7 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 		if slices.ContainsFunc(row.Extents, func(e *messages.Extent) bool {
 			v, _ := cat.Volume(e.Volume)
 			return !slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
-				return m.Node == string(standby.name)
+				return m.Disk == string(standby.name)
 			})
 		}) {
 			want++

@@ -33,7 +33,7 @@ func TestStory_ATruncatedMemberOfAnOpenVolumeIsRebuiltInPlace(t *testing.T) {
 					p = newProbeOf(t, Params{Seed: 4390, Nodes: 3, Still: true, Alike: true})
 				}
 				put := p.large("/models/a", "value of /models/a", 4000)
-				extent, h := put.Row.Extents[0], p.story.hostOf(put.Volumes[0].Members[tc.member].Node)
+				extent, h := put.Row.Extents[0], p.story.hostOf(put.Volumes[0].Members[tc.member].Disk)
 				f, err := h.node.FS().Open(volumeFileOf(extent))
 				require.NoError(t, err)
 				require.NoError(t, f.Truncate(tc.keptBytes))

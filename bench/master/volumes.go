@@ -71,7 +71,7 @@ func sealedVolume(deadShare float64, nodes ...string) *messages.VolumeRow {
 		SealedEnd: volumeBytes, LiveBytes: int64(volumeBytes * (1 - deadShare)), Digest: []byte("full"),
 	}
 	for _, node := range nodes {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: node, Verified: true})
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: node, Verified: true})
 	}
 	return row
 }
@@ -217,7 +217,7 @@ func RunRepair(o Options, copies int) (took time.Duration, err error) {
 		lacks := func(x loadedCopy) bool {
 			row, _ := c.catalog().Volume(x.volume)
 			return len(slices.DeleteFunc(slices.Clone(row.GetMembers()), func(m *messages.VolumeMember) bool {
-				return m.Node == node || !m.Verified
+				return m.Disk == node || !m.Verified
 			})) < 3
 		}
 		for ; slices.ContainsFunc(lost.loaded, lacks); took += time.Second {

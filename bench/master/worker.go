@@ -65,7 +65,7 @@ func (s *swarm) add() *worker {
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))
 	registry := w.host().System().ProcessRegistry
 	registry.Add(endpoint(w.member), messages.MemberPath)
-	registry.Add(endpoint(w.orders), messages.WorkerPath)
+	registry.Add(endpoint(w.orders), messages.DiskPath(string(w.node.ID())))
 	registry.Add(endpoint(w.gateway), messages.GatewayPath)
 	return w
 }
@@ -209,7 +209,7 @@ func (w *worker) latencies() []*messages.PeerLatency {
 func (w *worker) capacity() *messages.CapacityReport {
 	free := diskBytes - w.swarm.usedBytes
 	return &messages.CapacityReport{
-		Node: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: free, UsedBytes: w.swarm.usedBytes,
+		Disk: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: free, UsedBytes: w.swarm.usedBytes,
 		DiskType: "hdd", AcceptsWrites: true, WritableBytes: free, IoLoad: 0.1, IoLoadKnown: true,
 	}
 }
@@ -219,7 +219,7 @@ func (w *worker) report() {
 	if w.dead {
 		return
 	}
-	w.host().System().Root.Send(w.master, w.capacity())
+	w.host().System().Root.Send(w.master, &messages.WorkerReport{DataDir: w.capacity()})
 	w.host().StartTimer(reportEvery, w.report)
 }
 
@@ -231,7 +231,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	node := string(w.node.ID())
 	switch e.GetType() {
 	case reportVolumesName:
-		w.send(messages.WorkerPath, sender, w.volumes(decode(e, &messages.ReportVolumes{})))
+		w.send(messages.DiskPath(string(w.node.ID())), sender, w.volumes(decode(e, &messages.ReportVolumes{})))
 		if w.master == nil {
 			w.host().StartTimer(time.Duration(w.swarm.world.Rand().Int64N(int64(reportEvery))), w.report)
 		}
@@ -242,16 +242,16 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart,
 			Watermark: volumeStart, Writable: true,
 		})
-		w.send(messages.WorkerPath, sender, &messages.OpenVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
+		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.OpenVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: node,
 		})
 	case fenceVolumeName:
 		m := decode(e, &messages.FenceVolume{})
 		if c := w.copies[m.Volume]; c != nil {
 			c.Writable, c.Fenced, c.Sealed = false, true, true
 		}
-		w.send(messages.WorkerPath, sender, &messages.FenceVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
+		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.FenceVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: node,
 			Watermark: volumeStart, Digest: []byte("empty"),
 		})
 	case settleVolumeName:
@@ -259,15 +259,15 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	case verifyCopyName:
 		m := decode(e, &messages.VerifyCopy{})
 		w.useDisk(m.Volume, m.SealedEnd, func() {
-			w.send(messages.WorkerPath, sender, &messages.VerifyCopyReply{
-				Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
+			w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.VerifyCopyReply{
+				Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Disk: node,
 			})
 		})
 	case dropCopyName:
 		m := decode(e, &messages.DropCopy{})
 		delete(w.copies, m.Volume)
-		w.send(messages.WorkerPath, sender, &messages.DropCopyReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
+		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.DropCopyReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Disk: node,
 		})
 	}
 }
@@ -275,7 +275,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 // volumes returns the requested copies, or else one page of all copies.
 func (w *worker) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply {
 	r := &messages.ReportVolumesReply{
-		Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Capacity: w.capacity(),
+		Header: messages.ReplyHeader(req.Header), Disk: string(w.node.ID()), Incarnation: 1, Capacity: w.capacity(),
 	}
 	for id, c := range w.copies { // sorted below
 		if len(req.Volumes) == 0 && id > req.After || slices.Contains(req.Volumes, id) {
@@ -306,9 +306,9 @@ func (w *worker) settle(sender *actor.PID, m *messages.SettleVolume) {
 		if len(digest) == 0 {
 			digest = []byte("empty")
 		}
-		w.send(messages.WorkerPath, sender, &messages.SettleVolumeReply{
+		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.SettleVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
-			ReplicaGen: m.ReplicaGen, Node: string(w.node.ID()), End: m.SealedEnd, Digest: digest,
+			ReplicaGen: m.ReplicaGen, Disk: string(w.node.ID()), End: m.SealedEnd, Digest: digest,
 		})
 	}
 	if m.Job == 0 || w.copies[m.Volume] != nil {

@@ -139,8 +139,8 @@ func (f *frame) leave(node string) {
 func (f *frame) dropLeftMembers(v *messages.VolumeRow) {
 	left, filled, intact := false, false, map[uint32]bool{}
 	for _, m := range v.Members {
-		if decodeRow("w", f.ix.rows["w/"+m.Node]).(*messages.WorkerRow).State == messages.WorkerState_LEFT {
-			f.may(volumeKey(v.Id), memberFields(m.Node, "-"))
+		if decodeRow("w", f.ix.rows["w/"+m.Disk]).(*messages.WorkerRow).State == messages.WorkerState_LEFT {
+			f.may(volumeKey(v.Id), memberFields(m.Disk, "-"))
 			left = true
 			continue
 		}

@@ -46,7 +46,7 @@ func (f *frame) evict(m *messages.Evict) {
 			f.may(volumeKey(x.Volume), "evicted_at")
 			for _, need := range m.Needs {
 				if rules.Plan(file).EvictRank != 0 && model.StagingOf(file.Path) == "" &&
-					f.volume(x.Volume).MemberOn(need.Node) != nil {
+					f.volume(x.Volume).MemberOn(need.Disk) != nil {
 					t.edit(file.Path, "-")
 					if l, linked := t.linkOver(file.Path); linked {
 						l.may(l.root+"d"+file.Path, "+")

@@ -173,14 +173,14 @@ func fieldsOutside(changed, allowed []string) []string {
 
 func TestFrame_NamesEachChangedField(t *testing.T) {
 	members := func(m ...*messages.VolumeMember) proto.Message { return &messages.VolumeRow{Members: m} }
-	a, b := &messages.VolumeMember{Node: "a"}, &messages.VolumeMember{Node: "b"}
+	a, b := &messages.VolumeMember{Disk: "a"}, &messages.VolumeMember{Disk: "b"}
 	for want, c := range map[string]rowChange{
 		"+":             {nil, members()},
 		"-":             {members(), nil},
 		"lock":          {&messages.VersioningRow{Lock: &messages.LockRule{}}, &messages.VersioningRow{}},
 		"lock.mode":     {&messages.VersioningRow{Lock: &messages.LockRule{Mode: 1}}, &messages.VersioningRow{}},
 		"meta.a%2eb":    {&messages.FileRow{Meta: map[string]string{"a.b": ""}}, &messages.FileRow{}},
-		"members.b.job": {members(a, b), members(a, &messages.VolumeMember{Node: "b", Job: 1})},
+		"members.b.job": {members(a, b), members(a, &messages.VolumeMember{Disk: "b", Job: 1})},
 		"members.a.-":   {members(a, b), members(b)},
 		"members.order": {members(a, b), members(b, a)},
 		"term(lowered)": {&messages.ClusterRow{Term: 2}, &messages.ClusterRow{Term: 1}},

@@ -52,25 +52,25 @@ func (s *randomSite) volumes() {
 	v := oneOf(s, s.c.Volumes()...)
 	id, generation, end := v.Id, v.Generation, oneOf(s, v.CommittedEnd, v.CommittedEnd+200, v.CommittedEnd*9/10)
 	member, digest := cmp.Or(oneOf(s, v.Members...), &messages.VolumeMember{}), []byte("digest")
-	node, replica := member.Node, member.ReplicaGen
+	node, replica := member.Disk, member.ReplicaGen
 	switch n := s.some(10); {
 	case v.State == messages.VolumeState_OPEN && n > 5:
 		s.send(&messages.ReopenVolume{Volume: id, Generation: generation, RecoveredEnd: end})
 	case v.State == messages.VolumeState_OPEN || n == 0:
 		s.send(&messages.SealVolume{
 			Volume: id, Generation: generation, SurvivorEnd: end, Digest: digest, Intact: []string{node, s.node()},
-			Fenced: []*messages.FencedCopy{{Node: node, End: end}, {Node: s.node(), End: end}},
+			Fenced: []*messages.FencedCopy{{Disk: node, End: end}, {Disk: s.node(), End: end}},
 		})
 	case v.Recovered && s.oneIn(2):
 		s.adopt(v, member)
 	case n < 3:
 		s.send(&messages.VerifyMember{
-			Volume: id, Generation: generation, Node: node, ReplicaGen: replica, Digest: digest, End: v.SealedEnd,
+			Volume: id, Generation: generation, Disk: node, ReplicaGen: replica, Digest: digest, End: v.SealedEnd,
 		})
 	case n == 3:
-		s.send(&messages.MarkDamaged{Volume: id, Generation: generation, Node: node, ReplicaGen: replica})
+		s.send(&messages.MarkDamaged{Volume: id, Generation: generation, Disk: node, ReplicaGen: replica})
 	case n == 4:
-		s.send(&messages.TruncateVolume{Volume: id, Generation: generation, Node: node, ReplicaGen: replica, End: end})
+		s.send(&messages.TruncateVolume{Volume: id, Generation: generation, Disk: node, ReplicaGen: replica, End: end})
 	case n < 8:
 		m := s.change(id, []string{s.node()}[s.some(2):], oneOf(s, "", node)).GetChangeMembers()
 		m.Job = oneOf[uint64](s, 1, 1, 2)
@@ -101,7 +101,7 @@ func (s *randomSite) adopt(v *messages.VolumeRow, member *messages.VolumeMember)
 	switch s.some(4) {
 	case 0:
 		s.send(&messages.AdoptCopy{
-			Volume: v.Id, Generation: v.Generation, Node: s.node(), CopyGeneration: v.Generation + s.some(2),
+			Volume: v.Id, Generation: v.Generation, Disk: s.node(), CopyGeneration: v.Generation + s.some(2),
 			ReplicaGen: oneOf(s, 1000+s.index, s.c.Cluster().NextReplicaGen),
 		})
 	case 1:
@@ -110,7 +110,7 @@ func (s *randomSite) adopt(v *messages.VolumeRow, member *messages.VolumeMember)
 		s.send(&messages.AdoptVolume{
 			Volume: oneOf(s, v.Id, v.Id, v.Id+1000), Tier: v.Tier, Generation: v.Generation,
 			End:    v.SealedEnd + 300*s.some(2),
-			Copies: []*messages.MemberRef{{Node: member.Node, ReplicaGen: oneOf(s, member.ReplicaGen, 1000+s.index)}},
+			Copies: []*messages.MemberRef{{Disk: member.Disk, ReplicaGen: oneOf(s, member.ReplicaGen, 1000+s.index)}},
 		})
 		file := s.attributes(model.LostFoundDir + decimal(s.index))
 		file.Tier, file.Lock = v.Tier, nil

@@ -194,7 +194,7 @@ func (s *randomSite) rules() {
 			}, Remove: s.oneIn(3),
 		})
 	case 6:
-		s.send(&messages.Evict{Needs: []*messages.Evict_Need{{Node: s.node(), Bytes: 1 + s.some(400)}}})
+		s.send(&messages.Evict{Needs: []*messages.Evict_Need{{Disk: s.node(), Bytes: 1 + s.some(400)}}})
 	default:
 		s.nowMs += oneOf[int64](s, 0, 0, 0, -100_000, 100_000)
 		if s.oneIn(30) {

@@ -163,7 +163,7 @@ var frames = map[string]func(*frame){
 		if f.volume(m.Volume).State == messages.VolumeState_OPEN {
 			f.may(volumeKey(m.Volume), "state sealed_end sealed_unix_ms digest members.*.verified")
 			for _, fenced := range m.Fenced {
-				f.may(volumeKey(m.Volume), memberFields(fenced.Node, "fenced fenced_end"))
+				f.may(volumeKey(m.Volume), memberFields(fenced.Disk, "fenced fenced_end"))
 			}
 			f.dropLeftMembers(f.volume(m.Volume))
 		}
@@ -185,11 +185,11 @@ var frames = map[string]func(*frame){
 		f.may("q/"+hex16(m.Volume), "+ value")
 	}),
 	"verify_member": frameFor(func(f *frame, m *messages.VerifyMember) {
-		f.may(volumeKey(m.Volume), memberFields(m.Node, "verified damaged"))
+		f.may(volumeKey(m.Volume), memberFields(m.Disk, "verified damaged"))
 		f.mayIf(len(f.volume(m.Volume).Digest) == 0, volumeKey(m.Volume), "digest")
 	}),
 	"mark_damaged": frameFor(func(f *frame, m *messages.MarkDamaged) {
-		f.may(volumeKey(m.Volume), memberFields(m.Node, "verified damaged damaged_at"))
+		f.may(volumeKey(m.Volume), memberFields(m.Disk, "verified damaged damaged_at"))
 	}),
 	"change_members": frameFor(func(f *frame, m *messages.ChangeMembers) {
 		for _, node := range m.Add {
@@ -197,9 +197,9 @@ var frames = map[string]func(*frame){
 			f.may("c", "next_replica_gen")
 		}
 		for _, removed := range m.Remove {
-			f.may(volumeKey(m.Volume), memberFields(removed.Node, "-"))
+			f.may(volumeKey(m.Volume), memberFields(removed.Disk, "-"))
 			for _, other := range f.volume(m.Volume).Members {
-				f.mayIf(other.Job == m.Job && other.Verified, volumeKey(m.Volume), memberFields(other.Node, "job"))
+				f.mayIf(other.Job == m.Job && other.Verified, volumeKey(m.Volume), memberFields(other.Disk, "job"))
 			}
 		}
 	}),
@@ -305,16 +305,16 @@ var frames = map[string]func(*frame){
 		}
 	}),
 	"adopt_copy": frameFor(func(f *frame, m *messages.AdoptCopy) {
-		f.may(volumeKey(m.Volume), "generation", memberFields(m.Node, "*"))
+		f.may(volumeKey(m.Volume), "generation", memberFields(m.Disk, "*"))
 		f.may("c", skippedReplicas)
 	}),
 	"adopt_volume": frameFor(func(f *frame, m *messages.AdoptVolume) {
-		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Node, "*"))
+		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Disk, "*"))
 		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
 			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
 			f.mayIf(v.Scheme().Coded(), volumeKey(m.Volume), memberFields("*", "job unreported"))
 			for _, member := range v.GetMembers() {
-				f.mayIf(member.Verified, volumeKey(m.Volume), memberFields(member.Node, "job"))
+				f.mayIf(member.Verified, volumeKey(m.Volume), memberFields(member.Disk, "job"))
 			}
 		}
 	}),

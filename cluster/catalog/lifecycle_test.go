@@ -29,7 +29,7 @@ func expireAfter(prefix string, seconds uint64) *messages.Command {
 
 func evict(bytes uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_Evict{Evict: &messages.Evict{
-		Needs: []*messages.Evict_Need{{Node: "n-1", Bytes: bytes}},
+		Needs: []*messages.Evict_Need{{Disk: "n-1", Bytes: bytes}},
 	}}}
 }
 

@@ -305,7 +305,7 @@ func TestLink_FetchesAFileAgainWhoseOnlyCopyIsDamaged(t *testing.T) {
 	v := b.volume(1)
 	b.mustDo(seal(1, v.Generation, v.CommittedEnd))
 	b.mustDo(&messages.Command{Kind: &messages.Command_MarkDamaged{MarkDamaged: &messages.MarkDamaged{
-		Volume: 1, Generation: v.Generation, Node: "n-1", ReplicaGen: v.Members[0].ReplicaGen,
+		Volume: 1, Generation: v.Generation, Disk: "n-1", ReplicaGen: v.Members[0].ReplicaGen,
 	}}})
 	assert.Equal(t, b.index, b.fresh(0).Site.DamagedAt, "which starts a walk")
 	assert.EqualValues(t, messages.LinkVerdict_LINK_SEND, b.mustDo(offer(page.Entries...)).Verdicts[0])

@@ -14,7 +14,7 @@ import (
 func adoptVolume(volume uint64, node string, replicaGen, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 		Volume: volume, Tier: 1, Generation: min(1, replicaGen), End: end,
-		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: replicaGen}},
+		Copies: []*messages.MemberRef{{Disk: node, ReplicaGen: replicaGen}},
 	}}}
 }
 
@@ -61,7 +61,7 @@ func TestScan_CoversOvertakenRecordsAndTheTailOfTheLongestCopy(t *testing.T) {
 	assert.Equal(t, []string{"632-832"}, r.unscanned(id))
 	r.refuses(model.CodeConflict, retireScanned(id))
 	verify := &messages.VerifyMember{
-		Volume: id, Generation: 1, Node: "w-1", ReplicaGen: members[0].ReplicaGen, Digest: []byte("short"), End: 632,
+		Volume: id, Generation: 1, Disk: "w-1", ReplicaGen: members[0].ReplicaGen, Digest: []byte("short"), End: 632,
 	}
 	require.NotEmpty(t, r.do(&messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: verify}}).Code,
 		"the digest of a shorter copy must not become that of the volume")

@@ -22,7 +22,7 @@ func recoverTo(generation uint64) *messages.Command {
 func adoptCopy(volume uint64, node string, replicaGen uint64) *messages.Command {
 	return &messages.Command{
 		Kind: &messages.Command_AdoptCopy{AdoptCopy: &messages.AdoptCopy{
-			Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen,
+			Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen,
 		}},
 	}
 }

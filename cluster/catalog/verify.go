@@ -166,7 +166,7 @@ func (a *audit) volumes() {
 		}
 		for _, m := range v.Row.Members {
 			if f := (model.Fragment{Scheme: v.Row.Scheme(), Index: int(m.Fragment)}); !f.Valid() {
-				a.problem("volume %d has fragment %d on %s, which its scheme lacks", id, m.Fragment, m.Node)
+				a.problem("volume %d has fragment %d on %s, which its scheme lacks", id, m.Fragment, m.Disk)
 			}
 		}
 		if (v.Row.RetiredAt != 0) != (v.Row.State == messages.VolumeState_RETIRING) ||

@@ -24,7 +24,7 @@ func fragmentsRig(t *testing.T, intact ...string) (r *rig, id uint64) {
 
 func (r *rig) verifyFragment(id uint64, node string, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
-		Volume: id, Generation: 1, Node: node, ReplicaGen: r.volume(id).MemberOn(node).ReplicaGen, End: end,
+		Volume: id, Generation: 1, Disk: node, ReplicaGen: r.volume(id).MemberOn(node).ReplicaGen, End: end,
 		Digest: seal(id, 1, end).GetSealVolume().Digest,
 	}}}
 }
@@ -69,7 +69,7 @@ func TestFragments_AnUncommittedTailIsCutWhenTooFewMembersHaveIt(t *testing.T) {
 	r, id := fragmentsRig(t, "w-1", "w-2")
 	cut := func(end uint64) *messages.Command {
 		return &messages.Command{Kind: &messages.Command_TruncateVolume{TruncateVolume: &messages.TruncateVolume{
-			Volume: id, Generation: 1, Node: "w-3", ReplicaGen: r.volume(id).Members[2].ReplicaGen, End: end,
+			Volume: id, Generation: 1, Disk: "w-3", ReplicaGen: r.volume(id).Members[2].ReplicaGen, End: end,
 		}}}
 	}
 	r.refuses(model.CodeConflict, cut(132))

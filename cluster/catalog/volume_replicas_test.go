@@ -31,10 +31,10 @@ func (r *rig) change(volume uint64, add []string, remove ...string) *messages.Co
 	row := r.volume(volume)
 	m := &messages.ChangeMembers{Volume: volume, Generation: row.Generation, Add: add, Cause: "a test"}
 	for _, member := range row.Members {
-		ref := &messages.MemberRef{Node: member.Node, ReplicaGen: member.ReplicaGen}
+		ref := &messages.MemberRef{Disk: member.Disk, ReplicaGen: member.ReplicaGen}
 		m.Expect = append(m.Expect, ref)
 		for _, node := range remove {
-			if node == member.Node {
+			if node == member.Disk {
 				m.Remove = append(m.Remove, ref)
 			}
 		}
@@ -44,7 +44,7 @@ func (r *rig) change(volume uint64, add []string, remove ...string) *messages.Co
 
 func (r *rig) members(volume uint64) (out []string) {
 	for _, m := range r.volume(volume).Members {
-		text := m.Node
+		text := m.Disk
 		if !m.Verified {
 			text += "?"
 		}
@@ -58,7 +58,7 @@ func (r *rig) members(volume uint64) (out []string) {
 
 func markDamaged(volume uint64, node string, replicaGen uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_MarkDamaged{MarkDamaged: &messages.MarkDamaged{
-		Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen, Cause: "a scrub",
+		Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen, Cause: "a scrub",
 	}}}
 }
 
@@ -107,7 +107,7 @@ func TestChangeMembers_TheLastVerifiedCopyStaysWhateverElseIsThere(t *testing.T)
 	r, v := sealedRig(t)
 	row := r.volume(v)
 	for _, m := range row.Members[1:] {
-		r.mustDo(markDamaged(v, m.Node, m.ReplicaGen))
+		r.mustDo(markDamaged(v, m.Disk, m.ReplicaGen))
 	}
 	assert.Equal(t, []string{"w-1", "w-2?!", "w-3?!"}, r.members(v))
 	r.refuses(model.CodeConflict, r.change(v, nil, "w-1"))
@@ -130,9 +130,9 @@ func TestChangeMembers_RefusesWhatCannotBe(t *testing.T) {
 func TestVerifyMember_EndsDamage(t *testing.T) {
 	r, v := sealedRig(t)
 	m := r.volume(v).Members[1]
-	r.mustDo(markDamaged(v, m.Node, m.ReplicaGen))
-	r.refuses(model.CodeConflict, verify(v, m.Node, m.ReplicaGen, "other"))
-	r.mustDo(verify(v, m.Node, m.ReplicaGen, "digest"))
+	r.mustDo(markDamaged(v, m.Disk, m.ReplicaGen))
+	r.refuses(model.CodeConflict, verify(v, m.Disk, m.ReplicaGen, "other"))
+	r.mustDo(verify(v, m.Disk, m.ReplicaGen, "digest"))
 	assert.Equal(t, []string{"w-1", "w-2", "w-3"}, r.members(v))
 }
 
@@ -153,7 +153,7 @@ func TestMarkDamaged_ACopyThatIsStillBeingMadeMayBeFoundDamaged(t *testing.T) {
 	r, v := sealedRig(t)
 	r.mustDo(r.change(v, []string{"w-4"}))
 	newcomer := r.volume(v).Members[3]
-	r.mustDo(markDamaged(v, newcomer.Node, newcomer.ReplicaGen))
+	r.mustDo(markDamaged(v, newcomer.Disk, newcomer.ReplicaGen))
 	assert.Equal(t, []string{"w-1", "w-2", "w-3", "w-4?!"}, r.members(v))
 }
 

@@ -120,7 +120,7 @@ func TestSealVolume_OnlyIntactMembersOfAWholeSurvivorAreVerified(t *testing.T) {
 			cmd.GetSealVolume().Digest, cmd.GetSealVolume().Intact = []byte(c.digest), []string{"n-1"}
 			r.mustDo(cmd)
 			for i, m := range r.volume(id).Members {
-				assert.Equal(t, c.want[i], m.Verified, m.Node)
+				assert.Equal(t, c.want[i], m.Verified, m.Disk)
 			}
 			assert.GreaterOrEqual(t, r.volume(id).SealedEnd, end)
 		})
@@ -238,13 +238,13 @@ func TestReopenVolume_WhatATruncatedCopyStillHoldsIsWholeOnlyOnceItWasSettled(t 
 	row = r.volume(1)
 	assert.Equal(t, messages.VolumeState_SEALED, row.State)
 	assert.False(t, row.Members[0].Verified, "nobody has fenced it or made it durable")
-	r.mustDo(verify(1, row.Members[0].Node, row.Members[0].ReplicaGen, "digest"))
+	r.mustDo(verify(1, row.Members[0].Disk, row.Members[0].ReplicaGen, "digest"))
 	assert.True(t, r.volume(1).Members[0].Verified)
 }
 
 func truncate(volume uint64, node string, replicaGen, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_TruncateVolume{TruncateVolume: &messages.TruncateVolume{
-		Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen, End: end,
+		Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen, End: end,
 	}}}
 }
 

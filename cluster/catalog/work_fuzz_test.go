@@ -179,7 +179,7 @@ var costlyRequests = []func(m meter, dir string){
 	func(m meter, dir string) {
 		m.setRule(&messages.LifecycleRule{Prefix: dir, Evict: true})
 		m.must(&messages.Command{Kind: &messages.Command_Evict{
-			Evict: &messages.Evict{Needs: []*messages.Evict_Need{{Node: "n-1", Bytes: 1 << 40}}},
+			Evict: &messages.Evict{Needs: []*messages.Evict_Need{{Disk: "n-1", Bytes: 1 << 40}}},
 		}})
 	},
 	func(m meter, dir string) {

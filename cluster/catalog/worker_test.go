@@ -37,7 +37,7 @@ func remove(node string, forced bool) *messages.Command {
 
 func verify(volume uint64, node string, replicaGen uint64, digest string) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
-		Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen, Digest: []byte(digest),
+		Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen, Digest: []byte(digest),
 	}}}
 }
 
@@ -160,7 +160,7 @@ func TestRaiseGeneration_ThoseLeftBehindLeaveAndOpenVolumesWaitForTheirFence(t *
 	assert.Equal(t, messages.VolumeState_OPEN, r.volume(open).State)
 	assert.Empty(t, r.volume(only).Members)
 	assert.Equal(t, messages.VolumeState_SEALED, r.volume(only).State)
-	assert.Equal(t, "n-3", r.volume(sealed).Members[0].Node)
+	assert.Equal(t, "n-3", r.volume(sealed).Members[0].Disk)
 	assert.Empty(t, r.c.Verify())
 }
 
@@ -172,8 +172,8 @@ func TestSealVolume_WhatNobodyWhoStaysHoldsIsLostAndNoMore(t *testing.T) {
 		lost      bool
 		sealedEnd uint64
 	}{
-		{"the other has all of it", 176, []*messages.FencedCopy{{Node: "n-2", End: 176}}, false, 176},
-		{"the other is behind", 80, []*messages.FencedCopy{{Node: "n-2", End: 80}}, true, 80},
+		{"the other has all of it", 176, []*messages.FencedCopy{{Disk: "n-2", End: 176}}, false, 176},
+		{"the other is behind", 80, []*messages.FencedCopy{{Disk: "n-2", End: 80}}, true, 80},
 		{"nobody knows what the other has", 0, nil, false, 176},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -17,7 +17,7 @@ var fourTwo = model.SchemeOf(4, 2)
 // slow.
 func onHosts(states string, copies uint32, rows ...*messages.VolumeRow) *compaction.Space {
 	s := &compaction.Space{
-		Rows: append(rows, volume(99, open, 0, 0)), Workers: map[string]*messages.WorkerView{},
+		Rows: append(rows, volume(99, open, 0, 0)), Disks: map[string]*messages.DiskView{},
 		Settings: &messages.Settings{CompactDeadShare: 0.3, MergeBelowBytes: 1000},
 	}
 	cluster := &messages.ClusterRow{ReplicationFactor: copies - 1, License: &messages.LicenseRow{Level: "enterprise"}}
@@ -34,13 +34,13 @@ func onHosts(states string, copies uint32, rows ...*messages.VolumeRow) *compact
 		case 'f':
 			disk.FreeBytes, disk.WritableBytes = 1<<20, 0
 		}
-		s.Workers[node] = &messages.WorkerView{Reached: state != 'o' && state != 'x', Report: disk}
+		s.Disks[node] = &messages.DiskView{Reached: state != 'o' && state != 'x', Report: disk}
 		if state == 's' {
-			s.Workers[node].Slow = "its disk is slow"
+			s.Disks[node].Slow = "its disk is slow"
 		}
 		nodes, workers = append(nodes, node), append(workers, w)
 	}
-	s.SetWorkers(cluster, nodes, workers)
+	s.SetDisks(cluster, nodes, workers)
 	return s
 }
 
@@ -50,7 +50,7 @@ func spread(id uint64, scheme model.Scheme, end uint64, live int64) *messages.Vo
 	row.Erasure, row.Members = uint32(scheme), nil
 	for i := range max(3, scheme.Fragments()) {
 		row.Members = append(row.Members,
-			&messages.VolumeMember{Node: fmt.Sprint(i), Verified: true, Fragment: uint32(i)})
+			&messages.VolumeMember{Disk: fmt.Sprint(i), Verified: true, Fragment: uint32(i)})
 	}
 	return row
 }

@@ -12,7 +12,7 @@ import (
 
 func TestKeeping_WhatHasMoreCopiesThanNewVolumesGetStaysWhereItIs(t *testing.T) {
 	three := func(row *messages.VolumeRow) *messages.VolumeRow {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: "n-2"}, &messages.VolumeMember{Node: "n-3"})
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: "n-2"}, &messages.VolumeMember{Disk: "n-3"})
 		return row
 	}
 	limited := volume(4, sealed, 1000, 10)

@@ -14,7 +14,7 @@ func TestFreeable_CountsTheRecordsToMoveOnlyOnRoomyDisks(t *testing.T) {
 		for records, worthIt := range map[int64]bool{1000: true, 1_000_000: false} {
 			row := &messages.VolumeRow{
 				State: state, CommittedEnd: 100 << 20, SealedEnd: 100 << 20, LiveBytes: 50 << 20, LiveRecords: records,
-				Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
+				Members: []*messages.VolumeMember{{Disk: "a", Verified: true}},
 			}
 			assert.Equal(t, worthIt, s.freeable(row, Roomy), "%v with %d records", state, records)
 			assert.True(t, s.freeable(row, Short), "%v with %d records", state, records)

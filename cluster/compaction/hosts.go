@@ -24,40 +24,40 @@ type hosts struct {
 }
 
 // SetWorkers takes the rows of the cluster and its workers. Workers and Settings must be current.
-func (s *Space) SetWorkers(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) {
+func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*messages.WorkerRow) {
 	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	leaving, staying, online, roomy := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	fast := map[string]bool{}
-	for i, node := range nodes {
+	for i, disk := range disks {
 		row := rows[i]
-		s.Offline[node] = !s.Workers[node].GetReached()
-		s.Awaited[node] = row.State < messages.WorkerState_DECOMMISSIONED
-		if cluster.InMaintenance(node, row) {
-			s.Maintenance[node] = true
+		s.Offline[disk] = !s.Disks[disk].GetReached()
+		s.Awaited[disk] = row.State < messages.WorkerState_DECOMMISSIONED
+		if cluster.InMaintenance(disk, row) {
+			s.Maintenance[disk] = true
 		}
-		if !s.Awaited[node] || row.Draining {
-			leaving[node] = true
+		if !s.Awaited[disk] || row.Draining {
+			leaving[disk] = true
 			continue
 		}
 		count := func(set map[string]bool, ok bool) {
 			if ok && len(set) < model.MaxFragments {
-				set[row.HostID(node)] = true
+				set[row.HostID(disk)] = true
 			}
 		}
-		writable := !s.Offline[node] && !s.Maintenance[node] && row.State < messages.WorkerState_UNREACHABLE &&
-			s.Workers[node].GetReport().GetFailing() == ""
+		writable := !s.Offline[disk] && !s.Maintenance[disk] && row.State < messages.WorkerState_UNREACHABLE &&
+			s.Disks[disk].GetReport().GetFailing() == ""
 		count(staying, true)
 		count(online, writable)
-		count(fast, writable && s.Workers[node].GetSlow() == "" && s.Workers[node].GetSlowLink() == nil)
-		count(roomy, writable && !s.crowded(node))
+		count(fast, writable && s.Disks[disk].GetSlow() == "" && s.Disks[disk].GetSlowLink() == nil)
+		count(roomy, writable && !s.crowded(disk))
 	}
 	s.hosts = hosts{cluster, leaving, len(staying), len(online), len(roomy), len(fast)}
 }
 
 // crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
 // cause neither evictions nor rejected writes.
-func (s *Space) crowded(node string) bool {
-	return placement.Spare(s.Workers[node].GetReport(), s.Settings.GetFullUsedShare()) < 0
+func (s *Space) crowded(disk string) bool {
+	return placement.Spare(s.Disks[disk].GetReport(), s.Settings.GetFullUsedShare()) < 0
 }
 
 // form is a scheme in a tier.
@@ -110,7 +110,7 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 	if !scheme.Coded() || row.State == messages.VolumeState_OPEN || row.LiveBytes <= 0 {
 		return ""
 	}
-	stays := func(m *messages.VolumeMember) bool { return !h.leaving[m.Node] }
+	stays := func(m *messages.VolumeMember) bool { return !h.leaving[m.Disk] }
 	sound := func(m *messages.VolumeMember) bool { return stays(m) && hasRecords(m) && !m.Damaged }
 	switch {
 	case !h.allows(formOf(row)):

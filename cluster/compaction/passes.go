@@ -19,9 +19,9 @@ type Pass struct {
 }
 
 // sources returns the online workers from which the records of a volume can be read, or nil if they are too few.
-func (s *Space) sources(row *messages.VolumeRow) (nodes []string) {
+func (s *Space) sources(row *messages.VolumeRow) (disks []string) {
 	source := func(m *messages.VolumeMember) bool {
-		return !s.Offline[m.Node] && (m.Whole() || m.Damaged && Damaged(row) ||
+		return !s.Offline[m.Disk] && (m.Whole() || m.Damaged && Damaged(row) ||
 			row.State == messages.VolumeState_OPEN || row.Scheme().Coded() && hasRecords(m))
 	}
 	if row.Tolerates(source) < 0 {
@@ -29,10 +29,10 @@ func (s *Space) sources(row *messages.VolumeRow) (nodes []string) {
 	}
 	for _, m := range row.Members {
 		if source(m) {
-			nodes = append(nodes, m.Node)
+			disks = append(disks, m.Disk)
 		}
 	}
-	return nodes
+	return disks
 }
 
 // stranded reports whether a volume has content that cannot be moved now.
@@ -46,8 +46,8 @@ func (s *Space) TargetRoom() uint64 {
 	room := uint64(math.MaxUint64)
 	for _, row := range s.Rows {
 		for _, m := range row.Members {
-			if row.State == messages.VolumeState_OPEN && !s.Offline[m.Node] && s.Short(m.Node) {
-				room = min(room, placement.CompactionRoom(s.Workers[m.Node].GetReport()))
+			if row.State == messages.VolumeState_OPEN && !s.Offline[m.Disk] && s.Short(m.Disk) {
+				room = min(room, placement.CompactionRoom(s.Disks[m.Disk].GetReport()))
 			}
 		}
 	}
@@ -73,8 +73,8 @@ func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass
 			continue
 		}
 		sources := s.sources(row)
-		idle := slices.IndexFunc(sources, func(node string) bool {
-			reads := func(p Pass) bool { return p.Source == node }
+		idle := slices.IndexFunc(sources, func(disk string) bool {
+			reads := func(p Pass) bool { return p.Source == disk }
 			return !slices.ContainsFunc(running, reads) && !slices.ContainsFunc(passes, reads)
 		})
 		shared := slices.IndexFunc(passes, func(p Pass) bool { return tight || slices.Contains(sources, p.Source) })

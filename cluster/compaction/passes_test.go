@@ -13,7 +13,7 @@ import (
 func mostlyDead(state messages.VolumeState, workers string) (rows []*messages.VolumeRow) {
 	for i, node := range workers {
 		row := volume(uint64(i+1), state, 100*mib, 40*mib)
-		row.Members[0].Node = string(node)
+		row.Members[0].Disk = string(node)
 		rows = append(rows, row)
 	}
 	return rows
@@ -37,7 +37,7 @@ func TestPasses_OneForEachWorkerUnlessTheTargetsLackRoom(t *testing.T) {
 	passes := []compaction.Pass{{Source: "a", Volumes: []uint64{1, 3}}, {Source: "b", Volumes: []uint64{2, 4}}}
 	assert.Equal(t, passes, s.Passes(due, nil))
 	assert.Equal(t, passes[1:], s.Passes(due, []compaction.Pass{{Source: "a", Volumes: []uint64{1}}}))
-	s.Workers = spaceOf(900).Workers
+	s.Disks = spaceOf(900).Disks
 	assert.Equal(t, []compaction.Pass{{Source: "a", Volumes: []uint64{1, 2, 3, 4}}}, s.Passes(due, nil))
 	assert.Empty(t, s.Passes(due, passes[:1]))
 }
@@ -50,7 +50,7 @@ func TestPlan_OneTierDoesNotDelayAnother(t *testing.T) {
 
 func TestPasses_ReadAVolumeOnceAndFromADamagedCopyOnlyIfAllAre(t *testing.T) {
 	s, due := compaction.Space{}, mostlyDead(retiring, "a")
-	due[0].Members = append(due[0].Members, &messages.VolumeMember{Node: "b", Verified: true})
+	due[0].Members = append(due[0].Members, &messages.VolumeMember{Disk: "b", Verified: true})
 	from := func(node string) []compaction.Pass { return []compaction.Pass{{Source: node, Volumes: []uint64{1}}} }
 	assert.Empty(t, s.Passes(due, from("a")))
 	due[0].Members[0].Damaged = true

@@ -96,7 +96,7 @@ func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 		p.retiring += int(sign)
 	}
 	for _, m := range row.Members {
-		s := slot{m.Node, formOf(row), Damaged(row)}
+		s := slot{m.Disk, formOf(row), Damaged(row)}
 		p.loads[s] = load{p.loads[s].volumes + sign, p.loads[s].bytes + sign*row.LiveBytes}
 	}
 }
@@ -104,7 +104,7 @@ func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 // fits reports whether one more volume may retire within the limits.
 func (p *planner) fits(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		l := p.loads[slot{m.Node, formOf(row), Damaged(row)}]
+		l := p.loads[slot{m.Disk, formOf(row), Damaged(row)}]
 		if Damaged(row) {
 			return l.volumes >= MaxSalvage
 		}
@@ -170,8 +170,8 @@ func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 
 func deadestFirst(a, b *messages.VolumeRow) int { return cmp.Compare(deadShare(b), deadShare(a)) }
 
-func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
-	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Node) })
+func onShortDisk(row *messages.VolumeRow, short func(disk string) bool) bool {
+	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Disk) })
 }
 
 // take chooses a volume with content. It reports false if the volume cannot be emptied or a limit is reached.

@@ -19,7 +19,7 @@ const (
 func volume(id uint64, state messages.VolumeState, end uint64, live int64) *messages.VolumeRow {
 	return &messages.VolumeRow{
 		Id: id, Tier: 1, State: state, Generation: 1, SealedEnd: end, LiveBytes: live,
-		Members: []*messages.VolumeMember{{Node: "n-1", Verified: true}},
+		Members: []*messages.VolumeMember{{Disk: "n-1", Verified: true}},
 	}
 }
 
@@ -28,7 +28,7 @@ func bad(id uint64, live int64, copies string) *messages.VolumeRow {
 	row := volume(id, sealed, 1000, live)
 	row.Members = nil
 	for _, c := range copies {
-		m := &messages.VolumeMember{Node: "n", Damaged: c == '!', Verified: c == 'v'}
+		m := &messages.VolumeMember{Disk: "n", Damaged: c == '!', Verified: c == 'v'}
 		if c == 'j' {
 			m.Job = 7
 		}
@@ -189,7 +189,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
 		nearlyFull := &compaction.Space{
 			Settings: &messages.Settings{CompactDeadShare: 0.3, FullUsedShare: 0.9},
-			Workers: map[string]*messages.WorkerView{
+			Disks: map[string]*messages.DiskView{
 				"n-1": {Report: &messages.CapacityReport{TotalBytes: 100 << 30, FreeBytes: 5 << 30}},
 			},
 		}

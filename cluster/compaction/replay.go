@@ -27,11 +27,11 @@ type awaitedNode struct {
 }
 
 // Observe updates the awaited nodes: at first all, and then those that have not run for a while without a replay.
-func (r *Replays) Observe(now time.Time, s *Space, nodes []string, workers []*messages.WorkerRow) {
+func (r *Replays) Observe(now time.Time, s *Space, ids []string, disks []*messages.WorkerRow) {
 	if r.began.IsZero() {
 		r.began = now
-		for _, node := range nodes {
-			r.awaited = append(r.awaited, awaitedNode{node, now})
+		for _, disk := range ids {
+			r.awaited = append(r.awaited, awaitedNode{disk, now})
 		}
 	}
 	replays := func(pin *messages.ReaderPin) bool { return pin.Kind == messages.PinKind_PIN_REPLAY }
@@ -41,8 +41,8 @@ func (r *Replays) Observe(now time.Time, s *Space, nodes []string, workers []*me
 		}
 	}
 	r.awaited = slices.DeleteFunc(r.awaited, func(a awaitedNode) bool {
-		i := slices.Index(nodes, a.node)
-		return i < 0 || workers[i].State == messages.WorkerState_LEFT || now.Sub(a.absentAt) >= replayBeginsWithin ||
+		i := slices.Index(ids, a.node)
+		return i < 0 || disks[i].State == messages.WorkerState_LEFT || now.Sub(a.absentAt) >= replayBeginsWithin ||
 			now.Sub(r.began) >= awaitReplays
 	})
 }
@@ -60,7 +60,7 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 			pin.Volumes = append(pin.Volumes, row.Id)
 		}
 	}
-	node := slices.MaxFunc(r.awaited, func(a, b awaitedNode) int { return a.absentAt.Compare(b.absentAt) }).node
-	s.Readers[node] = append(slices.Clip(s.Readers[node]), pin)
+	disk := slices.MaxFunc(r.awaited, func(a, b awaitedNode) int { return a.absentAt.Compare(b.absentAt) }).node
+	s.Readers[disk] = append(slices.Clip(s.Readers[disk]), pin)
 	return pin.Volumes
 }

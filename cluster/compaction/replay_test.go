@@ -27,13 +27,13 @@ func TestReplays_PinOlderCodedVolumesForAnAbsentNode(t *testing.T) {
 		}, []uint64{1}},
 		"a full disk": {0, func(s *Space, _ *worker) {
 			s.Settings = &messages.Settings{FullUsedShare: 0.9}
-			s.Workers = map[string]*messages.WorkerView{"b": {Report: &messages.CapacityReport{TotalBytes: 1 << 30}}}
+			s.Disks = map[string]*messages.DiskView{"b": {Report: &messages.CapacityReport{TotalBytes: 1 << 30}}}
 		}, nil},
 	} {
 		coded, state := uint32(model.SchemeOf(2, 1)), messages.VolumeState_RETIRING
 		s := &Space{Offline: map[string]bool{"a": true}, Readers: map[string][]*messages.ReaderPin{}}
 		s.Rows = []*messages.VolumeRow{
-			{Id: 1, State: state, Erasure: coded, Members: []*messages.VolumeMember{{Node: "b"}}},
+			{Id: 1, State: state, Erasure: coded, Members: []*messages.VolumeMember{{Disk: "b"}}},
 			{Id: 2, State: state}, {Id: 3, State: state, Erasure: coded, CreatedAt: 11},
 		}
 		r, start, workers := Replays{}, time.Unix(1, 0), []*worker{{}}

@@ -48,10 +48,10 @@ func (r *Rest) Fits(s *Space) bool {
 }
 
 // Learn takes the workers of s, and returns the workers whose volumes must be checked again.
-func (r *Rest) Learn(s *Space, nodes []string) (changed []string) {
-	for _, node := range nodes {
-		if short := s.Short(node); short != r.short[node] || r.hosts.leaving[node] != s.hosts.leaving[node] {
-			r.short[node], changed = short, append(changed, node)
+func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
+	for _, disk := range disks {
+		if short := s.Short(disk); short != r.short[disk] || r.hosts.leaving[disk] != s.hosts.leaving[disk] {
+			r.short[disk], changed = short, append(changed, disk)
 		}
 	}
 	r.hosts = s.hosts
@@ -61,7 +61,7 @@ func (r *Rest) Learn(s *Space, nodes []string) (changed []string) {
 // AtRest reports whether a volume needs no attention.
 func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	pressure := Roomy
-	if onShortDisk(row, func(node string) bool { return r.short[node] }) {
+	if onShortDisk(row, func(disk string) bool { return r.short[disk] }) {
 		pressure = Squeezed
 	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
@@ -119,7 +119,7 @@ func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
 		r.pinned += dead
 	} else if willBeFreed(row, Short, r.deadShare) {
 		for _, m := range row.Members {
-			r.freeing[m.Node] += sign * int64(deadBytes(row))
+			r.freeing[m.Disk] += sign * int64(deadBytes(row))
 		}
 	}
 	for i, b := range r.backups {

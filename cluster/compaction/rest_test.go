@@ -56,9 +56,9 @@ func TestSurplus_NeverHasADamagedVolume(t *testing.T) {
 func TestSurplus_SparesWhatAShortDiskMayNeedSoon(t *testing.T) {
 	s := spaceOf(990, append(slices.Repeat([]int64{10}, 2*compaction.Candidates), 90, 90)...)
 	roomy, little, pinned := s.Rows[:2*compaction.Candidates], s.Rows[len(s.Rows)-2], s.Rows[len(s.Rows)-1]
-	s.Workers["b"] = spaceOf(100).Workers["a"]
+	s.Disks["b"] = spaceOf(100).Disks["a"]
 	for _, row := range roomy {
-		row.Members[0].Node, row.CreatedAt = "b", 9
+		row.Members[0].Disk, row.CreatedAt = "b", 9
 	}
 	little.CreatedAt, s.Backups = 9, []*messages.BackupPin{{Id: 5, Snapshot: 6, ExpiresAtMs: 1000}}
 	assert.Equal(t, roomy[compaction.Candidates:], s.Surplus(s.Movable()))

@@ -33,21 +33,21 @@ type Space struct {
 	JobWaits bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
-	Workers map[string]*messages.WorkerView // by node
+	Disks   map[string]*messages.DiskView // by node
 	Merges  Merges
 	hosts   hosts
 }
 
-func (s *Space) shortfall(node string, freeing int64) uint64 {
-	return placement.Shortfall(s.Workers[node].GetReport(), s.Settings.GetFullUsedShare(), freeing)
+func (s *Space) shortfall(disk string, freeing int64) uint64 {
+	return placement.Shortfall(s.Disks[disk].GetReport(), s.Settings.GetFullUsedShare(), freeing)
 }
 
 // Short reports whether the disk of a worker is short of space, for clients or for a job.
-func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 || s.BlocksJob(node) }
+func (s *Space) Short(disk string) bool { return s.shortfall(disk, 0) > 0 || s.BlocksJob(disk) }
 
 // BlocksJob reports whether a job may be waiting for room on the disk of a worker. That disk is Squeezed, or the job
 // could wait forever for the records that it has replaced itself. No file is evicted for a job.
-func (s *Space) BlocksJob(node string) bool { return s.JobWaits && s.crowded(node) }
+func (s *Space) BlocksJob(disk string) bool { return s.JobWaits && s.crowded(disk) }
 
 // AwaitsSpace reports whether a tier move or a rewrite waits for space.
 func AwaitsSpace(j *messages.JobRow) bool {
@@ -76,7 +76,7 @@ func (s *Space) Urgent(row *messages.VolumeRow) bool { return s.atRisk(row) || s
 // awaitsMaintenance reports whether the content of a volume stays in place until a maintenance ends. To move it would
 // cause the traffic that maintenance avoids, and its new volume may have fewer copies. A lack of space comes first.
 func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
-	planned := func(m *messages.VolumeMember) bool { return s.Maintenance[m.Node] }
+	planned := func(m *messages.VolumeMember) bool { return s.Maintenance[m.Disk] }
 	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == Roomy
 }
 
@@ -84,7 +84,7 @@ func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
 // Repair sends one copy where a merge sends all, and both would move the same bytes concurrently.
 func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 	missing := func(m *messages.VolumeMember) bool {
-		return s.Awaited[m.Node] && (!m.Verified && !m.Damaged || !s.Workers[m.Node].GetReached())
+		return s.Awaited[m.Disk] && (!m.Verified && !m.Damaged || !s.Disks[m.Disk].GetReached())
 	}
 	return (s.Repairing || slices.ContainsFunc(row.Members, missing)) && !s.freeable(row, s.Pressure(row))
 }
@@ -99,7 +99,7 @@ func RestoresCopies(j *messages.JobRow) bool {
 // so backups overlap and it may never be free of them. Its disks must have room for both copies.
 func (s *Space) overdue(row *messages.VolumeRow) bool {
 	return row.LiveBytes > 0 && row.CreatedAt <= s.ExpiredSnapshot &&
-		!onShortDisk(row, func(node string) bool { return s.shortfall(node, -MaxRetiring*row.LiveBytes) > 0 })
+		!onShortDisk(row, func(disk string) bool { return s.shortfall(disk, -MaxRetiring*row.LiveBytes) > 0 })
 }
 
 // read returns the volumes that readers have pinned.
@@ -123,7 +123,7 @@ func deadBytes(row *messages.VolumeRow) uint64 {
 // Pressure returns the highest pressure on the disks of a volume.
 func (s *Space) Pressure(row *messages.VolumeRow) Pressure {
 	switch {
-	case onShortDisk(row, func(node string) bool { return s.Squeezed[node] }):
+	case onShortDisk(row, func(disk string) bool { return s.Squeezed[disk] }):
 		return Squeezed
 	case onShortDisk(row, s.Short):
 		return Short
@@ -136,7 +136,7 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 	if row.State == messages.VolumeState_OPEN {
 		var disk uint64
 		for _, m := range row.Members {
-			disk = max(disk, s.Workers[m.Node].GetReport().GetTotalBytes())
+			disk = max(disk, s.Disks[m.Disk].GetReport().GetTotalBytes())
 		}
 		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
@@ -151,7 +151,7 @@ func willBeFreed(row *messages.VolumeRow, pressure Pressure, share float64) bool
 
 // Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
-func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
+func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 	freeing, read := make(map[string]int64), s.read()
 	if s.Rest != nil {
 		maps.Copy(freeing, s.Rest.freeing)
@@ -162,16 +162,16 @@ func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
 		}
 		for _, m := range row.Members {
 			// A download will end. It is no reason to evict more files, unless tier 1 is about to be rejected.
-			d := s.Workers[m.Node].GetReport()
+			d := s.Disks[m.Disk].GetReport()
 			if !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
 				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes)) {
-				freeing[m.Node] += int64(deadBytes(row))
+				freeing[m.Disk] += int64(deadBytes(row))
 			}
 		}
 	}
-	for _, node := range nodes {
-		if bytes := s.shortfall(node, freeing[node]); bytes > 0 {
-			needs = append(needs, &messages.Evict_Need{Node: node, Bytes: bytes})
+	for _, disk := range disks {
+		if bytes := s.shortfall(disk, freeing[disk]); bytes > 0 {
+			needs = append(needs, &messages.Evict_Need{Disk: disk, Bytes: bytes})
 		}
 	}
 	return needs
@@ -251,9 +251,9 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 		r.Pins = append(r.Pins, pin)
 	}
-	for _, node := range slices.Sorted(maps.Keys(s.Readers)) {
-		for _, p := range s.Readers[node] {
-			pin := &messages.SpaceReport_Pin{Kind: p.Kind, Node: node, Tenant: p.Tenant, Path: p.Path}
+	for _, disk := range slices.Sorted(maps.Keys(s.Readers)) {
+		for _, p := range s.Readers[disk] {
+			pin := &messages.SpaceReport_Pin{Kind: p.Kind, Node: disk, Tenant: p.Tenant, Path: p.Path}
 			for _, id := range p.Volumes {
 				hold(pin, id)
 			}

@@ -16,14 +16,14 @@ func spaceOf(usedMiB uint64, liveMiB ...int64) *compaction.Space {
 	free := (1000 - usedMiB) * mib
 	s := &compaction.Space{
 		Settings: &messages.Settings{CompactDeadShare: 0.3},
-		Workers: map[string]*messages.WorkerView{"a": {Report: &messages.CapacityReport{
+		Disks: map[string]*messages.DiskView{"a": {Report: &messages.CapacityReport{
 			TotalBytes: 1000 * mib, UsedBytes: usedMiB * mib, FreeBytes: free, WritableBytes: free,
 		}}},
 	}
 	for i, live := range liveMiB {
 		s.Rows = append(s.Rows, &messages.VolumeRow{
 			Id: uint64(i + 1), Tier: 3, State: sealed, SealedEnd: 100 * mib, LiveBytes: live * mib, CreatedAt: 1,
-			Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
+			Members: []*messages.VolumeMember{{Disk: "a", Verified: true}},
 		})
 	}
 	return s

@@ -43,7 +43,7 @@ func (s *Space) escape(row *messages.VolumeRow, scheme model.Scheme) (Target, bo
 // shrinks reports whether the online disks gain space if each member of a volume frees some bytes, and a part of those
 // moves to another form.
 func (s *Space) shrinks(row *messages.VolumeRow, freed, moved uint64, to form) bool {
-	online := row.Distinct(func(m *messages.VolumeMember) bool { return !s.Offline[m.Node] })
+	online := row.Distinct(func(m *messages.VolumeMember) bool { return !s.Offline[m.Disk] })
 	written := to.scheme.MemberBytes(moved*uint64(row.Scheme().Data())) * uint64(s.hosts.members(to))
 	return written < freed*uint64(online) && !Pinned(s.Backups, row)
 }

@@ -30,7 +30,7 @@ type keyBytes struct {
 
 func contentOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) contentShare {
 	tolerates := row.Tolerates(func(m *messages.VolumeMember) bool {
-		s := state(m.Node)
+		s := state(m.Disk)
 		return (s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) &&
 			!m.Damaged && !m.Absent && (m.Verified || m.Job == 0)
 	})

@@ -12,7 +12,7 @@ import (
 func TestTotals_SayHowManyMoreHostsContentCanLose(t *testing.T) {
 	row := &messages.VolumeRow{Erasure: uint32(model.SchemeOf(4, 2)), LiveBytes: 10, ContentBytes: 50}
 	for i, node := range "012345" {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: string(node), Fragment: uint32(i)})
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: string(node), Fragment: uint32(i)})
 	}
 	var totals Totals
 	for down, want := range []int32{2, 1, 0, -1, -1} {

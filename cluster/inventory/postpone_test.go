@@ -17,7 +17,7 @@ func fullDiskWithBackup() *compaction.Space {
 	disk := &messages.CapacityReport{TotalBytes: 1 << 30, UsedBytes: 1 << 30}
 	return &compaction.Space{
 		Settings: &messages.Settings{CompactDeadShare: 0.3, MergeBelowBytes: 10_000},
-		Workers:  map[string]*messages.WorkerView{"a": {Report: disk}},
+		Disks:    map[string]*messages.DiskView{"a": {Report: disk}},
 		Backups:  []*messages.BackupPin{{Id: 5, Snapshot: 6, ExpiresAtMs: 86_400_000}},
 	}
 }
@@ -37,7 +37,7 @@ func TestPostpone_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
 				v := &messages.VolumeRow{
 					Id: uint64(len(all.Rows) + 1), Tier: 3, State: messages.VolumeState_SEALED,
 					SealedEnd: 100_000, LiveBytes: 50_000, CreatedAt: 9,
-					Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
+					Members: []*messages.VolumeMember{{Disk: "a", Verified: true}},
 				}
 				change(v)
 				all.Rows = append(all.Rows, v)

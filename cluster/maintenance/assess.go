@@ -247,7 +247,7 @@ func (a *assessment) checkVolumes() {
 // toleratesWithout returns how many of its members on the nodes that stay a volume could lose: now, and once they have
 // caught up.
 func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
-	stays := func(m *messages.VolumeMember) bool { return a.stays[m.Node] && !m.Damaged }
+	stays := func(m *messages.VolumeMember) bool { return a.stays[m.Disk] && !m.Damaged }
 	return row.Tolerates(func(m *messages.VolumeMember) bool {
 		return stays(m) && (m.Verified || row.State == messages.VolumeState_OPEN)
 	}), row.Tolerates(stays)

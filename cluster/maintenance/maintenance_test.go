@@ -36,7 +36,7 @@ func fourHosts() Input {
 func holds(tier uint32, members ...string) func(*Input) {
 	row := &messages.VolumeRow{Tier: tier, State: messages.VolumeState_SEALED, LiveBytes: 1}
 	for _, m := range members {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: m[:1], Verified: len(m) == 1})
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: m[:1], Verified: len(m) == 1})
 	}
 	return func(in *Input) {
 		in.VolumesOn = func(string) []*messages.VolumeRow { return []*messages.VolumeRow{row} }

@@ -40,7 +40,7 @@ func statusOf(findings []finding, nodes []string, rows []*messages.WorkerRow) *m
 
 // WithSlowLinks adds the slow links of the workers that are alive to a status, which may be nil.
 func WithSlowLinks(
-	s *messages.NetworkStatus, views map[string]*messages.WorkerView, nodes []string, rows []*messages.WorkerRow,
+	s *messages.NetworkStatus, views map[string]*messages.DiskView, nodes []string, rows []*messages.WorkerRow,
 ) *messages.NetworkStatus {
 	for i, node := range nodes {
 		l := views[node].GetSlowLink()

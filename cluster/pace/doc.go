@@ -1,5 +1,5 @@
 // Package pace decides how long work waits. Bucket is the token bucket that limits background bytes, for a node
-// (actors/worker) and for the cluster (actors/master/repair). Grouping delays small writes until they fill a group
+// (actors/disk) and for the cluster (actors/master/repair). Grouping delays small writes until they fill a group
 // commit (actors/gateway). Downloads limits the rate of large responses on a full link, and Windows the content in
 // flight to a node (both httpapi/connection). Bulk spaces out a tenant's expensive commands
 // (actors/master/coordinator). Resource names what requests wait for.

@@ -10,10 +10,10 @@ import (
 
 func TestPick_PrefersASlowWorkerToACut(t *testing.T) {
 	for _, link := range []bool{false, true} {
-		var workers []Worker
+		var workers []Disk
 		for _, node := range []string{"a", "b", "c"} {
-			workers = append(workers, Worker{
-				Node: node, Host: node, State: messages.WorkerState_HEALTHY, Known: true, Reached: true,
+			workers = append(workers, Disk{
+				ID: node, Host: node, State: messages.WorkerState_HEALTHY, Known: true, Reached: true,
 				Total: 1 << 40, Writable: 1 << 39,
 			})
 		}

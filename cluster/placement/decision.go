@@ -25,7 +25,7 @@ func Decision(judged []Evaluation, copies int) string {
 			b.WriteString(", ")
 		}
 		fmt.Fprintf(&b, "%s %.2f (free %.2f, disk %.2f, load %.2f, latency %.2f, %d open)",
-			j.Node, j.Score, j.Terms.Free, j.Terms.Disk, j.Terms.Load, j.Terms.Latency, j.Open)
+			j.ID, j.Score, j.Terms.Free, j.Terms.Disk, j.Terms.Load, j.Terms.Latency, j.Open)
 	}
 	fmt.Fprintf(&b, "; %d of %d workers eligible, %d wanted", eligible, len(judged), copies)
 	return b.String()

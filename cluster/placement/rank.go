@@ -83,50 +83,50 @@ func diskMatch(t model.Tier, preference, diskType string) float64 {
 }
 
 // score weighs one worker for a tier; preference is a type of disk, any, or empty for the tier's own.
-func score(t model.Tier, preference string, w *Worker, by Weights) *messages.WorkerScore {
-	s := &messages.WorkerScore{
-		Node: w.Node, Disk: diskMatch(t, preference, w.DiskType), Load: unknown, Latency: unknown,
+func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskScore {
+	s := &messages.DiskScore{
+		Disk: d.ID, DiskType: diskMatch(t, preference, d.DiskType), Load: unknown, Latency: unknown,
 	}
-	if w.Total > 0 {
-		s.Free, s.CostPerByte = min(1, float64(w.Free)/float64(w.Total)), by.Free/float64(w.Total)
+	if d.Total > 0 {
+		s.Free, s.CostPerByte = min(1, float64(d.Free)/float64(d.Total)), by.Free/float64(d.Total)
 	}
-	sum := func() float64 { return by.Free*s.Free + by.Disk*s.Disk + by.Load*s.Load + by.Latency*s.Latency }
+	sum := func() float64 { return by.Free*s.Free + by.Disk*s.DiskType + by.Load*s.Load + by.Latency*s.Latency }
 	s.StableScore = sum()
-	if w.IOLoad >= 0 {
-		s.Load = 1 - min(1, w.IOLoad)
+	if d.IOLoad >= 0 {
+		s.Load = 1 - min(1, d.IOLoad)
 	}
-	if w.HasLatency {
-		s.Latency = 1 - min(1, float64(max(0, w.Latency))/float64(farAway))
+	if d.HasLatency {
+		s.Latency = 1 - min(1, float64(max(0, d.Latency))/float64(farAway))
 	}
 	s.Score = sum()
 	return s
 }
 
 // Rank scores the workers for each tier and orders them, the best first. Only the placement actor calls it.
-func Rank(workers []Worker, tiers []*messages.TierRow, by Weights) (rankings []*messages.TierRanking) {
+func Rank(disks []Disk, tiers []*messages.TierRow, by Weights) (rankings []*messages.TierRanking) {
 	for _, t := range model.Tiers {
-		scores, preference := make([]*messages.WorkerScore, len(workers)), tier.Preference(tiers, t)
-		for i := range workers {
-			scores[i] = score(t, preference, &workers[i], by)
+		scores, preference := make([]*messages.DiskScore, len(disks)), tier.Preference(tiers, t)
+		for i := range disks {
+			scores[i] = score(t, preference, &disks[i], by)
 		}
-		slices.SortFunc(scores, func(a, b *messages.WorkerScore) int {
-			return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Node, b.Node))
+		slices.SortFunc(scores, func(a, b *messages.DiskScore) int {
+			return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Disk, b.Disk))
 		})
-		rankings = append(rankings, &messages.TierRanking{Tier: uint32(t), Workers: scores})
+		rankings = append(rankings, &messages.TierRanking{Tier: uint32(t), Disks: scores})
 	}
 	return rankings
 }
 
 // Ranking is the result of Rank, indexed by tier and node.
-type Ranking map[model.Tier]map[string]*messages.WorkerScore
+type Ranking map[model.Tier]map[string]*messages.DiskScore
 
 // RankingOf indexes the rankings in the placement actor's reply.
 func RankingOf(rankings []*messages.TierRanking) Ranking {
 	r := make(Ranking)
 	for _, ranking := range rankings {
-		byNode := make(map[string]*messages.WorkerScore, len(ranking.Workers))
-		for _, s := range ranking.Workers {
-			byNode[s.Node] = s
+		byNode := make(map[string]*messages.DiskScore, len(ranking.Disks))
+		for _, s := range ranking.Disks {
+			byNode[s.Disk] = s
 		}
 		r[model.Tier(ranking.Tier)] = byNode
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 // Worker is a node that may hold copies, as the master knows it at this moment.
-type Worker struct {
-	Node    string
+type Disk struct {
+	ID      string
 	State   messages.WorkerState
 	Suspect string // why it gets no new data for now, or ""
 	Slow    string // why its disk or link is slow, or ""; a slow worker is the last resort
@@ -65,7 +65,7 @@ type Terms struct{ Free, Disk, Load, Latency float64 }
 
 // Evaluation is the result of one choice for one worker.
 type Evaluation struct {
-	Node    string
+	ID      string
 	Terms   Terms
 	Score   float64 // weighted sum of the terms
 	Open    int
@@ -102,34 +102,34 @@ const (
 )
 
 // refuse applies the filters that do not depend on the other chosen workers.
-func refuse(w *Worker, bytes uint64) (Refusal, string) {
+func refuse(d *Disk, bytes uint64) (Refusal, string) {
 	switch {
-	case w.State != messages.WorkerState_HEALTHY:
-		return NotHealthy, "it is " + messages.StateName(w.State)
-	case w.Draining:
+	case d.State != messages.WorkerState_HEALTHY:
+		return NotHealthy, "it is " + messages.StateName(d.State)
+	case d.Draining:
 		return Drained, "it is being drained"
-	case !w.Reached || !w.Known:
+	case !d.Reached || !d.Known:
 		return Unreached, "it has not reported to this master"
-	case w.Failing != "":
-		return FailingDisk, w.Failing
-	case w.Suspect != "":
-		return Suspected, w.Suspect
-	case w.Watermark != "":
-		return AboveWatermark, w.Watermark
-	case w.Writable == 0:
-		return Full, "its disk is full " + FullUpTo(w.Total, w.Free, w.ReadOnlyShare)
-	case w.Low:
-		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", w.Writable)
-	case w.Writable < bytes:
-		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", w.Writable, bytes)
-	case w.KeptForClients:
+	case d.Failing != "":
+		return FailingDisk, d.Failing
+	case d.Suspect != "":
+		return Suspected, d.Suspect
+	case d.Watermark != "":
+		return AboveWatermark, d.Watermark
+	case d.Writable == 0:
+		return Full, "its disk is full " + FullUpTo(d.Total, d.Free, d.ReadOnlyShare)
+	case d.Low:
+		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", d.Writable)
+	case d.Writable < bytes:
+		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", d.Writable, bytes)
+	case d.KeptForClients:
 		return KeptForClients, "its remaining space is kept for clients"
-	case w.Maintenance: // the last three, because Pick may lift them
+	case d.Maintenance: // the last three, because Pick may lift them
 		return InMaintenance, "its host is in maintenance"
-	case w.SlowLink:
-		return SlowLink, w.Slow
-	case w.Slow != "":
-		return SlowDisk, w.Slow
+	case d.SlowLink:
+		return SlowLink, d.Slow
+	case d.Slow != "":
+		return SlowDisk, d.Slow
 	}
 	return "", ""
 }
@@ -153,8 +153,8 @@ type Request struct {
 // Pick judges every worker and chooses members, the best first. There may be fewer than were asked for; the caller
 // checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
 // the same input gives the same choice.
-func Pick(req Request, workers []Worker, by Ranking) (members []string, judged []Evaluation) {
-	byNode, judged := evaluate(req, workers, by)
+func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Evaluation) {
+	byNode, judged := evaluate(req, disks, by)
 	d := domainsOf(req.Existing, byNode)
 	members = choose(req, nil, judged, byNode, d)
 	for _, slow := range []Refusal{SlowDisk, SlowLink} {
@@ -180,9 +180,9 @@ func Pick(req Request, workers []Worker, by Ranking) (members []string, judged [
 }
 
 // cutFollowers returns how many members the first one cannot reach.
-func cutFollowers(members []string, byNode map[string]*Worker) (n int) {
-	for _, node := range members {
-		if slices.Contains(byNode[node].CutFrom, members[0]) {
+func cutFollowers(members []string, byNode map[string]*Disk) (n int) {
+	for _, disk := range members {
+		if slices.Contains(byNode[disk].CutFrom, members[0]) {
 			n++
 		}
 	}
@@ -200,34 +200,34 @@ func lift(judged []Evaluation, refusal Refusal) {
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes
 // stay where they are for small differences, so others may score higher.
-func Explain(req Request, members []string, workers []Worker, by Ranking) []Evaluation {
-	byNode, judged := evaluate(req, workers, by)
+func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluation {
+	byNode, judged := evaluate(req, disks, by)
 	d := domainsOf(members, byNode)
 	return mark(judged, members, byNode, d,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
 // evaluate lists the workers with their scores, the best first, and applies refuse to each.
-func evaluate(req Request, workers []Worker, by Ranking) (byNode map[string]*Worker, judged []Evaluation) {
-	byNode = make(map[string]*Worker, len(workers))
-	for i := range workers {
-		w := &workers[i]
-		if w.State == messages.WorkerState_LEFT {
+func evaluate(req Request, disks []Disk, by Ranking) (byNode map[string]*Disk, judged []Evaluation) {
+	byNode = make(map[string]*Disk, len(disks))
+	for i := range disks {
+		d := &disks[i]
+		if d.State == messages.WorkerState_LEFT {
 			continue // not even listed as refused
 		}
-		byNode[w.Node] = w
-		s := by[req.Tier][w.Node] // nil for a worker that has not reported, which is refused
+		byNode[d.ID] = d
+		s := by[req.Tier][d.ID] // nil for a worker that has not reported, which is refused
 		j := Evaluation{
-			Node: w.Node, Open: w.Open, Score: s.GetScore() - w.Planned*s.GetCostPerByte(),
-			Terms: Terms{s.GetFree(), s.GetDisk(), s.GetLoad(), s.GetLatency()},
+			ID: d.ID, Open: d.Open, Score: s.GetScore() - d.Planned*s.GetCostPerByte(),
+			Terms: Terms{s.GetFree(), s.GetDiskType(), s.GetLoad(), s.GetLatency()},
 		}
-		if w.Total > 0 {
-			j.Terms.Free -= w.Planned / float64(w.Total)
+		if d.Total > 0 {
+			j.Terms.Free -= d.Planned / float64(d.Total)
 		}
 		if req.Stable {
 			j.Score, j.Terms.Load, j.Terms.Latency = s.GetStableScore(), unknown, unknown
 		}
-		j.Refusal, j.Detail = refuse(w, req.Bytes)
+		j.Refusal, j.Detail = refuse(d, req.Bytes)
 		judged = append(judged, j)
 	}
 	slices.SortFunc(judged, order)
@@ -236,21 +236,21 @@ func evaluate(req Request, workers []Worker, by Ranking) (byNode map[string]*Wor
 
 // mark records which workers were chosen, which share a host with them, and why higher scores were passed over.
 func mark(
-	judged []Evaluation, members []string, byNode map[string]*Worker, d *domains, passedOver string,
+	judged []Evaluation, members []string, byNode map[string]*Disk, d *domains, passedOver string,
 ) []Evaluation {
 	lowest := math.Inf(1)
 	for _, j := range judged {
-		if slices.Contains(members, j.Node) {
+		if slices.Contains(members, j.ID) {
 			lowest = min(lowest, j.Score)
 		}
 	}
 	for i := range judged {
 		j := &judged[i]
 		switch {
-		case slices.Contains(members, j.Node):
-			j.Chosen, j.Refusal, j.Detail = slices.Index(members, j.Node)+1, "", ""
-		case j.Refusal == "" && d.sameHost(byNode[j.Node]):
-			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byNode[j.Node].Host
+		case slices.Contains(members, j.ID):
+			j.Chosen, j.Refusal, j.Detail = slices.Index(members, j.ID)+1, "", ""
+		case j.Refusal == "" && d.sameHost(byNode[j.ID]):
+			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byNode[j.ID].Host
 		case j.Refusal == "" && j.Score > lowest:
 			j.Detail = passedOver
 		}
@@ -262,7 +262,7 @@ func mark(
 }
 
 func order(a, b Evaluation) int {
-	return cmp.Or(cmp.Compare(b.Score, a.Score), strings.Compare(a.Node, b.Node))
+	return cmp.Or(cmp.Compare(b.Score, a.Score), strings.Compare(a.ID, b.ID))
 }
 
 // rank groups judgements: chosen in their order, then eligible, then refused.
@@ -279,15 +279,15 @@ func rank(j Evaluation) int {
 // choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
 // a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
 // Avoiding a cut comes before all of these. It returns nothing if req.First cannot be chosen.
-func choose(req Request, members []string, judged []Evaluation, byNode map[string]*Worker, d *domains) []string {
+func choose(req Request, members []string, judged []Evaluation, byNode map[string]*Disk, d *domains) []string {
 	for len(members) < req.Copies {
 		var best, next *Evaluation // judged has the highest scores first
 		level := 0
 		for i := range judged {
 			j := &judged[i]
-			w := byNode[j.Node]
-			if j.Refusal != "" || slices.Contains(members, j.Node) || d.sameHost(w) ||
-				len(members) == 0 && req.First != "" && j.Node != req.First {
+			w := byNode[j.ID]
+			if j.Refusal != "" || slices.Contains(members, j.ID) || d.sameHost(w) ||
+				len(members) == 0 && req.First != "" && j.ID != req.First {
 				continue
 			}
 			switch l := connectionGain(w, members) + d.diversityGain(w); {
@@ -300,8 +300,8 @@ func choose(req Request, members []string, judged []Evaluation, byNode map[strin
 		if next == nil {
 			break
 		}
-		members = append(members, next.Node)
-		d.use(byNode[next.Node])
+		members = append(members, next.ID)
+		d.use(byNode[next.ID])
 	}
 	return members
 }
@@ -314,41 +314,41 @@ func newDomains() *domains {
 }
 
 // domainsOf returns the failure domains that the known workers among nodes use.
-func domainsOf(nodes []string, byNode map[string]*Worker) *domains {
+func domainsOf(disks []string, byNode map[string]*Disk) *domains {
 	d := newDomains()
-	for _, node := range nodes {
-		if w := byNode[node]; w != nil {
+	for _, disk := range disks {
+		if w := byNode[disk]; w != nil {
 			d.use(w)
 		}
 	}
 	return d
 }
 
-func (d *domains) use(w *Worker) {
+func (d *domains) use(w *Disk) {
 	d.hosts[w.Machine()], d.racks[w.DC+"\x00"+w.Rack], d.dcs[w.DC] = true, true, true
 }
 
 // Spread returns over how many hosts, datacenters and racks workers are spread.
-func Spread(workers []*Worker) (hosts, dcs, racks int) {
+func Spread(disks []*Disk) (hosts, dcs, racks int) {
 	d := newDomains()
-	for _, w := range workers {
+	for _, w := range disks {
 		d.use(w)
 	}
 	return len(d.hosts), len(d.dcs), len(d.racks)
 }
 
 // Machine identifies the host of a worker. A worker without a host label counts as a separate host.
-func (w *Worker) Machine() string {
-	if w.Host == "" {
-		return "\x00" + w.Node
+func (d *Disk) Machine() string {
+	if d.Host == "" {
+		return "\x00" + d.ID
 	}
-	return w.Host
+	return d.Host
 }
 
-func (d *domains) sameHost(w *Worker) bool { return d.hosts[w.Machine()] }
+func (d *domains) sameHost(w *Disk) bool { return d.hosts[w.Machine()] }
 
 // diversityGain is 2 for a new datacenter, 1 for a new rack, 0 for neither.
-func (d *domains) diversityGain(w *Worker) int {
+func (d *domains) diversityGain(w *Disk) int {
 	switch {
 	case !d.dcs[w.DC]:
 		return 2

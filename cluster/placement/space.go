@@ -22,51 +22,51 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// WorkerOf describes a worker to placement by its row and its view, which may be nil. It clears the disk type and the
+// DiskOf describes a worker to placement by its row and its view, which may be nil. It clears the disk type and the
 // datacenter if the licence does not cover placement by them.
-func WorkerOf(node string, row *messages.WorkerRow, v *messages.WorkerView, cluster *messages.ClusterRow) Worker {
+func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
 	grant := license.Of(cluster.GetLicense())
-	w := Worker{
-		Node: node, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
+	d := Disk{
+		ID: disk, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
-		Maintenance: cluster.InMaintenance(node, row),
+		Maintenance: cluster.InMaintenance(disk, row),
 	}
 	if l := v.GetSlowLink(); l != nil {
-		w.Slow, w.SlowLink = l.Reason(), true
+		d.Slow, d.SlowLink = l.Reason(), true
 	}
 	if !grant.Has(license.DiskPlacement) {
-		w.DiskType = ""
+		d.DiskType = ""
 	}
 	if !grant.Has(license.CrossDC) {
-		w.DC = ""
+		d.DC = ""
 	}
 	r := v.GetReport()
 	if r == nil {
-		return w
+		return d
 	}
-	w.Known, w.Free, w.Total, w.Failing = true, r.FreeBytes, r.TotalBytes, r.Failing
+	d.Known, d.Free, d.Total, d.Failing = true, r.FreeBytes, r.TotalBytes, r.Failing
 	if r.AcceptsWrites {
-		w.Writable = r.WritableBytes - min(r.WritableBytes, v.GrantedBytes)
+		d.Writable = r.WritableBytes - min(r.WritableBytes, v.GrantedBytes)
 	}
-	w.ReadOnlyShare = cluster.GetSettings().GetReadOnlyUsedShare()
-	w.Low = r.WritableBytes < RoomForVolume(r.TotalBytes)
-	w.CompactionRoom = CompactionRoom(r)
+	d.ReadOnlyShare = cluster.GetSettings().GetReadOnlyUsedShare()
+	d.Low = r.WritableBytes < RoomForVolume(r.TotalBytes)
+	d.CompactionRoom = CompactionRoom(r)
 	for _, t := range model.Tiers {
 		room := Room(r, cluster.GetSettings().GetFullUsedShare(), t)
-		w.Crowded[t], w.Tight[t] = room < int64(RoomForVolume(r.TotalBytes)), room < int64(Plenty(r.TotalBytes))
+		d.Crowded[t], d.Tight[t] = room < int64(RoomForVolume(r.TotalBytes)), room < int64(Plenty(r.TotalBytes))
 	}
-	w.CrowdedForJobs = JobRoom(r, cluster.GetSettings().GetFullUsedShare()) < int64(RoomForVolume(r.TotalBytes))
+	d.CrowdedForJobs = JobRoom(r, cluster.GetSettings().GetFullUsedShare()) < int64(RoomForVolume(r.TotalBytes))
 	if r.IoLoadKnown {
-		w.IOLoad = r.IoLoad
+		d.IOLoad = r.IoLoad
 	}
 	if share := cluster.GetSettings().GetFullUsedShare(); share > 0 && r.TotalBytes > 0 {
 		if used := 1 - float64(r.FreeBytes)/float64(r.TotalBytes); used >= share {
-			w.Watermark = fmt.Sprintf("%.0f %% of its disk are used; from %.0f %% on it gets no new volumes",
+			d.Watermark = fmt.Sprintf("%.0f %% of its disk are used; from %.0f %% on it gets no new volumes",
 				100*used, 100*share)
 		}
 	}
-	return w
+	return d
 }
 
 // RoomForVolume returns how many bytes of a disk must be writable for a volume to be opened on it: 64 MiB, of

@@ -14,7 +14,7 @@ func TestWorkerOf_DisksAndDatacentersAreAlikeToPlacementWhereTheyAreNotLicensed(
 	for level, want := range map[string][2]string{
 		"": {"", ""}, "standard": {"", ""}, "professional": {"nvme", ""}, "enterprise": {"nvme", "east"},
 	} {
-		w := placement.WorkerOf("w", row, nil, &messages.ClusterRow{License: &messages.LicenseRow{Level: level}})
+		w := placement.DiskOf("w", row, nil, &messages.ClusterRow{License: &messages.LicenseRow{Level: level}})
 		assert.Equal(t, want, [2]string{w.DiskType, w.DC}, level)
 		assert.Equal(t, "h", w.Host, "%s: two copies are never on one host", level)
 	}

@@ -21,20 +21,20 @@ type reason struct {
 // away or gone or have a failed disk, then those on workers that are being drained or are in maintenance.
 func (p *planner) reasons(v *volume, missing int) (out []reason) {
 	for _, m := range v.away {
-		out = append(out, reason{JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Node}, p.awayCause(m.Node)})
+		out = append(out, reason{JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Disk}, p.awayCause(m.Disk)})
 	}
 	for _, m := range v.gone {
-		out = append(out, p.goneReason(m.Node))
+		out = append(out, p.goneReason(m.Disk))
 	}
 	for _, m := range v.failed {
-		out = append(out, failedReason(m.Node))
+		out = append(out, failedReason(m.Disk))
 	}
 	for _, m := range v.leaving {
-		out = append(out, drainReason(m.Node))
+		out = append(out, drainReason(m.Disk))
 	}
 	for _, m := range v.excused {
 		if len(v.sources("")) < leastReachable {
-			out = append(out, lastCopyReason(m.Node))
+			out = append(out, lastCopyReason(m.Disk))
 		}
 	}
 	for len(out) < missing {
@@ -53,23 +53,23 @@ func adaptReason(v *volume, have string) reason {
 	return reason{key, fmt.Sprintf("the %s tier wants %d copies, volumes have %s", v.tier.Name(), v.target, have)}
 }
 
-func (p *planner) awayCause(node string) string {
-	if w := p.workers[node]; w == nil || w.State != messages.WorkerState_UNREACHABLE {
-		return fmt.Sprintf("worker %s is not known", node)
+func (p *planner) awayCause(disk string) string {
+	if d := p.disks[disk]; d == nil || d.State != messages.WorkerState_UNREACHABLE {
+		return fmt.Sprintf("worker %s is not known", disk)
 	}
-	return fmt.Sprintf("worker %s missed 5 heartbeats", node)
+	return fmt.Sprintf("worker %s missed 5 heartbeats", disk)
 }
 
-func (p *planner) goneReason(node string) reason {
+func (p *planner) goneReason(disk string) reason {
 	return reason{
-		JobKey{Kind: messages.JobKind_EVACUATION, Subject: node},
-		fmt.Sprintf("worker %s is %s", node,
-			strings.Replace(messages.StateName(p.workers[node].State), "left", "permanently removed", 1)),
+		JobKey{Kind: messages.JobKind_EVACUATION, Subject: disk},
+		fmt.Sprintf("worker %s is %s", disk,
+			strings.Replace(messages.StateName(p.disks[disk].State), "left", "permanently removed", 1)),
 	}
 }
 
-func drainReason(node string) reason {
-	return reason{JobKey{Kind: messages.JobKind_DRAIN, Subject: node}, fmt.Sprintf("worker %s is being drained", node)}
+func drainReason(disk string) reason {
+	return reason{JobKey{Kind: messages.JobKind_DRAIN, Subject: disk}, fmt.Sprintf("worker %s is being drained", disk)}
 }
 
 // missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
@@ -86,7 +86,7 @@ func (p *planner) add(v *volume) {
 	reasons := p.reasons(v, missing)
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
-			p.block(drainReason(m.Node).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
+			p.block(drainReason(m.Disk).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		}
 		return
 	}
@@ -105,18 +105,18 @@ func (p *planner) add(v *volume) {
 		if p.in.Total > 0 && p.total >= p.in.Total {
 			return // no worker can start another copy now
 		}
-		node, decision, blocked := p.choose(v, r.key.Kind, nodesOf(v.good, v.pending), nil)
+		disk, decision, blocked := p.choose(v, r.key.Kind, nodesOf(v.good, v.pending), nil)
 		p.block(r.key, blocked)
 		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
 			continue // the volume may also lack a copy that can use more space
 		}
-		if node == "" {
+		if disk == "" {
 			return
 		}
-		v.added = node
-		p.reserve(node)
-		p.free[node] -= float64(v.row.SealedEnd)
-		s := v.step(AddReplica, node, r.key, r.cause+": "+decision)
+		v.added = disk
+		p.reserve(disk)
+		p.free[disk] -= float64(v.row.SealedEnd)
+		s := v.step(AddReplica, disk, r.key, r.cause+": "+decision)
 		if len(sources) > 0 {
 			s.From = sources[0]
 		}
@@ -129,8 +129,8 @@ func (p *planner) add(v *volume) {
 // has the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for
 // it is better than a worse place.
 func (p *planner) choose(
-	v *volume, job messages.JobKind, holders []string, allowed func(*Worker) bool,
-) (node, decision, blocked string) {
+	v *volume, job messages.JobKind, holders []string, allowed func(*Disk) bool,
+) (disk, decision, blocked string) {
 	if blocked = p.noHostFor(v); blocked != "" {
 		return "", "", blocked
 	}
@@ -155,12 +155,12 @@ func (p *planner) choose(
 	}
 	// The best worker is busy. Take another one if it is as far from the other copies and has as good a disk. Pick
 	// still gets the nodes in holders, to know where the other copies are.
-	free := slices.DeleteFunc(slices.Clone(all), func(w placement.Worker) bool {
-		return !p.room(w.Node) && !slices.Contains(holders, w.Node)
+	free := slices.DeleteFunc(slices.Clone(all), func(d placement.Disk) bool {
+		return !p.room(d.ID) && !slices.Contains(holders, d.ID)
 	})
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
-	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" ||
+	if len(next) == 0 || p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "" ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||
 		p.spread(append(slices.Clone(holders), next[0])).compare(p.spread(append(slices.Clone(holders), best[0]))) < 0 {
 		return "", "", ""
@@ -179,21 +179,21 @@ func (p *planner) yieldsSpace(v *volume, job messages.JobKind) bool {
 }
 
 // candidates returns the workers as they will be when all planned steps are done.
-func (p *planner) candidates(v *volume, yields bool, allowed func(*Worker) bool) []placement.Worker {
-	out := make([]placement.Worker, 0, len(p.nodes))
-	for _, node := range p.nodes {
-		w := p.workers[node]
-		c := w.Worker
-		taken := float64(w.Free) - p.free[node]
-		c.Writable = uint64(max(0, float64(w.Writable)-max(0, taken)))
-		c.Free = uint64(max(0, p.free[node]))
-		c.Planned = float64(w.Free) - float64(min(c.Free, c.Total))
-		c.Open += p.incoming[node] // copies that no report counts yet
-		c.KeptForClients = yields && int64(c.Free)-int64(v.row.SealedEnd) < w.ClientBytes
-		if allowed != nil && !allowed(w) {
+func (p *planner) candidates(v *volume, yields bool, allowed func(*Disk) bool) []placement.Disk {
+	out := make([]placement.Disk, 0, len(p.nodes))
+	for _, disk := range p.nodes {
+		d := p.disks[disk]
+		c := d.Disk
+		taken := float64(d.Free) - p.free[disk]
+		c.Writable = uint64(max(0, float64(d.Writable)-max(0, taken)))
+		c.Free = uint64(max(0, p.free[disk]))
+		c.Planned = float64(d.Free) - float64(min(c.Free, c.Total))
+		c.Open += p.incoming[disk] // copies that no report counts yet
+		c.KeptForClients = yields && int64(c.Free)-int64(v.row.SealedEnd) < d.ClientBytes
+		if allowed != nil && !allowed(d) {
 			c.Suspect = "a copy there would not help"
 		}
-		if w.Unswept && v.coded() && v.row.Recovered { // a new member would replace its fragment, which may be longer
+		if d.Unswept && v.coded() && v.row.Recovered { // a new member would replace its fragment, which may be longer
 			c.Suspect = "it has not reported its copies yet"
 		}
 		out = append(out, c)

@@ -8,15 +8,15 @@ import (
 
 // Two volumes need a copy in addition to the one on b. The first copy goes to c, which is then busy.
 func TestPlan_WaitsForABusyWorkerRatherThanUseAWorsePlace(t *testing.T) {
-	place := func(dc, rack, disk string) func(*replication.Worker) {
-		return func(w *replication.Worker) { w.DC, w.Rack, w.DiskType = dc, rack, disk }
+	place := func(dc, rack, disk string) func(*replication.Disk) {
+		return func(w *replication.Disk) { w.DC, w.Rack, w.DiskType = dc, rack, disk }
 	}
-	choice := func(name string, c, d func(*replication.Worker), more ...string) story {
+	choice := func(name string, c, d func(*replication.Disk), more ...string) story {
 		return story{
 			name: name, rows: rows(volume(1, "a b"), volume(2, "a b")), jobs: jobsOf(running(90, repair, "a")),
 			workers: workers(worker("a", in(unreachable)), worker("b", place("east", "r1", "ssd")), worker("c", c),
 				worker("d", d)),
-			change: func(i *replication.Input) { i.PerWorker = 1 },
+			change: func(i *replication.Input) { i.PerDisk = 1 },
 			steps:  append([]string{"add 1 c for REPAIR a"}, more...), views: []string{"REPAIR a"},
 		}
 	}

@@ -16,7 +16,7 @@ func TestAdoptable_OnlyWhatIsFromBeforeARecoveryAndNeeded(t *testing.T) {
 	sealed := func(members ...*messages.VolumeMember) *messages.VolumeRow {
 		return &messages.VolumeRow{Id: 1, State: messages.VolumeState_SEALED, Generation: 1, Members: members}
 	}
-	other, own := &messages.VolumeMember{Node: "a", ReplicaGen: 5}, &messages.VolumeMember{Node: "b", ReplicaGen: 7}
+	other, own := &messages.VolumeMember{Disk: "a", ReplicaGen: 5}, &messages.VolumeMember{Disk: "b", ReplicaGen: 7}
 	for _, c := range []struct {
 		name   string
 		row    *messages.VolumeRow
@@ -33,13 +33,13 @@ func TestAdoptable_OnlyWhatIsFromBeforeARecoveryAndNeeded(t *testing.T) {
 			r.ReplicaGen, r.Generation = 7, 4
 		}, false},
 		{"it is what the row says", sealed(own), own, func(r *messages.VolumeReport) { r.ReplicaGen = 7 }, false},
-		{"another copy is whole", sealed(&messages.VolumeMember{Node: "a", Verified: true}), nil, nil, false},
-		{"and was found damaged", sealed(&messages.VolumeMember{Node: "a", Verified: true, Damaged: true}),
+		{"another copy is whole", sealed(&messages.VolumeMember{Disk: "a", Verified: true}), nil, nil, false},
+		{"and was found damaged", sealed(&messages.VolumeMember{Disk: "a", Verified: true, Damaged: true}),
 			nil, nil, true},
 		{"it was made after the recovery", sealed(other), nil,
 			func(r *messages.VolumeReport) { r.ReplicaGen = 100 }, false},
-		{"its place is being made anew", sealed(&messages.VolumeMember{Node: "b", ReplicaGen: 101}),
-			&messages.VolumeMember{Node: "b", ReplicaGen: 101}, nil, false},
+		{"its place is being made anew", sealed(&messages.VolumeMember{Disk: "b", ReplicaGen: 101}),
+			&messages.VolumeMember{Disk: "b", ReplicaGen: 101}, nil, false},
 		{"it is damaged", sealed(other), nil, func(r *messages.VolumeReport) { r.Damage = "torn" }, false},
 		{"it is empty", sealed(other), nil, func(r *messages.VolumeReport) { r.End = 0 }, false},
 		{"the volume is open", &messages.VolumeRow{State: messages.VolumeState_OPEN}, nil, nil, false},

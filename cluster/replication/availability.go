@@ -13,13 +13,13 @@ type Availability struct {
 
 // AvailabilityOf returns the standing of a volume. state returns the state of a worker, WORKER_STATE_UNSPECIFIED if it
 // has no row. A volume can be lost in part and stranded in the rest.
-func AvailabilityOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Availability {
+func AvailabilityOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) Availability {
 	s := Availability{Lost: len(row.Lost) > 0}
 	open := row.State == messages.VolumeState_OPEN // its copies cannot be checked yet
 	readable := func(m *messages.VolumeMember) bool {
 		// Few members of a coded volume may have exactly its sealed length, but a fence shows what the others have.
 		fenced := row.Scheme().Coded() && m.Fenced && m.FencedEnd >= row.CommittedEnd && !m.Damaged
-		return (open || fenced || m.Whole()) && present(state(m.Node))
+		return (open || fenced || m.Whole()) && present(state(m.Disk))
 	}
 	content := isPlannedVolume(row, nil) || open && row.CommittedEnd > 0
 	if !content || row.Tolerates(readable) >= 0 {

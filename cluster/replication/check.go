@@ -21,35 +21,35 @@ func (p *planner) hasVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
 	if !Filled(m) {
 		return true
 	}
-	return slices.ContainsFunc(v.sources(m.Node), func(node string) bool {
-		return p.in.JustVerified[Copy{v.row.Id, node}]
+	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool {
+		return p.in.JustVerified[Copy{v.row.Id, disk}]
 	})
 }
 
 // check plans to read one of the remaining copies, in turn over the volumes. Checks come after all other steps, because
 // a surplus copy does no harm meanwhile.
 func (p *planner) check(d uncheckedRemoval) {
-	v, stay := d.volume, d.volume.sources(d.leaves.Node)
+	v, stay := d.volume, d.volume.sources(d.leaves.Disk)
 	why := ""
 	for i := range stay {
-		node := stay[(i+int(v.row.Id%uint64(len(stay))))%len(stay)]
-		at := Copy{v.row.Id, node}
+		disk := stay[(i+int(v.row.Id%uint64(len(stay))))%len(stay)]
+		at := Copy{v.row.Id, disk}
 		reason, failed := p.in.Failed[at]
 		switch {
 		case p.in.Settling[at]:
 			return
 		case failed:
-			why = node + ": " + reason
+			why = disk + ": " + reason
 			continue
-		case !p.workers[node].Reached:
-			why = fmt.Sprintf("worker %s has not reported to this master", node)
+		case !p.disks[disk].Reached:
+			why = fmt.Sprintf("worker %s has not reported to this master", disk)
 			continue
-		case p.room(node):
-			p.reserve(node)
-			p.emit(&p.checks, v.step(Check, node, d.job, "the copy on "+d.leaves.Node+" is to be given up"))
+		case p.room(disk):
+			p.reserve(disk)
+			p.emit(&p.checks, v.step(Check, disk, d.job, "the copy on "+d.leaves.Disk+" is to be given up"))
 		}
 		return
 	}
 	p.block(d.job, fmt.Sprintf("no other copy of volume %d could be read, so the one on %s stays: %s", v.row.Id,
-		d.leaves.Node, why))
+		d.leaves.Disk, why))
 }

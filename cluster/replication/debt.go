@@ -40,9 +40,9 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 }
 
 // stateOf returns a worker's state as the catalog has it.
-func (p *planner) stateOf(node string) messages.WorkerState {
-	if w := p.workers[node]; w != nil {
-		return w.State
+func (p *planner) stateOf(disk string) messages.WorkerState {
+	if d := p.disks[disk]; d != nil {
+		return d.State
 	}
 	return messages.WorkerState_WORKER_STATE_UNSPECIFIED
 }

@@ -15,21 +15,21 @@ func (s spread) compare(other spread) int {
 
 // spread compares pairs instead of filling sets, because it is called for every volume in every plan, and a volume has
 // few members.
-func (p *planner) spread(nodes []string) (s spread) {
-	for i, node := range nodes {
-		w := p.workers[node]
-		if w == nil {
+func (p *planner) spread(disks []string) (s spread) {
+	for i, disk := range disks {
+		d := p.disks[disk]
+		if d == nil {
 			continue
 		}
 		host, dc, rack := true, true, true
-		for _, earlier := range nodes[:i] {
-			o := p.workers[earlier]
+		for _, earlier := range disks[:i] {
+			o := p.disks[earlier]
 			if o == nil {
 				continue
 			}
-			host = host && !sameHost(w, o)
-			dc = dc && w.DC != o.DC
-			rack = rack && (w.DC != o.DC || w.Rack != o.Rack)
+			host = host && !sameHost(d, o)
+			dc = dc && d.DC != o.DC
+			rack = rack && (d.DC != o.DC || d.Rack != o.Rack)
 		}
 		s.hosts, s.dcs, s.racks = s.hosts+one(host), s.dcs+one(dc), s.racks+one(rack)
 	}
@@ -44,15 +44,15 @@ func one(counts bool) int {
 }
 
 // sameHost reports whether two workers are on one host. A worker without a label counts as a separate host.
-func sameHost(a, b *Worker) bool {
+func sameHost(a, b *Disk) bool {
 	if a.Host == "" || b.Host == "" {
-		return a.Node == b.Node
+		return a.ID == b.ID
 	}
 	return a.Host == b.Host
 }
 
-func without(nodes []string, node string) []string {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == node })
+func without(disks []string, disk string) []string {
+	return slices.DeleteFunc(slices.Clone(disks), func(n string) bool { return n == disk })
 }
 
 func usedShare(free float64, total uint64) float64 {

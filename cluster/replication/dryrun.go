@@ -11,7 +11,7 @@ import (
 // DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
 // immediately. subjects are the workers to drain, all on one host, or "" for a rebalance.
 func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, bytes uint64, blockers []string) {
-	in.PerWorker, in.Total, in.Settling, in.Failed = 0, 0, nil, nil
+	in.PerDisk, in.Total, in.Settling, in.Failed = 0, 0, nil, nil
 	tried := func(key JobKey) bool { return key.Kind == kind && slices.Contains(subjects, key.Subject) }
 	for _, subject := range subjects {
 		in.Jobs = withTrialJob(in.Jobs, JobKey{Kind: kind, Subject: subject})
@@ -34,7 +34,7 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 			from = s.Job.Subject
 		}
 		moves = append(moves, Move{
-			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: s.Job, Why: s.Why,
+			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Disk, Job: s.Job, Why: s.Why,
 		})
 	}
 	for _, v := range out.Jobs {
@@ -55,11 +55,11 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 
 // whileDraining returns the input as it would be during a drain of some workers.
 func whileDraining(in Input, subjects []string) Input {
-	in.Rows, in.Workers = slices.Clone(in.Rows), slices.Clone(in.Workers)
-	for i := range in.Workers {
-		if w := &in.Workers[i]; slices.Contains(subjects, w.Node) {
-			w.Draining = true
-			in.Rows = append(in.Rows, in.restingOn(w.Node)...)
+	in.Rows, in.Disks = slices.Clone(in.Rows), slices.Clone(in.Disks)
+	for i := range in.Disks {
+		if d := &in.Disks[i]; slices.Contains(subjects, d.ID) {
+			d.Draining = true
+			in.Rows = append(in.Rows, in.restingOn(d.ID)...)
 		}
 	}
 	return in
@@ -87,14 +87,14 @@ func openMoves(in *Input, key JobKey) (moves []Move) {
 func movesElsewhere(in *Input, row *messages.VolumeRow, leaves string) bool {
 	holds, hosts := false, make(map[string]bool)
 	for _, m := range row.Members {
-		holds = holds || m.Node == leaves
-		if i := slices.IndexFunc(in.Workers, func(w Worker) bool { return w.Node == m.Node }); i >= 0 &&
-			canHold(&in.Workers[i]) {
-			hosts[in.Workers[i].Machine()] = true
+		holds = holds || m.Disk == leaves
+		if i := slices.IndexFunc(in.Disks, func(d Disk) bool { return d.ID == m.Disk }); i >= 0 &&
+			canHold(&in.Disks[i]) {
+			hosts[in.Disks[i].Machine()] = true
 		}
 	}
 	return holds && len(hosts) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
-		slices.ContainsFunc(in.Workers, func(w Worker) bool { return canHold(&w) && !hosts[w.Machine()] })
+		slices.ContainsFunc(in.Disks, func(d Disk) bool { return canHold(&d) && !hosts[d.Machine()] })
 }
 
 // withTrialJob returns the jobs with a running one of this key.

@@ -23,9 +23,9 @@ type FailingDisk struct {
 }
 
 // Update takes the newest report of each worker, and the current log index.
-func (d FailingDisks) Update(workers map[string]*messages.WorkerView, now time.Time, index uint64) {
-	maps.DeleteFunc(d, func(node string, _ FailingDisk) bool { return workers[node].GetReport().GetFailing() == "" })
-	for node, w := range workers { // independent entries: the order does not matter
+func (d FailingDisks) Update(disks map[string]*messages.DiskView, now time.Time, index uint64) {
+	maps.DeleteFunc(d, func(node string, _ FailingDisk) bool { return disks[node].GetReport().GetFailing() == "" })
+	for node, w := range disks { // independent entries: the order does not matter
 		if w.GetReport().GetFailing() == "" {
 			continue
 		}
@@ -38,9 +38,9 @@ func (d FailingDisks) Update(workers map[string]*messages.WorkerView, now time.T
 	}
 }
 
-func failedReason(node string) reason {
+func failedReason(disk string) reason {
 	return reason{
-		JobKey{Kind: messages.JobKind_REPAIR, Subject: node}, fmt.Sprintf("the disk of worker %s has failed", node),
+		JobKey{Kind: messages.JobKind_REPAIR, Subject: disk}, fmt.Sprintf("the disk of worker %s has failed", disk),
 	}
 }
 
@@ -55,13 +55,13 @@ func (v *volume) needsRescue() bool {
 // stalled reports whether an attempt to make a copy has failed, and no working disk is known to have the content. The
 // copy may never be completed, so no job waits for it, and it reserves no space.
 func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
-	return p.in.Tried[Copy{v.row.Id, m.Node}] && (v.needsRescue() || !Filled(m) && !v.hasSource())
+	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || !Filled(m) && !v.hasSource())
 }
 
 // retryStalled settles stalled copies on the workers that receive nothing else.
 func (p *planner) retryStalled(v *volume) {
 	for _, m := range v.pending {
-		if p.stalled(v, m) && p.incoming[m.Node] == 0 {
+		if p.stalled(v, m) && p.incoming[m.Disk] == 0 {
 			p.settle(v, m)
 		}
 	}
@@ -71,7 +71,7 @@ func (p *planner) retryStalled(v *volume) {
 func (p *planner) drained(v *volume) []*messages.VolumeMember {
 	members := slices.Clip(v.leaving)
 	for _, m := range v.failed {
-		if p.workers[m.Node].Draining {
+		if p.disks[m.Disk].Draining {
 			members = append(members, m)
 		}
 	}
@@ -82,10 +82,10 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 // because the disk may recover.
 func (p *planner) removeFailed(v *volume) bool {
 	for _, m := range v.failed {
-		if p.workers[m.Node].Draining || p.spread(nodesOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.spread(nodesOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
 			continue
 		}
-		r := failedReason(m.Node)
+		r := failedReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
 		if p.runs(r.key) && !p.heldByBrake(r.key) {
 			return p.giveUp(v, m, r.key, r.cause)
@@ -97,7 +97,7 @@ func (p *planner) removeFailed(v *volume) bool {
 // reliesOnFailing reports whether a copy that would remain without m is on a failing disk that still counts as good.
 // That state ends within FailedAfter.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
-	return slices.ContainsFunc(v.sources(m.Node), func(node string) bool { return p.workers[node].Failing != "" })
+	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool { return p.disks[disk].Failing != "" })
 }
 
 // SoleHolder returns the only member that has received a volume's content, or nil if there are several or none.

@@ -10,13 +10,13 @@ import (
 	"tiercel/messages"
 )
 
-func failing(w *replication.Worker) { w.Failing, w.Writable = "EIO", 0 }
+func failing(w *replication.Disk) { w.Failing, w.Writable = "EIO", 0 }
 
-func diskFailed(w *replication.Worker) { failing(w); w.DiskFailed = true }
+func diskFailed(w *replication.Disk) { failing(w); w.DiskFailed = true }
 
 func TestPlan_RepairsWhatAFailedDiskHeld(t *testing.T) {
 	dead, job, view := abcd(diskFailed), jobsOf(running(90, repair, "a")), []string{"REPAIR a"}
-	rescue, target := rows(volume(1, "a b?", tierOf(3), by("b", 90))), replication.Copy{Volume: 1, Node: "b"}
+	rescue, target := rows(volume(1, "a b?", tierOf(3), by("b", 90))), replication.Copy{Volume: 1, Disk: "b"}
 	tried := func(i *replication.Input) { i.Tried = map[replication.Copy]bool{target: true} }
 	runStories(t, []story{
 		{name: "a short failure causes no repair", workers: abcd(failing), rows: rows(volume(1, "a b"))},
@@ -27,7 +27,7 @@ func TestPlan_RepairsWhatAFailedDiskHeld(t *testing.T) {
 		{name: "a copy is replaced", workers: dead, rows: rows(volume(1, "a b")), jobs: job, views: view,
 			steps: []string{"add 1 c for REPAIR a"}},
 		{name: "but not during maintenance", rows: rows(volume(1, "a b c", tierOf(1))),
-			workers: abcd(diskFailed, func(w *replication.Worker) { w.Maintenance = true })},
+			workers: abcd(diskFailed, func(w *replication.Disk) { w.Maintenance = true })},
 		{name: "also a damaged one", workers: dead, rows: rows(volume(1, "a! b")), jobs: job, views: view,
 			steps: []string{"add 1 c for REPAIR a"}},
 		{name: "and a fragment", workers: append(abcd(diskFailed), worker("e")), jobs: job, views: view,
@@ -57,7 +57,7 @@ func TestFailingDisks_OnlyAnUninterruptedFailureCounts(t *testing.T) {
 		failing string
 		failed  bool
 	}{{0, "EIO", false}, {29, "EIO", false}, {30, "", false}, {31, "EIO", false}, {61, "EIO", true}, {62, "", false}} {
-		views := map[string]*messages.WorkerView{"a": {Report: &messages.CapacityReport{Failing: c.failing}}}
+		views := map[string]*messages.DiskView{"a": {Report: &messages.CapacityReport{Failing: c.failing}}}
 		disks.Update(views, time.Unix(c.second, 0), 1)
 		assert.Equal(t, c.failed, disks["a"].Failed, "at second %d", c.second)
 	}
@@ -65,6 +65,6 @@ func TestFailingDisks_OnlyAnUninterruptedFailureCounts(t *testing.T) {
 
 func TestSoleHolder_IgnoresUnfinishedCopies(t *testing.T) {
 	for members, want := range map[string]string{"a?": "a", "a? c?": "a", "a? b?": "", "a? c": ""} {
-		assert.Equal(t, want, replication.SoleHolder(volume(1, members, by("c", 90))).GetNode(), members)
+		assert.Equal(t, want, replication.SoleHolder(volume(1, members, by("c", 90))).GetDisk(), members)
 	}
 }

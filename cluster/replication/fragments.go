@@ -51,18 +51,18 @@ func Filled(m *messages.VolumeMember) bool { return m.Job == 0 || m.Verified || 
 
 // withOthers adds to nodes the places of the other fragments. A member that is down keeps its place until it has a
 // replacement, because it may return.
-func (v *volume) withOthers(nodes []string) []string {
-	nodes = slices.Clip(nodes)
+func (v *volume) withOthers(disks []string) []string {
+	disks = slices.Clip(disks)
 	for _, f := range v.all {
 		switch {
 		case f == v:
 		case len(f.good)+len(f.pending) > 0:
-			nodes = append(nodes, nodesOf(f.good, f.pending)...)
+			disks = append(disks, nodesOf(f.good, f.pending)...)
 		default:
-			nodes = append(nodes, nodesOf(f.leaving, f.failed, f.away, f.excused, f.gone)...)
+			disks = append(disks, nodesOf(f.leaving, f.failed, f.away, f.excused, f.gone)...)
 		}
 	}
-	return nodes
+	return disks
 }
 
 // sharesHost reports whether a fragment should move because an earlier one has no other host. That happens after hosts
@@ -71,7 +71,7 @@ func (p *planner) sharesHost(v *volume) bool {
 	return len(v.good) == 1 && p.hosts >= len(v.all) &&
 		slices.ContainsFunc(v.all[:v.fragment], func(f *volume) bool {
 			return len(f.good) == 1 && len(f.pending) == 0 &&
-				sameHost(p.workers[f.good[0].Node], p.workers[v.good[0].Node])
+				sameHost(p.disks[f.good[0].Disk], p.disks[v.good[0].Disk])
 		})
 }
 
@@ -80,8 +80,8 @@ func (p *planner) noHostFor(v *volume) string {
 	if !v.coded() {
 		return ""
 	}
-	taken := slices.DeleteFunc(v.withOthers(nil), func(node string) bool {
-		return p.workers[node] == nil || p.onHost[p.workers[node].Machine()] == 0
+	taken := slices.DeleteFunc(v.withOthers(nil), func(disk string) bool {
+		return p.disks[disk] == nil || p.onHost[p.disks[disk].Machine()] == 0
 	})
 	if p.spread(taken).hosts < p.hosts {
 		return ""

@@ -22,8 +22,8 @@ func coded(r *messages.VolumeRow) {
 }
 
 func TestPlan_KeepsEachFragmentOnItsOwnHost(t *testing.T) {
-	planned := func(w *replication.Worker) { w.Maintenance = true }
-	workers := []replication.Worker{
+	planned := func(w *replication.Disk) { w.Maintenance = true }
+	workers := []replication.Disk{
 		worker("a", on("h")), worker("a2", on("h")), worker("b"), worker("c"), worker("d"), worker("old", drained),
 		worker("m", in(unreachable), planned), worker("n", in(unreachable), planned),
 		worker("x", in(decommissioned)), worker("y", in(decommissioned)), worker("z", in(decommissioned)),
@@ -56,7 +56,7 @@ func TestPlan_KeepsEachFragmentOnItsOwnHost(t *testing.T) {
 }
 
 func TestPlan_ReportsWhatCodedVolumesLack(t *testing.T) {
-	i := input([]replication.Worker{worker("a"), worker("b"), worker("c"), worker("x", in(decommissioned))},
+	i := input([]replication.Disk{worker("a"), worker("b"), worker("c"), worker("x", in(decommissioned))},
 		volume(1, "a b c x", coded), volume(2, "x y z a b", coded), volume(3, "a", coded))
 	i.Jobs = []*messages.JobRow{running(1, evacuation, "x")}
 	out := planWithoutRest(i)
@@ -77,7 +77,7 @@ func TestPlan_CodedVolumesConvergeAndLoseNoFragment(t *testing.T) {
 			row.Members = nil
 			for _, n := range w.r.Perm(len(w.workers))[:4] {
 				row.Members = append(row.Members,
-					&member{Node: w.workers[n].Node, Verified: true, ReplicaGen: w.next()})
+					&member{Disk: w.workers[n].ID, Verified: true, ReplicaGen: w.next()})
 			}
 			coded(row)
 		}
@@ -95,7 +95,7 @@ func TestPlan_CodedVolumesConvergeAndLoseNoFragment(t *testing.T) {
 		for _, row := range w.rows {
 			hosts := map[string]bool{}
 			for _, m := range row.Members {
-				hosts[host(w.worker(m.Node))] = true
+				hosts[host(w.worker(m.Disk))] = true
 			}
 			require.Equal(t, []int{4, 4, 4}, []int{len(row.Members), len(hosts), row.Distinct((*member).Whole)},
 				"seed %d: %v\n%+v", seed, row, w.planned)
@@ -108,7 +108,7 @@ func TestDryRun_CountsTheReplicasOfContentThatCannotStayCoded(t *testing.T) {
 	for spare, fits := range map[[3]int64]bool{{gib, gib, gib}: true, {1, gib, gib}: false, {9 * gib, 1, 1}: false} {
 		i := input(workers(worker("a"), worker("b"), worker("c"), worker("d")), volume(1, "a b c d", coded, tierOf(1)))
 		for n, bytes := range spare {
-			i.Workers[n].Spare = bytes
+			i.Disks[n].Spare = bytes
 		}
 		_, bytes, _ := replication.DryRun(ranked(i), drain, "d")
 		assert.EqualValues(t, 2*gib, bytes)
@@ -116,7 +116,7 @@ func TestDryRun_CountsTheReplicasOfContentThatCannotStayCoded(t *testing.T) {
 		assert.Contains(t, warnings[0], "6.0 GiB of disk instead of 4.0 GiB")
 		assert.Equal(t, fits, len(warnings) == 1, spare)
 
-		i.Workers = append(i.Workers, worker("e", in(unreachable)))
+		i.Disks = append(i.Disks, worker("e", in(unreachable)))
 		assert.Empty(t, replication.DrainWarnings(i, "d"))
 	}
 }

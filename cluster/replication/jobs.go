@@ -67,8 +67,8 @@ func (p *planner) suppressed(key JobKey) bool {
 		return false
 	}
 	if key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION {
-		w := p.workers[key.Subject]
-		return w == nil || w.ChangedAt < id
+		d := p.disks[key.Subject]
+		return d == nil || d.ChangedAt < id
 	}
 	return true
 }

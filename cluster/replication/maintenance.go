@@ -12,8 +12,8 @@ const leastReachable = 2
 
 // isExcused reports whether a copy on an unreachable worker is expected back from maintenance. A damaged copy, or one
 // that a job has not finished, is not worth waiting for.
-func isExcused(w *Worker, m *messages.VolumeMember) bool {
-	return w.Maintenance && !m.Damaged && (m.Verified || m.Job == 0)
+func isExcused(d *Disk, m *messages.VolumeMember) bool {
+	return d.Maintenance && !m.Damaged && (m.Verified || m.Job == 0)
 }
 
 // wantedNow returns how many reachable copies a volume should have while its excused copies are away.
@@ -30,26 +30,26 @@ func (p *planner) wantedNow(v *volume) int {
 	return min(v.wanted, wanted)
 }
 
-func lastCopyReason(node string) reason {
+func lastCopyReason(disk string) reason {
 	return reason{
-		JobKey{Kind: messages.JobKind_REPAIR, Subject: node},
-		fmt.Sprintf("worker %s is in maintenance, and volumes are down to their last copy", node),
+		JobKey{Kind: messages.JobKind_REPAIR, Subject: disk},
+		fmt.Sprintf("worker %s is in maintenance, and volumes are down to their last copy", disk),
 	}
 }
 
 // awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
 func (p *planner) awaitExcused(v *volume, key JobKey) {
 	if len(v.excused) > 0 && p.spread(nodesOf(v.good)).hosts < v.wanted {
-		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", v.excused[0].Node))
+		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", v.excused[0].Disk))
 	}
 }
 
 // hostsInService counts the hosts that can hold copies and are not in maintenance.
 func (p *planner) hostsInService() int {
 	hosts := make(map[string]bool)
-	for i := range p.in.Workers {
-		if w := &p.in.Workers[i]; canHold(w) && w.Maintenance {
-			hosts[w.Machine()] = true
+	for i := range p.in.Disks {
+		if d := &p.in.Disks[i]; canHold(d) && d.Maintenance {
+			hosts[d.Machine()] = true
 		}
 	}
 	return p.hosts - len(hosts)

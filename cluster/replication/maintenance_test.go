@@ -10,8 +10,8 @@ import (
 )
 
 func TestPlan_MaintenancePostponesRepairUntilTheLastCopy(t *testing.T) {
-	planned := func(w *replication.Worker) { w.Maintenance = true }
-	workers := []replication.Worker{
+	planned := func(w *replication.Disk) { w.Maintenance = true }
+	workers := []replication.Disk{
 		worker("a"), worker("b"), worker("c"), worker("dead", in(unreachable)),
 		worker("m", in(unreachable), planned), worker("n", in(unreachable), planned),
 	}

@@ -12,8 +12,8 @@ import (
 // when other volumes take the writes, and then they are moved.
 func (p *planner) openOnDraining() {
 	present := 0
-	for _, w := range p.workers { // a sum: the order does not matter
-		if w.State < messages.WorkerState_DECOMMISSIONED {
+	for _, d := range p.disks { // a sum: the order does not matter
+		if d.State < messages.WorkerState_DECOMMISSIONED {
 			present++
 		}
 	}
@@ -28,25 +28,25 @@ func (p *planner) openOnDraining() {
 			least = min(least, int(row.LicensedCopies))
 		}
 		for _, m := range row.Members {
-			if w := p.workers[m.Node]; w != nil && w.Draining && w.State < messages.WorkerState_DECOMMISSIONED {
-				r := drainReason(m.Node)
+			if d := p.disks[m.Disk]; d != nil && d.Draining && d.State < messages.WorkerState_DECOMMISSIONED {
+				r := drainReason(m.Disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
-				if open[m.Node] == nil {
-					open[m.Node] = make(map[model.Tier]waiting)
+				if open[m.Disk] == nil {
+					open[m.Disk] = make(map[model.Tier]waiting)
 				}
-				open[m.Node][model.Tier(row.Tier)] = waiting{open[m.Node][model.Tier(row.Tier)].volumes + 1, least}
+				open[m.Disk][model.Tier(row.Tier)] = waiting{open[m.Disk][model.Tier(row.Tier)].volumes + 1, least}
 			}
 		}
 	}
-	for _, node := range p.nodes {
+	for _, disk := range p.nodes {
 		for _, t := range model.Tiers {
-			o := open[node][t]
+			o := open[disk][t]
 			if o.volumes == 0 {
 				continue
 			}
 			why := fmt.Sprintf("%d open volumes of the %s tier are to be sealed first", o.volumes, t.Name())
-			if !p.workers[node].Reached {
-				why = awaitsDeadWorker(node)
+			if !p.disks[disk].Reached {
+				why = awaitsDeadWorker(disk)
 			}
 			if p.hosts < o.least {
 				why = fmt.Sprintf("%d open volumes of the %s tier must stay open here: "+
@@ -54,7 +54,7 @@ func (p *planner) openOnDraining() {
 					"add a worker, or lower min_copies of tier %d",
 					o.volumes, t.Name(), o.least, p.hosts, t)
 			}
-			p.block(drainReason(node).key, why)
+			p.block(drainReason(disk).key, why)
 		}
 	}
 }
@@ -62,21 +62,21 @@ func (p *planner) openOnDraining() {
 // strandedOnDraining keeps the drain of a dead worker active while it has content that no running worker has, or
 // copies that are not replaced yet. The operator would otherwise conclude that its disk can be erased.
 func (p *planner) strandedOnDraining() {
-	for _, node := range p.nodes {
-		if w := p.workers[node]; !w.Draining || w.State != messages.WorkerState_DECOMMISSIONED {
+	for _, disk := range p.nodes {
+		if d := p.disks[disk]; !d.Draining || d.State != messages.WorkerState_DECOMMISSIONED {
 			continue
 		}
-		if evacuation := p.jobs.found[p.goneReason(node).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
-			r := drainReason(node)
+		if evacuation := p.jobs.found[p.goneReason(disk).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
+			r := drainReason(disk)
 			p.noteWork(r.key, r.cause, 0, evacuation.RemainingBytes)
 			p.block(r.key, "it ends with the evacuation of the worker; 'tiercel jobs' shows that job")
 		}
 		for _, row := range p.in.Rows {
-			if row.LiveBytes != 0 && row.MemberOn(node) != nil && !p.fragmentsOf(row)[0].readable() {
-				r := drainReason(node)
+			if row.LiveBytes != 0 && row.MemberOn(disk) != nil && !p.fragmentsOf(row)[0].readable() {
+				r := drainReason(disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
 				p.block(r.key, fmt.Sprintf("worker %s is down and has files that no running worker has; start it, "+
-					"or see 'tiercel replication files'", node))
+					"or see 'tiercel replication files'", disk))
 			}
 		}
 	}

@@ -38,7 +38,7 @@ func plan(in Input, ahead int) Output {
 
 type planner struct {
 	in      Input
-	workers map[string]*Worker
+	disks   map[string]*Disk
 	nodes   []string // of workers, sorted
 	volumes []*volume
 	hosts   int                // of the workers that can hold copies
@@ -62,27 +62,27 @@ type planner struct {
 
 func newPlanner(in Input) *planner {
 	p := &planner{
-		in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64),
-		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Workers),
+		in: in, disks: make(map[string]*Disk, len(in.Disks)), free: make(map[string]float64),
+		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Disks),
 	}
 	p.jobs = newJobs(in.Jobs)
 	p.onHost, p.listed = make(map[string]int), make(map[string]int)
-	for i := range in.Workers {
-		w := &in.Workers[i]
-		p.workers[w.Node], p.free[w.Node] = w, float64(w.Free)
-		p.nodes = append(p.nodes, w.Node)
-		if isListed(w) {
-			p.listed[w.Machine()]++
+	for i := range in.Disks {
+		d := &in.Disks[i]
+		p.disks[d.ID], p.free[d.ID] = d, float64(d.Free)
+		p.nodes = append(p.nodes, d.ID)
+		if isListed(d) {
+			p.listed[d.Machine()]++
 		}
-		if canHold(w) {
-			p.onHost[w.Machine()]++
+		if canHold(d) {
+			p.onHost[d.Machine()]++
 		}
 	}
 	slices.Sort(p.nodes)
 	p.hosts = len(p.onHost)
 	for c, on := range in.Settling { // sums: the order does not matter
-		if w := p.workers[c.Node]; on && w != nil && present(w.State) && !w.DiskFailed { // others receive nothing
-			p.incoming[c.Node]++
+		if d := p.disks[c.Disk]; on && d != nil && present(d.State) && !d.DiskFailed { // others receive nothing
+			p.incoming[c.Disk]++
 			p.total++
 		}
 	}
@@ -96,28 +96,28 @@ func newPlanner(in Input) *planner {
 }
 
 // canHold reports whether a worker can hold copies in the long run, even if it takes none now.
-func canHold(w *Worker) bool { return isListed(w) && !w.DiskFailed }
+func canHold(d *Disk) bool { return isListed(d) && !d.DiskFailed }
 
 // isListed reports whether a worker can hold copies according to the catalog.
-func isListed(w *Worker) bool { return present(w.State) && !w.Draining }
+func isListed(d *Disk) bool { return present(d.State) && !d.Draining }
 
 // Limits returns how many copies one worker, and all workers together, may receive concurrently. The total of a large
 // cluster leaves a quarter of the slots free, so that a plan finds a target quickly and can choose among several.
-func Limits(workers []Worker) (perWorker, total int) {
+func Limits(disks []Disk) (perWorker, total int) {
 	holders := 0
-	for i := range workers {
-		holders += one(canHold(&workers[i]))
+	for i := range disks {
+		holders += one(canHold(&disks[i]))
 	}
 	return 2, max(32, holders*3/2)
 }
 
 // room reports whether a worker may receive another copy now.
-func (p *planner) room(node string) bool {
-	return (p.in.PerWorker <= 0 || p.incoming[node] < p.in.PerWorker) && (p.in.Total <= 0 || p.total < p.in.Total)
+func (p *planner) room(disk string) bool {
+	return (p.in.PerDisk <= 0 || p.incoming[disk] < p.in.PerDisk) && (p.in.Total <= 0 || p.total < p.in.Total)
 }
 
-func (p *planner) reserve(node string) {
-	p.incoming[node]++
+func (p *planner) reserve(disk string) {
+	p.incoming[disk]++
 	p.total++
 }
 
@@ -125,13 +125,13 @@ func (p *planner) reserve(node string) {
 func (p *planner) underWay(v *volume) {
 	for _, m := range v.pending {
 		waits := p.stalled(v, m) || !v.hasSource() && !v.needsRescue()
-		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Node}] {
+		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Disk}] {
 			continue
 		}
-		p.free[m.Node] -= float64(v.row.SealedEnd)
-		p.unfinished[m.Node] += float64(v.row.SealedEnd)
+		p.free[m.Disk] -= float64(v.row.SealedEnd)
+		p.unfinished[m.Disk] += float64(v.row.SealedEnd)
 		if p.isRebalance(m.Job) {
-			if from := p.surplus(v, append(nodesOf(v.good), m.Node), m.Node); from != "" {
+			if from := p.surplus(v, append(nodesOf(v.good), m.Disk), m.Disk); from != "" {
 				p.free[from] += float64(v.row.SealedEnd)
 			}
 		}
@@ -139,9 +139,9 @@ func (p *planner) underWay(v *volume) {
 }
 
 // step returns a step for a member of a volume.
-func (v *volume) step(kind Kind, node string, key JobKey, why string) Step {
+func (v *volume) step(kind Kind, disk string, key JobKey, why string) Step {
 	return Step{
-		Kind: kind, Volume: v.row.Id, Generation: v.row.Generation, Node: node, Tier: v.tier, Job: key,
+		Kind: kind, Volume: v.row.Id, Generation: v.row.Generation, Disk: disk, Tier: v.tier, Job: key,
 		Bytes: v.row.SealedEnd, Why: why, Fragment: v.fragment,
 	}
 }

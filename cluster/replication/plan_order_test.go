@@ -14,7 +14,7 @@ func TestPlan_TheMostValuableAndTheBarestComeFirst(t *testing.T) {
 	given := input(workers(worker("a", in(unreachable)), worker("b"), worker("c"), worker("d"), worker("e")),
 		volume(1, "a", tierOf(3)), volume(2, "a b"), volume(3, "a b c", tierOf(1)), volume(4, "a b", tierOf(1)))
 	given.Jobs = jobsOf(running(90, repair, "a"))
-	given.PerWorker, given.Total = 2, 2
+	given.PerDisk, given.Total = 2, 2
 	out := replication.Plan(ranked(given))
 	require.Len(t, out.Steps, 2)
 	assert.EqualValues(t, 4, out.Steps[0].Volume)
@@ -29,27 +29,27 @@ func TestPlan_RespectsHowManyCopiesMayBeUnderWay(t *testing.T) {
 		given.Rows = append(given.Rows, volume(id+1, "a b"))
 	}
 	given.Jobs = jobsOf(running(90, repair, "a"))
-	given.PerWorker = 3
+	given.PerDisk = 3
 	steps := replication.Plan(ranked(given)).Steps
 	require.Len(t, steps, 6)
 	count := map[string]int{}
 	for _, s := range steps {
-		count[s.Node]++
+		count[s.Disk]++
 	}
 	assert.Equal(t, map[string]int{"c": 3, "d": 3}, count, "those with room share the work")
-	given.Settling = map[replication.Copy]bool{{Volume: 99, Node: "c"}: true, {Volume: 98, Node: "c"}: true}
+	given.Settling = map[replication.Copy]bool{{Volume: 99, Disk: "c"}: true, {Volume: 98, Disk: "c"}: true}
 	assert.Len(t, replication.Plan(ranked(given)).Steps, 4)
 	given.Total = 3
 	assert.Len(t, replication.Plan(ranked(given)).Steps, 1)
-	given.Settling[replication.Copy{Volume: 97, Node: "a"}] = true
+	given.Settling[replication.Copy{Volume: 97, Disk: "a"}] = true
 	assert.Len(t, replication.Plan(ranked(given)).Steps, 1, "an offline worker receives no copies")
 }
 
 func TestPlan_TellsHowMuchIsLeftOfAJob(t *testing.T) {
 	given := input(abcd(drained), volume(1, "a b"), volume(2, "a b c?", by("c", 90)), volume(3, "a b c"))
 	given.Jobs = jobsOf(running(90, drain, "a"))
-	given.Failed = map[replication.Copy]string{{Volume: 2, Node: "c"}: "disk error"}
-	given.JustVerified = map[replication.Copy]bool{{Volume: 3, Node: "c"}: true}
+	given.Failed = map[replication.Copy]string{{Volume: 2, Disk: "c"}: "disk error"}
+	given.JustVerified = map[replication.Copy]bool{{Volume: 3, Disk: "c"}: true}
 	out := replication.Plan(ranked(given))
 	require.Len(t, out.Jobs, 1)
 	view := out.Jobs[0]

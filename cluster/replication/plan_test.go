@@ -22,7 +22,7 @@ const (
 // story is one plan: a cluster in the words of the rig, and what is to be done.
 type story struct {
 	name    string
-	workers []replication.Worker
+	workers []replication.Disk
 	rows    []*messages.VolumeRow
 	jobs    []*messages.JobRow
 	change  func(*replication.Input)
@@ -58,11 +58,11 @@ func runStories(t *testing.T, stories []story) {
 	}
 }
 
-func workers(list ...replication.Worker) []replication.Worker { return list }
-func rows(list ...*messages.VolumeRow) []*messages.VolumeRow  { return list }
-func jobsOf(list ...*messages.JobRow) []*messages.JobRow      { return list }
-func braked(i *replication.Input)                             { i.Brake, i.BrakeReason = true, "3 of 7 are missing" }
-func abcd(change ...func(*replication.Worker)) (list []replication.Worker) {
+func workers(list ...replication.Disk) []replication.Disk    { return list }
+func rows(list ...*messages.VolumeRow) []*messages.VolumeRow { return list }
+func jobsOf(list ...*messages.JobRow) []*messages.JobRow     { return list }
+func braked(i *replication.Input)                            { i.Brake, i.BrakeReason = true, "3 of 7 are missing" }
+func abcd(change ...func(*replication.Disk)) (list []replication.Disk) {
 	return workers(worker("a", change...), worker("b"), worker("c"), worker("d"))
 }
 
@@ -80,7 +80,7 @@ func TestPlan_RepairsWhatAnUnreachableWorkerHeld(t *testing.T) {
 		{name: "once", workers: dead, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job,
 			views: []string{"REPAIR a"},
 			change: func(i *replication.Input) {
-				i.Settling = map[replication.Copy]bool{{Volume: 1, Node: "c"}: true}
+				i.Settling = map[replication.Copy]bool{{Volume: 1, Disk: "c"}: true}
 			}},
 		{name: "and the copy on the dead worker is kept", workers: dead, rows: rows(volume(1, "a b c")), jobs: job,
 			done: []uint64{90}},
@@ -113,7 +113,7 @@ func TestPlan_RepairsWhatAnUnreachableWorkerHeld(t *testing.T) {
 		{name: "nor while the other is busy",
 			workers: workers(worker("a", in(unreachable)), worker("b"), worker("c", slow), worker("d")),
 			rows:    rows(volume(1, "a b"), volume(2, "a b")), jobs: job,
-			change: func(i *replication.Input) { i.PerWorker = 1 }, steps: []string{"add 1 d for REPAIR a"},
+			change: func(i *replication.Input) { i.PerDisk = 1 }, steps: []string{"add 1 d for REPAIR a"},
 			views: []string{"REPAIR a"}},
 		{name: "a slow copy is better than none",
 			workers: workers(worker("a", in(unreachable)), worker("b"), worker("c", slow)),
@@ -149,7 +149,7 @@ func TestPlan_RepairsWhatIsDamagedOrBehind(t *testing.T) {
 		{name: "one that cannot be made is put aside", workers: abcd(),
 			rows: rows(volume(1, "a! b"), volume(2, "a! c")), jobs: job,
 			change: func(i *replication.Input) {
-				i.Failed = map[replication.Copy]string{{Volume: 1, Node: "a"}: "disk error"}
+				i.Failed = map[replication.Copy]string{{Volume: 1, Disk: "a"}: "disk error"}
 			},
 			steps: []string{"settle 2 a anew for REPAIR a"}, views: []string{"REPAIR a"}},
 	})
@@ -231,7 +231,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 		return func(i *replication.Input) {
 			i.Failed = make(map[replication.Copy]string)
 			for _, node := range nodes {
-				i.Failed[replication.Copy{Volume: 1, Node: node}] = "disk error"
+				i.Failed[replication.Copy{Volume: 1, Disk: node}] = "disk error"
 			}
 		}
 	}
@@ -241,7 +241,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 			views: []string{"DRAIN a"}},
 		{name: "once", workers: leaving, rows: rows(volume(1, "a b c")), jobs: job, views: []string{"DRAIN a"},
 			change: func(i *replication.Input) {
-				i.Settling = map[replication.Copy]bool{{Volume: 1, Node: "c"}: true}
+				i.Settling = map[replication.Copy]bool{{Volume: 1, Disk: "c"}: true}
 			}},
 		{name: "another does as well", workers: leaving, rows: rows(volume(1, "a b c")), jobs: job, change: sound("b"),
 			steps: []string{"remove 1 a for DRAIN a"}, views: []string{"DRAIN a"}},
@@ -276,7 +276,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 	for id := range uint64(5) {
 		given.Rows = append(given.Rows, volume(id+1, "a b c"))
 	}
-	given.Jobs, given.PerWorker, given.Total = job, 2, 3
+	given.Jobs, given.PerDisk, given.Total = job, 2, 3
 	assert.Equal(t, []string{"check 1 c for DRAIN a", "check 2 b for DRAIN a", "settle 9 b"},
 		say(replication.Plan(ranked(given)).Steps), "what is to be made whole comes first")
 }
@@ -335,8 +335,8 @@ func TestPlan_FollowsTheCopiesThatATierWants(t *testing.T) {
 
 func TestPlan_JobsThatWereCancelledStayCancelledUntilSomethingChanges(t *testing.T) {
 	cancelled := jobIn(90, repair, "a", messages.JobState_CANCELLED)
-	since := func(index uint64) func(*replication.Worker) {
-		return func(w *replication.Worker) { in(unreachable)(w); w.ChangedAt = index }
+	since := func(index uint64) func(*replication.Disk) {
+		return func(w *replication.Disk) { in(unreachable)(w); w.ChangedAt = index }
 	}
 	runStories(t, []story{
 		{name: "cancelled: nothing", workers: abcd(since(80)), rows: rows(volume(1, "a b")), jobs: jobsOf(cancelled)},
@@ -358,8 +358,8 @@ func TestPlan_JobsThatWereCancelledStayCancelledUntilSomethingChanges(t *testing
 }
 
 func TestPlan_OnlyALostCopyTakesTheSpaceOfClients(t *testing.T) {
-	nearlyFull := func(w *replication.Worker) { w.ClientBytes = int64(w.Free) - 1 }
-	plan := func(k kind, leaves func(*replication.Worker)) replication.Output {
+	nearlyFull := func(w *replication.Disk) { w.ClientBytes = int64(w.Free) - 1 }
+	plan := func(k kind, leaves func(*replication.Disk)) replication.Output {
 		i := input(workers(worker("a"), worker("b"), worker("c", leaves), worker("d", nearlyFull)),
 			volume(1, "a b c", tierOf(1)))
 		i.Jobs = []*messages.JobRow{running(9, k, "c")}

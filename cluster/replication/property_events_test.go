@@ -42,8 +42,8 @@ func (w *world) happen() {
 		clear(w.failed)
 	case 13, 14:
 		if m := row.Members[w.r.IntN(len(row.Members))]; w.intact(row, m) && w.holders(row) > 1 {
-			w.rotten[replication.Copy{Volume: row.Id, Node: m.Node}] = true
-			delete(w.sound, replication.Copy{Volume: row.Id, Node: m.Node})
+			w.rotten[replication.Copy{Volume: row.Id, Disk: m.Disk}] = true
+			delete(w.sound, replication.Copy{Volume: row.Id, Disk: m.Disk})
 		}
 	}
 }
@@ -68,9 +68,9 @@ func (w *world) holders(row *messages.VolumeRow) int {
 	return 1 + row.Tolerates(func(m *member) bool { return w.intact(row, m) })
 }
 
-func host(w *replication.Worker) string {
+func host(w *replication.Disk) string {
 	if w.Host == "" {
-		return w.Node
+		return w.ID
 	}
 	return w.Host
 }
@@ -88,7 +88,7 @@ func (w *world) calm() {
 	for read := range w.rotten { // a scrub
 		row := w.rows[read.Volume-1]
 		for _, m := range row.Members {
-			if m.Node == read.Node {
+			if m.Disk == read.Disk {
 				m.Verified, m.Damaged = false, true
 			}
 		}

@@ -19,7 +19,7 @@ import (
 type world struct {
 	t        *testing.T
 	r        *rand.Rand
-	workers  []replication.Worker
+	workers  []replication.Disk
 	rows     []*messages.VolumeRow
 	jobs     []*messages.JobRow
 	tiers    []*messages.TierRow
@@ -31,7 +31,7 @@ type world struct {
 	sound    map[replication.Copy]bool
 	healed   int
 	planned  replication.Output
-	reported []replication.Worker // as of the latest heartbeats; nil if all changes are reported immediately
+	reported []replication.Disk // as of the latest heartbeats; nil if all changes are reported immediately
 	// written has the bytes of unfinished copies that are on their disks; nil if a copy is written in one round.
 	written map[replication.Copy]uint64
 }
@@ -42,7 +42,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for n := range 2 + w.r.IntN(7) {
 		w.workers = append(w.workers,
 			worker(fmt.Sprintf("w%d", n), free(uint64(450+w.r.IntN(550))*gib), at(fmt.Sprint(w.r.IntN(3))),
-				func(x *replication.Worker) {
+				func(x *replication.Disk) {
 					if w.r.IntN(4) == 0 {
 						x.Host = fmt.Sprint("h", w.r.IntN(3))
 					}
@@ -54,7 +54,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for id := range uint64(1 + w.r.IntN(20)) {
 		row := volume(id+1, "", tierOf(uint32(1+w.r.IntN(3))), length(uint64(1+w.r.IntN(20))*gib))
 		for _, n := range w.r.Perm(len(w.workers))[:1+w.r.IntN(min(3, len(w.workers)))] {
-			row.Members = append(row.Members, &member{Node: w.workers[n].Node, Verified: true, ReplicaGen: w.next()})
+			row.Members = append(row.Members, &member{Disk: w.workers[n].ID, Verified: true, ReplicaGen: w.next()})
 		}
 		w.rows = append(w.rows, row)
 	}
@@ -63,8 +63,8 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func (w *world) next() uint64 { w.index++; return w.index }
 
-func (w *world) worker(node string) *replication.Worker {
-	return &w.workers[slices.IndexFunc(w.workers, func(x replication.Worker) bool { return x.Node == node })]
+func (w *world) worker(node string) *replication.Disk {
+	return &w.workers[slices.IndexFunc(w.workers, func(x replication.Disk) bool { return x.ID == node })]
 }
 
 func (w *world) here(node string) bool {
@@ -75,16 +75,16 @@ func (w *world) here(node string) bool {
 func (w *world) input() replication.Input {
 	i := input(w.workers, w.rows...)
 	if w.reported != nil {
-		i.Workers = slices.Clone(w.workers)
+		i.Disks = slices.Clone(w.workers)
 		for n := range w.reported {
 			if w.r.IntN(4) == 0 {
 				w.reported[n] = w.workers[n]
 			}
-			i.Workers[n].Outdated = w.reported[n].Free != w.workers[n].Free
-			i.Workers[n].Free = w.reported[n].Free
+			i.Disks[n].Outdated = w.reported[n].Free != w.workers[n].Free
+			i.Disks[n].Free = w.reported[n].Free
 		}
 	}
-	i.Jobs, i.Tiers, i.PerWorker, i.Total = w.jobs, w.tiers, 2, 4
+	i.Jobs, i.Tiers, i.PerDisk, i.Total = w.jobs, w.tiers, 2, 4
 	i.Brake, i.Failed, i.JustVerified = w.brake, w.failed, w.sound
 	if w.reported != nil || w.written != nil {
 		i.Settings = &messages.Settings{RebalanceSpread: 0.01}
@@ -115,9 +115,9 @@ func (w *world) round(all bool) bool {
 	for _, s := range out.Steps {
 		w.requireAllowed(s)
 		if s.Kind != replication.RemoveReplica {
-			copies[s.Node]++
+			copies[s.Disk]++
 			total++
-			require.LessOrEqual(w.t, copies[s.Node], 2, "%v", out.Steps)
+			require.LessOrEqual(w.t, copies[s.Disk], 2, "%v", out.Steps)
 			require.LessOrEqual(w.t, total, 4, "%v", out.Steps)
 		}
 		if all || w.r.IntN(3) > 0 {
@@ -146,27 +146,27 @@ func (w *world) job(id uint64) *messages.JobRow {
 
 func (w *world) apply(s replication.Step) {
 	row := w.rows[s.Volume-1]
-	at := slices.IndexFunc(row.Members, func(m *member) bool { return m.Node == s.Node })
-	disk := w.worker(s.Node)
+	at := slices.IndexFunc(row.Members, func(m *member) bool { return m.Disk == s.Disk })
+	disk := w.worker(s.Disk)
 	switch s.Kind {
 	case replication.AddReplica:
 		require.Equal(w.t, -1, at, "%v", s)
 		require.Equal(w.t, healthy, disk.State, "%v", s)
 		require.False(w.t, disk.Draining, "%v", s)
 		for _, m := range row.Members {
-			moved := s.Job.Kind == rebalance && m.Node == s.From
-			if !moved && w.here(m.Node) && !w.worker(m.Node).Draining {
-				require.NotEqual(w.t, host(w.worker(m.Node)), host(disk), "%v shares a host with %s", s, m.Node)
+			moved := s.Job.Kind == rebalance && m.Disk == s.From
+			if !moved && w.here(m.Disk) && !w.worker(m.Disk).Draining {
+				require.NotEqual(w.t, host(w.worker(m.Disk)), host(disk), "%v shares a host with %s", s, m.Disk)
 			}
 		}
 		row.Members = append(row.Members,
-			&member{Node: s.Node, Job: s.JobID, ReplicaGen: w.next(), Fragment: s.Fragment})
+			&member{Disk: s.Disk, Job: s.JobID, ReplicaGen: w.next(), Fragment: s.Fragment})
 	case replication.Settle:
 		m := row.Members[at]
 		require.False(w.t, m.Verified, "%v", s)
-		require.True(w.t, w.here(s.Node), "%v", s)
+		require.True(w.t, w.here(s.Disk), "%v", s)
 		require.Equal(w.t, m.Damaged, s.Replace)
-		copied := replication.Copy{Volume: s.Volume, Node: s.Node}
+		copied := replication.Copy{Volume: s.Volume, Disk: s.Disk}
 		if !w.calmed && w.r.IntN(5) == 0 {
 			w.failed[copied] = "disk error"
 		} else if w.written != nil && w.r.IntN(4) > 0 {
@@ -189,19 +189,19 @@ func (w *world) apply(s replication.Step) {
 
 // source reports whether a member can be made from another one.
 func (w *world) source(row *messages.VolumeRow, m *member) bool {
-	usable := func(o *member) bool { return o != m && w.intact(row, o) && w.here(o.Node) }
+	usable := func(o *member) bool { return o != m && w.intact(row, o) && w.here(o.Disk) }
 	return row.Tolerates(usable) >= 0 ||
 		slices.ContainsFunc(row.Members, func(o *member) bool { return usable(o) && o.Fragment == m.Fragment })
 }
 
 func (w *world) intact(row *messages.VolumeRow, m *member) bool {
-	return m.Verified && !w.rotten[replication.Copy{Volume: row.Id, Node: m.Node}]
+	return m.Verified && !w.rotten[replication.Copy{Volume: row.Id, Disk: m.Disk}]
 }
 
 // check reads a copy: one that is bad is made anew, or is known to be bad.
 func (w *world) check(row *messages.VolumeRow, m *member, s replication.Step) {
-	read := replication.Copy{Volume: row.Id, Node: m.Node}
-	require.True(w.t, m.Verified && w.here(m.Node), "%v", s)
+	read := replication.Copy{Volume: row.Id, Disk: m.Disk}
+	require.True(w.t, m.Verified && w.here(m.Disk), "%v", s)
 	switch {
 	case !w.calmed && w.r.IntN(5) == 0:
 		w.failed[read] = "disk error"
@@ -218,7 +218,7 @@ func (w *world) check(row *messages.VolumeRow, m *member, s replication.Step) {
 }
 
 // use takes space of a disk.
-func (w *world) use(disk *replication.Worker, bytes uint64) {
+func (w *world) use(disk *replication.Disk, bytes uint64) {
 	disk.Free -= min(disk.Free, bytes)
 	disk.Writable = disk.Free
 }
@@ -228,12 +228,12 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 	require.GreaterOrEqual(w.t, at, 0, "%v", s)
 	gone, left, able := row.Members[at], 0, map[string]bool{}
 	for _, m := range row.Members {
-		if m != gone && m.Verified && w.here(m.Node) && (m.Fragment == gone.Fragment || !replication.Filled(gone)) {
+		if m != gone && m.Verified && w.here(m.Disk) && (m.Fragment == gone.Fragment || !replication.Filled(gone)) {
 			left++
 		}
 	}
 	for i := range w.workers {
-		if x := &w.workers[i]; x.Node != s.Node && w.here(x.Node) && !x.Draining {
+		if x := &w.workers[i]; x.ID != s.Disk && w.here(x.ID) && !x.Draining {
 			able[x.Machine()] = true
 		}
 	}
@@ -242,12 +242,12 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 		wanted := tier.Wanted(w.tiers, model.Tier(row.Tier), 2)
 		require.GreaterOrEqual(w.t, left, min(wanted, len(able)), "%v leaves too few copies of %v", s, row)
 	}
-	require.NotEqual(w.t, unreachable, w.worker(s.Node).State, "%v gives up a copy that may come back", s)
+	require.NotEqual(w.t, unreachable, w.worker(s.Disk).State, "%v gives up a copy that may come back", s)
 	row.Members = slices.Delete(row.Members, at, at+1)
-	delete(w.rotten, replication.Copy{Volume: row.Id, Node: s.Node})
-	delete(w.sound, replication.Copy{Volume: row.Id, Node: s.Node})
-	if gone.Verified && w.here(s.Node) {
-		disk := w.worker(s.Node)
+	delete(w.rotten, replication.Copy{Volume: row.Id, Disk: s.Disk})
+	delete(w.sound, replication.Copy{Volume: row.Id, Disk: s.Disk})
+	if gone.Verified && w.here(s.Disk) {
+		disk := w.worker(s.Disk)
 		disk.Free = min(disk.Total, disk.Free+row.SealedEnd)
 		disk.Writable = disk.Free
 	}
@@ -291,7 +291,7 @@ func (w *world) settles(t *testing.T) {
 func (w *world) requireWhole(t *testing.T) {
 	hosts := map[string]bool{}
 	for i := range w.workers {
-		if x := &w.workers[i]; w.here(x.Node) && !x.Draining {
+		if x := &w.workers[i]; w.here(x.ID) && !x.Draining {
 			hosts[host(x)] = true
 		}
 	}
@@ -303,8 +303,8 @@ func (w *world) requireWhole(t *testing.T) {
 		source := 0
 		on := map[string]bool{}
 		for _, m := range row.Members {
-			x := w.worker(m.Node)
-			if !m.Verified || !w.here(m.Node) {
+			x := w.worker(m.Disk)
+			if !m.Verified || !w.here(m.Disk) {
 				continue
 			}
 			source++

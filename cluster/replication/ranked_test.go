@@ -7,9 +7,9 @@ import (
 
 // ranked adds the ranking that the placement actor would return.
 func ranked(in replication.Input) replication.Input {
-	var workers []placement.Worker
-	for _, w := range in.Workers {
-		workers = append(workers, w.Worker)
+	var workers []placement.Disk
+	for _, w := range in.Disks {
+		workers = append(workers, w.Disk)
 	}
 	in.Ranking = placement.RankingOf(placement.Rank(workers, in.Tiers, placement.DefaultWeights()))
 	return in

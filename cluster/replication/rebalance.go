@@ -41,10 +41,10 @@ func WantsRebalance(in Input) (bool, string) {
 	}
 	full, empty := p.extremes()
 	between := p.used(full) - p.used(empty)
-	if full == "" || between < threshold(in.Settings) || p.workers[full].Outdated || p.workers[empty].Outdated {
+	if full == "" || between < threshold(in.Settings) || p.disks[full].Outdated || p.disks[empty].Outdated {
 		return false, ""
 	}
-	p.in.PerWorker, p.in.Total = 0, 0 // a move helps even if all workers are busy now
+	p.in.PerDisk, p.in.Total = 0, 0 // a move helps even if all workers are busy now
 	if _, helps := p.nextMove(newHolders(p.volumes)); !helps {
 		return false, ""
 	}
@@ -53,23 +53,23 @@ func WantsRebalance(in Input) (bool, string) {
 }
 
 // balanced returns the workers between which volumes may be moved, the fullest first.
-func (p *planner) balanced() (nodes []string) {
-	for _, node := range p.nodes {
-		w := p.workers[node]
-		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Reached && w.Known && w.Suspect == "" &&
-			w.Slow == "" && !w.Maintenance && !w.DiskFailed && w.Total > 0 {
-			nodes = append(nodes, node)
+func (p *planner) balanced() (disks []string) {
+	for _, disk := range p.nodes {
+		d := p.disks[disk]
+		if d.State == messages.WorkerState_HEALTHY && !d.Draining && d.Reached && d.Known && d.Suspect == "" &&
+			d.Slow == "" && !d.Maintenance && !d.DiskFailed && d.Total > 0 {
+			disks = append(disks, disk)
 		}
 	}
-	slices.SortFunc(nodes, func(a, b string) int {
+	slices.SortFunc(disks, func(a, b string) int {
 		return cmp.Or(cmp.Compare(p.used(b), p.used(a)), strings.Compare(a, b))
 	})
-	return nodes
+	return disks
 }
 
 func (p *planner) extremes() (full, empty string) {
-	if nodes := p.balanced(); len(nodes) > 0 {
-		return nodes[0], nodes[len(nodes)-1]
+	if disks := p.balanced(); len(disks) > 0 {
+		return disks[0], disks[len(disks)-1]
 	}
 	return "", ""
 }
@@ -81,14 +81,14 @@ func (p *planner) rebalance() {
 	if j == nil {
 		return
 	}
-	perWorker, total := p.in.PerWorker, p.in.Total
-	p.in.PerWorker, p.in.Total = 0, 0
+	perWorker, total := p.in.PerDisk, p.in.Total
+	p.in.PerDisk, p.in.Total = 0, 0
 	moves := p.allMoves()
-	p.in.PerWorker, p.in.Total = perWorker, total
+	p.in.PerDisk, p.in.Total = perWorker, total
 	for _, m := range moves {
 		p.noteWork(rebalanceKey, j.Cause, m.v.row.Id, m.v.row.SealedEnd)
-		if p.brakeHolds(rebalanceKey) || !p.runs(rebalanceKey) || !p.room(m.to) || p.workers[m.from].Outdated ||
-			p.workers[m.to].Outdated {
+		if p.brakeHolds(rebalanceKey) || !p.runs(rebalanceKey) || !p.room(m.to) || p.disks[m.from].Outdated ||
+			p.disks[m.to].Outdated {
 			continue
 		}
 		p.reserve(m.to)
@@ -142,24 +142,24 @@ func newHolders(volumes []*volume) *holders {
 			continue
 		}
 		for _, m := range v.good {
-			h.byNode[m.Node] = append(h.byNode[m.Node], v)
+			h.byNode[m.Disk] = append(h.byNode[m.Disk], v)
 		}
 	}
 	return h
 }
 
 // movableOn returns the stable volumes of a node, the largest first.
-func (p *planner) movableOn(h *holders, node string) []*volume {
-	if !h.complete[node] {
-		h.complete[node] = true
-		for _, row := range p.in.restingOn(node) {
-			h.byNode[node] = append(h.byNode[node], p.fragmentsOf(row)[row.MemberOn(node).Fragment])
+func (p *planner) movableOn(h *holders, disk string) []*volume {
+	if !h.complete[disk] {
+		h.complete[disk] = true
+		for _, row := range p.in.restingOn(disk) {
+			h.byNode[disk] = append(h.byNode[disk], p.fragmentsOf(row)[row.MemberOn(disk).Fragment])
 		}
-		slices.SortFunc(h.byNode[node], func(a, b *volume) int {
+		slices.SortFunc(h.byNode[disk], func(a, b *volume) int {
 			return cmp.Or(cmp.Compare(b.row.SealedEnd, a.row.SealedEnd), cmp.Compare(a.row.Id, b.row.Id))
 		})
 	}
-	return h.byNode[node]
+	return h.byNode[disk]
 }
 
 // isStable reports whether a volume needs no other change.
@@ -171,9 +171,9 @@ func (v *volume) isStable() bool {
 
 // nextMove returns the first move that improves the balance, trying the fullest worker and its largest volume first.
 func (p *planner) nextMove(held *holders) (move, bool) {
-	nodes := p.balanced()
-	for _, from := range nodes {
-		emptiest := nodes[len(nodes)-1]
+	disks := p.balanced()
+	for _, from := range disks {
+		emptiest := disks[len(disks)-1]
 		if p.used(from)-p.used(emptiest) < threshold(p.in.Settings)/2 {
 			break
 		}
@@ -181,7 +181,7 @@ func (p *planner) nextMove(held *holders) (move, bool) {
 			if held.moved[v.row.Id] || held.fixed[Copy{v.row.Id, from}] {
 				continue
 			}
-			if to := p.betterFor(v, from, nodes); to != "" {
+			if to := p.betterFor(v, from, disks); to != "" {
 				return move{v: v, from: from, to: to, why: fmt.Sprintf("worker %s is %.0f%% full, worker %s %.0f%%",
 					from, 100*p.used(from), to, 100*p.used(to))}, true
 			}
@@ -192,14 +192,14 @@ func (p *planner) nextMove(held *holders) (move, bool) {
 }
 
 // betterFor returns a better worker for the copy on from, or "" if it should stay.
-func (p *planner) betterFor(v *volume, from string, nodes []string) string {
+func (p *planner) betterFor(v *volume, from string, disks []string) string {
 	helpful := make(map[string]bool)
-	for _, node := range slices.Backward(nodes) {
-		if p.leastUsed(from)-p.used(node) < threshold(p.in.Settings)/2 {
+	for _, disk := range slices.Backward(disks) {
+		if p.leastUsed(from)-p.used(disk) < threshold(p.in.Settings)/2 {
 			break // the remaining nodes are fuller still
 		}
-		if node != from && p.improvesBalance(v, from, node) {
-			helpful[node] = true
+		if disk != from && p.improvesBalance(v, from, disk) {
+			helpful[disk] = true
 		}
 	}
 	if len(helpful) == 0 {
@@ -207,7 +207,7 @@ func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 	}
 	members := nodesOf(v.good)
 	rest := without(members, from)
-	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, func(w *Worker) bool { return helpful[w.Node] })
+	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, func(d *Disk) bool { return helpful[d.ID] })
 	if to == "" || slices.Contains(members, to) ||
 		p.spread(v.withOthers(append(rest, to))).compare(p.spread(v.withOthers(members))) < 0 {
 		return ""
@@ -221,7 +221,7 @@ func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 // improvesBalance reports whether a move brings the used shares of two workers closer together, and the new disk
 // suits the tier as well as the old one.
 func (p *planner) improvesBalance(v *volume, from, to string) bool {
-	a, b, bytes := p.workers[from], p.workers[to], float64(v.row.SealedEnd)
+	a, b, bytes := p.disks[from], p.disks[to], float64(v.row.SealedEnd)
 	before := p.leastUsed(from) - p.used(to)
 	margin := threshold(p.in.Settings) / 2
 	if before < margin {
@@ -236,5 +236,5 @@ func (p *planner) improvesBalance(v *volume, from, to string) bool {
 		return true
 	}
 	scores := p.in.Ranking[v.tier]
-	return scores[to].GetDisk() >= scores[from].GetDisk()
+	return scores[to].GetDiskType() >= scores[from].GetDiskType()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // fullAndEmpty: a and b are full, c and d are empty, and 40 volumes of 10 GiB are stored on a and b.
-func fullAndEmpty(change ...func(*replication.Worker)) replication.Input {
+func fullAndEmpty(change ...func(*replication.Disk)) replication.Input {
 	i := input(workers(worker("a", free(500*gib)), worker("b", free(500*gib)),
 		worker("c", append(change, free(950*gib))...), worker("d", append(change, free(950*gib))...)))
 	for id := range uint64(40) {
@@ -26,11 +26,11 @@ func TestPlan_RebalancesOnlyWhenAJobAsksForIt(t *testing.T) {
 	assert.Empty(t, replication.Plan(ranked(i)).Steps)
 	assert.Empty(t, replication.Plan(ranked(i)).Jobs)
 
-	i.Jobs, i.PerWorker = jobsOf(running(90, rebalance, "")), 2
+	i.Jobs, i.PerDisk = jobsOf(running(90, rebalance, "")), 2
 	out := replication.Plan(ranked(i))
 	require.Len(t, out.Steps, 4)
 	for _, s := range out.Steps {
-		assert.Contains(t, []string{"c", "d"}, s.Node)
+		assert.Contains(t, []string{"c", "d"}, s.Disk)
 		assert.Contains(t, []string{"a", "b"}, s.From)
 	}
 	assert.Greater(t, out.Jobs[0].RemainingItems, uint64(30), "all is known before it is done")
@@ -49,9 +49,9 @@ func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 	job := jobsOf(running(90, rebalance, ""))
 	i.Rows = i.Rows[:1]
 	runStories(t, []story{
-		{name: "the new copy is made", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job,
+		{name: "the new copy is made", workers: i.Disks, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job,
 			steps: []string{"settle 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "the old one goes", workers: i.Workers, rows: rows(volume(1, "a b c", by("c", 90))), jobs: job,
+		{name: "the old one goes", workers: i.Disks, rows: rows(volume(1, "a b c", by("c", 90))), jobs: job,
 			change: sound("c"), steps: []string{"remove 1 a for REBALANCE"}, views: []string{"REBALANCE"}},
 		{name: "never the one that was brought", workers: workers(worker("a"), worker("b"), worker("c", free(gib))),
 			rows: rows(volume(1, "a b c", by("c", 90))), jobs: job, change: sound("c"),
@@ -60,7 +60,7 @@ func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 			workers: workers(worker("a"), worker("b"), worker("c", free(gib))),
 			rows:    rows(volume(1, "c a b", by("a", 90), by("b", 90), by("c", 90))), jobs: job, change: sound("b"),
 			steps: []string{"remove 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "cancelled: what is not finished goes", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))),
+		{name: "cancelled: what is not finished goes", workers: i.Disks, rows: rows(volume(1, "a b c?", by("c", 90))),
 			jobs: jobsOf(jobIn(90, rebalance, "", messages.JobState_CANCELLED)), steps: []string{"remove 1 c"}},
 		{name: "even: done", workers: abcd(), rows: rows(volume(1, "a b")), jobs: job, done: []uint64{90}},
 	})
@@ -80,14 +80,14 @@ func TestPlan_ACopyThatWaitsToBeGivenUpIsNoReasonForAnotherMove(t *testing.T) {
 
 func TestPlan_MovesOnlyWhatHelps(t *testing.T) {
 	full, job := free(100*gib), jobsOf(running(90, rebalance, ""))
-	ssd, hdd := worker("a", full), worker("b", free(900*gib), func(w *replication.Worker) { w.DiskType = "hdd" })
+	ssd, hdd := worker("a", full), worker("b", free(900*gib), func(w *replication.Disk) { w.DiskType = "hdd" })
 	moved, stays := []string{"add 1 b for REBALANCE"}, []string(nil)
 	one := func(change ...func(*messages.VolumeRow)) []*messages.VolumeRow {
 		return rows(volume(1, "a", change...))
 	}
 	for _, c := range []struct {
 		name    string
-		workers []replication.Worker
+		workers []replication.Disk
 		rows    []*messages.VolumeRow
 		want    []string
 	}{
@@ -154,7 +154,7 @@ func TestWantsRebalance_WhenTheFullestAndTheEmptiestAreFarApart(t *testing.T) {
 
 func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	i := fullAndEmpty()
-	i.PerWorker, i.Total = 1, 1
+	i.PerDisk, i.Total = 1, 1
 	moves, bytes, blockers := replication.DryRun(ranked(i), drain, "a")
 	assert.Len(t, moves, 40)
 	assert.EqualValues(t, 400*gib, bytes)
@@ -163,11 +163,11 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 		assert.Equal(t, "a", m.From)
 		assert.Contains(t, []string{"c", "d"}, m.To)
 	}
-	assert.False(t, i.Workers[0].Draining, "nothing is changed")
+	assert.False(t, i.Disks[0].Draining, "nothing is changed")
 
 	moves, _, _ = replication.DryRun(ranked(i), rebalance, "")
 	assert.Greater(t, len(moves), 30)
-	i.Workers = i.Workers[:2]
+	i.Disks = i.Disks[:2]
 	moves, _, blockers = replication.DryRun(ranked(i), drain, "a")
 	assert.Empty(t, moves, "with two workers the other copy is enough")
 	assert.Empty(t, blockers)
@@ -189,7 +189,7 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 }
 
 func TestPlan_ALargeClusterIsPlannedInOneGo(t *testing.T) {
-	var list []replication.Worker
+	var list []replication.Disk
 	for n := range 50 {
 		list = append(list, worker(fmt.Sprintf("w%02d", n), free(uint64(100+n*16)*gib)))
 	}
@@ -197,9 +197,9 @@ func TestPlan_ALargeClusterIsPlannedInOneGo(t *testing.T) {
 	for id := range 20_000 {
 		i.Rows = append(i.Rows, volume(uint64(id+1), fmt.Sprintf("w%02d w%02d", id%50, (id+1+id/50%49)%50)))
 	}
-	i.Jobs, i.PerWorker, i.Total = jobsOf(running(90, rebalance, "")), 2, 16
+	i.Jobs, i.PerDisk, i.Total = jobsOf(running(90, rebalance, "")), 2, 16
 	assert.Len(t, replication.Plan(ranked(i)).Steps, 16)
-	in(unreachable)(&i.Workers[7])
+	in(unreachable)(&i.Disks[7])
 	i.Jobs = append(i.Jobs, running(91, repair, "w07"))
 	assert.Len(t, replication.Plan(ranked(i)).Steps, 16)
 }

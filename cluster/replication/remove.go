@@ -12,24 +12,24 @@ import (
 // remove plans at most one member to give up, and records the copies that evacuations and drains still have to move.
 func (p *planner) remove(v *volume) {
 	for _, m := range v.gone {
-		if r := p.goneReason(m.Node); v.hasSource() {
+		if r := p.goneReason(m.Disk); v.hasSource() {
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
 			p.awaitExcused(v, r.key)
 		}
 	}
 	for _, m := range p.drained(v) {
-		r := drainReason(m.Node)
+		r := drainReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
-		if p.workers[m.Node].DiskFailed && !v.hasSource() {
+		if p.disks[m.Disk].DiskFailed && !v.hasSource() {
 			p.block(r.key, fmt.Sprintf("volume %d has no intact copy on a working disk", v.row.Id))
 		}
 		p.awaitExcused(v, r.key)
 	}
 	for _, m := range slices.Concat(v.away, v.excused) {
-		if w := p.workers[m.Node]; w != nil && w.Draining {
-			r := drainReason(m.Node)
+		if d := p.disks[m.Disk]; d != nil && d.Draining {
+			r := drainReason(m.Disk)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
-			p.block(r.key, awaitsDeadWorker(m.Node))
+			p.block(r.key, awaitsDeadWorker(m.Disk))
 		}
 	}
 	if v.changing() {
@@ -44,9 +44,9 @@ func (p *planner) remove(v *volume) {
 }
 
 // awaitsDeadWorker is the blocker of a drain whose worker does not answer. Its copies are kept while it may return.
-func awaitsDeadWorker(node string) string {
+func awaitsDeadWorker(disk string) string {
 	return fmt.Sprintf("worker %s cannot be reached: the drain ends only after it returns, or is decommissioned "+
-		"(10 missed heartbeats, outside maintenance)", node)
+		"(10 missed heartbeats, outside maintenance)", disk)
 }
 
 // removeCancelled gives up a copy that a cancelled or failed job has not finished.
@@ -62,9 +62,9 @@ func (p *planner) removeCancelled(v *volume) bool {
 // removeLeaving gives up a copy on a worker that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
 	for _, m := range slices.Concat(v.gone, p.drained(v)) {
-		r := drainReason(m.Node)
+		r := drainReason(m.Disk)
 		if slices.Contains(v.gone, m) {
-			r = p.goneReason(m.Node)
+			r = p.goneReason(m.Disk)
 		}
 		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.runs(r.key) {
 			continue
@@ -78,7 +78,7 @@ func (p *planner) removeLeaving(v *volume) bool {
 		}
 		p.block(r.key,
 			fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
-				v.row.Id, len(v.sources(m.Node)), p.needed(v, m)))
+				v.row.Id, len(v.sources(m.Disk)), p.needed(v, m)))
 	}
 	return false
 }
@@ -104,17 +104,17 @@ func (p *planner) removeSurplus(v *volume) {
 	if len(v.good) <= v.wanted {
 		return
 	}
-	r, nodes, brought, newest := adaptReason(v, "more"), nodesOf(v.good), "", uint64(0)
+	r, disks, brought, newest := adaptReason(v, "more"), nodesOf(v.good), "", uint64(0)
 	for _, m := range v.good {
 		if j := p.jobs.byID[m.Job]; p.isRebalance(m.Job) && m.ReplicaGen > newest { // it may have been moved before
-			r, brought, newest = reason{KeyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Node, m.ReplicaGen
+			r, brought, newest = reason{KeyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Disk, m.ReplicaGen
 		}
 	}
-	node := p.surplus(v, nodes, brought)
-	if node == "" {
+	disk := p.surplus(v, disks, brought)
+	if disk == "" {
 		return
 	}
-	m := v.good[slices.Index(nodes, node)]
+	m := v.good[slices.Index(disks, disk)]
 	if !p.canGiveUp(v, m) {
 		return
 	}
@@ -127,37 +127,37 @@ func (p *planner) removeSurplus(v *volume) {
 // surplus returns the node whose copy a volume needs least: the remaining copies are spread as widely as possible, and
 // the node is the fullest of those. It returns "" if there is none. It never returns keep, to which a rebalance has
 // just moved a copy.
-func (p *planner) surplus(v *volume, nodes []string, keep string) (best string) {
+func (p *planner) surplus(v *volume, disks []string, keep string) (best string) {
 	var widest spread
-	for _, node := range slices.Sorted(slices.Values(nodes)) {
-		rest := p.spread(without(nodes, node))
-		if node == keep || rest.hosts < v.wanted {
+	for _, disk := range slices.Sorted(slices.Values(disks)) {
+		rest := p.spread(without(disks, disk))
+		if disk == keep || rest.hosts < v.wanted {
 			continue
 		}
 		if v.coded() {
-			rest = p.spread(v.withOthers(without(nodes, node)))
+			rest = p.spread(v.withOthers(without(disks, disk)))
 		}
 		order := rest.compare(widest)
-		if best == "" || order > 0 || order == 0 && p.used(node) > p.used(best) {
-			best, widest = node, rest
+		if best == "" || order > 0 || order == 0 && p.used(disk) > p.used(best) {
+			best, widest = disk, rest
 		}
 	}
 	return best
 }
 
 // used returns the used share of a worker when all planned steps are done.
-func (p *planner) used(node string) float64 {
-	if w := p.workers[node]; w != nil {
-		return usedShare(p.free[node], w.Total)
+func (p *planner) used(disk string) float64 {
+	if d := p.disks[disk]; d != nil {
+		return usedShare(p.free[disk], d.Total)
 	}
 	return 0
 }
 
 // leastUsed returns a lower bound of used. Only a worker that is too full by this bound should lose a copy, or each
 // copy that it receives would cause a move in the other direction.
-func (p *planner) leastUsed(node string) float64 {
-	if w := p.workers[node]; w != nil {
-		return usedShare(p.free[node]+p.unfinished[node], w.Total)
+func (p *planner) leastUsed(disk string) float64 {
+	if d := p.disks[disk]; d != nil {
+		return usedShare(p.free[disk]+p.unfinished[disk], d.Total)
 	}
 	return 0
 }
@@ -170,7 +170,7 @@ func (p *planner) canGiveUp(v *volume, m *messages.VolumeMember) bool {
 	if v.holdsTail(m) {
 		return false
 	}
-	return len(v.sources(m.Node)) >= p.needed(v, m)
+	return len(v.sources(m.Disk)) >= p.needed(v, m)
 }
 
 // holdsTail reports whether a reachable member has fragments of records that a recovery may still complete.
@@ -184,7 +184,7 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 		return 1
 	}
 	hosts := len(p.listed)
-	if w := p.workers[m.Node]; w != nil && isListed(w) && p.listed[w.Machine()] == 1 {
+	if d := p.disks[m.Disk]; d != nil && isListed(d) && p.listed[d.Machine()] == 1 {
 		hosts--
 	}
 	return max(1, min(v.byTier, hosts))
@@ -193,10 +193,10 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 // giveUp plans to give up a copy, or first to read another one. It always returns true, because only one copy of a
 // volume goes at a time.
 func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why string) bool {
-	v.removed = m.Node
+	v.removed = m.Disk
 	// The space counts as free while the other copy is read, too, or a rebalance would move further volumes for it.
-	if w := p.workers[m.Node]; w != nil && present(w.State) && (m.Verified || m.Job != 0) {
-		p.free[m.Node] += float64(v.row.SealedEnd)
+	if d := p.disks[m.Disk]; d != nil && present(d.State) && (m.Verified || m.Job != 0) {
+		p.free[m.Disk] += float64(v.row.SealedEnd)
 	}
 	if p.reliesOnFailing(v, m) {
 		return true
@@ -205,6 +205,6 @@ func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why st
 		p.uncheckedRemovals = append(p.uncheckedRemovals, uncheckedRemoval{v, m, key})
 		return true
 	}
-	p.emit(&p.removes, v.step(RemoveReplica, m.Node, key, strings.TrimSpace(why)))
+	p.emit(&p.removes, v.step(RemoveReplica, m.Disk, key, strings.TrimSpace(why)))
 	return true
 }

@@ -12,14 +12,14 @@ import (
 // If fewer hosts stay than a scheme needs, cluster/compaction moves its content to replicas. This file forecasts that.
 
 // stays reports whether a worker remains in the cluster, even if it is unreachable now.
-func stays(w *Worker) bool { return w.State < messages.WorkerState_DECOMMISSIONED && !w.Draining }
+func stays(d *Disk) bool { return d.State < messages.WorkerState_DECOMMISSIONED && !d.Draining }
 
 // spareByHost returns the sum of Worker.Spare for each host that stays.
-func spareByHost(workers []Worker) map[string]int64 {
+func spareByHost(disks []Disk) map[string]int64 {
 	spare := make(map[string]int64)
-	for i := range workers {
-		if w := &workers[i]; stays(w) {
-			spare[w.Machine()] += max(0, w.Spare)
+	for i := range disks {
+		if d := &disks[i]; stays(d) {
+			spare[d.Machine()] += max(0, d.Spare)
 		}
 	}
 	return spare
@@ -45,7 +45,7 @@ func (p *planner) toReplicas(subjects []string) (moves []Move, warnings []string
 	var content, before, after, room int64
 	freed, starts := make(map[string]int64), true
 	for _, row := range p.in.Rows {
-		from := slices.IndexFunc(subjects, func(node string) bool { return row.MemberOn(node) != nil })
+		from := slices.IndexFunc(subjects, func(disk string) bool { return row.MemberOn(disk) != nil })
 		if from < 0 || !row.Scheme().Coded() || row.Scheme().Fragments() <= len(p.spare) || row.LiveBytes <= 0 {
 			continue
 		}
@@ -54,8 +54,8 @@ func (p *planner) toReplicas(subjects []string) (moves []Move, warnings []string
 		starts = starts && p.roomForReplicas(row)
 		for _, m := range row.Members {
 			before += length
-			if w := p.workers[m.Node]; w != nil && stays(w) {
-				freed[w.Machine()] += length
+			if d := p.disks[m.Disk]; d != nil && stays(d) {
+				freed[d.Machine()] += length
 			}
 		}
 		moves = append(moves, Move{

@@ -31,14 +31,14 @@ func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
 
 // Learn takes the rows and disks of all workers, and returns the workers whose volumes must be checked again.
 func (r *Rest) Learn(nodes []string, rows []*messages.WorkerRow, disks FailingDisks) (changed []string) {
-	for i, node := range nodes {
-		host, held := r.hosts[node]
-		switch holds := present(rows[i].State) && !rows[i].Draining && !disks[node].Failed; {
+	for i, disk := range nodes {
+		host, held := r.hosts[disk]
+		switch holds := present(rows[i].State) && !rows[i].Draining && !disks[disk].Failed; {
 		case holds && (!held || host != rows[i].Host):
-			r.hosts[node], changed = rows[i].Host, append(changed, node)
+			r.hosts[disk], changed = rows[i].Host, append(changed, disk)
 		case !holds && held:
-			delete(r.hosts, node)
-			changed = append(changed, node)
+			delete(r.hosts, disk)
+			changed = append(changed, disk)
 		}
 	}
 	return changed
@@ -52,7 +52,7 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	}
 	hosts := make([]string, 0, 8)
 	for _, m := range row.Members {
-		host, holds := r.hosts[m.Node]
+		host, holds := r.hosts[m.Disk]
 		if !holds || !m.Verified || m.Damaged || host != "" && slices.Contains(hosts, host) {
 			return false
 		}
@@ -65,9 +65,9 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 func (r *Rest) Count(row *messages.VolumeRow, sign int64) { r.ByTier[tierIndex(row)] += int(sign) }
 
 // restingOn returns the volumes at rest with a copy on a node.
-func (in *Input) restingOn(node string) []*messages.VolumeRow {
+func (in *Input) restingOn(disk string) []*messages.VolumeRow {
 	if in.AtRestOn == nil {
 		return nil
 	}
-	return in.AtRestOn(node)
+	return in.AtRestOn(disk)
 }

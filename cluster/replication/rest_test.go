@@ -13,9 +13,9 @@ func planWithoutRest(all replication.Input) replication.Output {
 	rest := replication.NewRest(&messages.ClusterRow{
 		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
 	})
-	for _, w := range all.Workers {
-		rest.Learn([]string{w.Node}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}},
-			replication.FailingDisks{w.Node: {Failed: w.DiskFailed}})
+	for _, w := range all.Disks {
+		rest.Learn([]string{w.ID}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}},
+			replication.FailingDisks{w.ID: {Failed: w.DiskFailed}})
 	}
 	due := all
 	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), rest.AtRest)

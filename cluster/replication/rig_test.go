@@ -25,9 +25,9 @@ const (
 )
 
 // worker returns a healthy, half-full worker on a separate host.
-func worker(node string, change ...func(*replication.Worker)) replication.Worker {
-	w := replication.Worker{Worker: placement.Worker{
-		Node: node, State: healthy, Reached: true, Known: true, Writable: 500 * gib, Free: 500 * gib, Total: 1000 * gib,
+func worker(node string, change ...func(*replication.Disk)) replication.Disk {
+	w := replication.Disk{Disk: placement.Disk{
+		ID: node, State: healthy, Reached: true, Known: true, Writable: 500 * gib, Free: 500 * gib, Total: 1000 * gib,
 		DiskType: "ssd", IOLoad: 0,
 	}}
 	for _, f := range change {
@@ -36,24 +36,24 @@ func worker(node string, change ...func(*replication.Worker)) replication.Worker
 	return w
 }
 
-func in(s messages.WorkerState) func(*replication.Worker) {
-	return func(w *replication.Worker) { w.State, w.Reached = s, s == healthy || s == degraded }
+func in(s messages.WorkerState) func(*replication.Disk) {
+	return func(w *replication.Disk) { w.State, w.Reached = s, s == healthy || s == degraded }
 }
 
-func slow(w *replication.Worker) { w.Slow = "it takes 100ms" }
+func slow(w *replication.Disk) { w.Slow = "it takes 100ms" }
 
-func drained(w *replication.Worker) { w.Draining = true }
+func drained(w *replication.Disk) { w.Draining = true }
 
-func free(bytes uint64) func(*replication.Worker) {
-	return func(w *replication.Worker) { w.Free, w.Writable = bytes, bytes }
+func free(bytes uint64) func(*replication.Disk) {
+	return func(w *replication.Disk) { w.Free, w.Writable = bytes, bytes }
 }
 
-func at(rack string) func(*replication.Worker) {
-	return func(w *replication.Worker) { w.Rack = rack }
+func at(rack string) func(*replication.Disk) {
+	return func(w *replication.Disk) { w.Rack = rack }
 }
 
-func on(host string) func(*replication.Worker) {
-	return func(w *replication.Worker) { w.Host = host }
+func on(host string) func(*replication.Disk) {
+	return func(w *replication.Disk) { w.Host = host }
 }
 
 // volume is sealed, of tier 2, 1 GiB, its members verified. "b?" is not verified, "b!"
@@ -66,7 +66,7 @@ func volume(id uint64, members string, change ...func(*messages.VolumeRow)) *mes
 	for node := range strings.FieldsSeq(members) {
 		name := strings.TrimRight(node, "?!")
 		row.Members = append(row.Members, &member{
-			Node: name, Verified: name == node, Damaged: strings.HasSuffix(node, "!"),
+			Disk: name, Verified: name == node, Damaged: strings.HasSuffix(node, "!"),
 			ReplicaGen: uint64(len(row.Members) + 1),
 		})
 	}
@@ -86,7 +86,7 @@ func length(bytes uint64) func(*messages.VolumeRow) {
 func by(node string, job uint64) func(*messages.VolumeRow) {
 	return func(r *messages.VolumeRow) {
 		for _, m := range r.Members {
-			if m.Node == node {
+			if m.Disk == node {
 				m.Job = job
 			}
 		}
@@ -111,21 +111,21 @@ func sound(nodes ...string) func(*replication.Input) {
 	return func(i *replication.Input) {
 		i.JustVerified = make(map[replication.Copy]bool)
 		for _, node := range nodes {
-			i.JustVerified[replication.Copy{Volume: 1, Node: node}] = true
+			i.JustVerified[replication.Copy{Volume: 1, Disk: node}] = true
 		}
 	}
 }
 
 // input is a cluster with two copies of tier 2, so three of tier 1.
-func input(workers []replication.Worker, rows ...*messages.VolumeRow) replication.Input {
-	return replication.Input{Rows: rows, Workers: workers, ReplicationFactor: 2}
+func input(workers []replication.Disk, rows ...*messages.VolumeRow) replication.Input {
+	return replication.Input{Rows: rows, Disks: workers, ReplicationFactor: 2}
 }
 
 // say renders steps as text: "add 7 d REPAIR/a", in order of volume.
 func say(steps []replication.Step) []string {
 	out := []string{}
 	for _, s := range sorted(steps) {
-		text := strings.Fields(s.Kind.String())[0] + " " + itoa(s.Volume) + " " + s.Node
+		text := strings.Fields(s.Kind.String())[0] + " " + itoa(s.Volume) + " " + s.Disk
 		if s.Replace {
 			text += " anew"
 		}
@@ -139,7 +139,7 @@ func say(steps []replication.Step) []string {
 
 func sorted(steps []replication.Step) []replication.Step {
 	return slices.SortedFunc(slices.Values(steps), func(a, b replication.Step) int {
-		return cmp.Or(cmp.Compare(a.Volume, b.Volume), strings.Compare(a.Node, b.Node))
+		return cmp.Or(cmp.Compare(a.Volume, b.Volume), strings.Compare(a.Disk, b.Disk))
 	})
 }
 

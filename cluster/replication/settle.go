@@ -23,12 +23,12 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
-	if m.Node == v.removed || m.Unreported && !v.holdsTail(m) {
+	if m.Disk == v.removed || m.Unreported && !v.holdsTail(m) {
 		return
 	}
-	damaged, sources := m.Damaged, v.sources(m.Node)
+	damaged, sources := m.Damaged, v.sources(m.Disk)
 	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
-	at, rescue := Copy{v.row.Id, m.Node}, v.needsRescue()
+	at, rescue := Copy{v.row.Id, m.Disk}, v.needsRescue()
 	if !v.hasSource() && !rescue && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
 		// Without a source, only a copy that may be whole already can be settled: that of a worker that was offline, or
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
@@ -36,7 +36,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	}
 	key, why := p.jobOf(m), "its copy is not known to be whole"
 	if damaged {
-		key, why = JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Node}, "its copy is damaged"
+		key, why = JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Disk}, "its copy is damaged"
 		if m.DamagedAt > p.jobs.cancelled[key] {
 			delete(p.jobs.cancelled, key) // the damage was found after the job was cancelled
 		}
@@ -46,7 +46,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	}
 	var quarantine *work
 	if key != (JobKey{}) {
-		quarantine = p.noteWork(key, fmt.Sprintf("worker %s has damaged copies", m.Node), v.row.Id, v.row.SealedEnd)
+		quarantine = p.noteWork(key, fmt.Sprintf("worker %s has damaged copies", m.Disk), v.row.Id, v.row.SealedEnd)
 		if quarantine == nil {
 			return
 		}
@@ -54,7 +54,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	if reason, failed := p.in.Failed[at]; failed {
 		if quarantine != nil {
 			quarantine.Quarantined = append(quarantine.Quarantined,
-				&messages.JobQuarantine{Volume: v.row.Id, Reason: m.Node + ": " + reason})
+				&messages.JobQuarantine{Volume: v.row.Id, Reason: m.Disk + ": " + reason})
 		}
 		return
 	}
@@ -63,16 +63,16 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 		return
 	case !p.runs(key), !damaged && p.heldByBrake(key):
 		return
-	case !p.workers[m.Node].Reached:
-		p.block(key, fmt.Sprintf("worker %s has not reported to this master", m.Node))
+	case !p.disks[m.Disk].Reached:
+		p.block(key, fmt.Sprintf("worker %s has not reported to this master", m.Disk))
 		return
 	}
-	room := p.room(m.Node)
-	p.reserve(m.Node) // also if it has to wait: it comes before new copies
+	room := p.room(m.Disk)
+	p.reserve(m.Disk) // also if it has to wait: it comes before new copies
 	if !room {
 		return
 	}
-	s := v.step(Settle, m.Node, key, why)
+	s := v.step(Settle, m.Disk, key, why)
 	s.Replace = damaged
 	if len(sources) > 0 {
 		s.From = sources[0]

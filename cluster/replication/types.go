@@ -9,8 +9,8 @@ import (
 )
 
 // Worker is a node that may hold copies.
-type Worker struct {
-	placement.Worker
+type Disk struct {
+	placement.Disk
 	// ChangedAt is the log index of its newest transition (WorkerRow.transitions) or disk failure; 0: none.
 	ChangedAt uint64
 	// DiskFailed is true if its disk has been failing for FailedAfter. Its copies are then only a last resort.
@@ -29,7 +29,7 @@ type Worker struct {
 // Copy names one member of one volume.
 type Copy struct {
 	Volume uint64
-	Node   string
+	Disk   string
 }
 
 // Input is what a plan is made from.
@@ -40,7 +40,7 @@ type Input struct {
 	AtRest   [3]int
 	AtRestOn func(node string) []*messages.VolumeRow
 
-	Workers           []Worker // all workers in the catalog
+	Disks             []Disk // all workers in the catalog
 	Pins              []*messages.BackupPin
 	Tiers             []*messages.TierRow
 	ReplicationFactor int
@@ -58,7 +58,7 @@ type Input struct {
 	// JustVerified has the copies that were read or written completely a moment ago and are equal to the sealed volume.
 	JustVerified map[Copy]bool
 	// PerWorker limits the concurrent copies to one worker, and Total those to all workers; 0 means no limit.
-	PerWorker, Total int
+	PerDisk, Total int
 }
 
 // Kind says what a Step does.
@@ -90,7 +90,7 @@ type JobKey struct {
 type Step struct {
 	Kind               Kind
 	Volume, Generation uint64
-	Node               string // the member that is added, settled, checked or removed
+	Disk               string // the member that is added, settled, checked or removed
 	Fragment           uint32 // of that member, in a coded volume
 	Tier               model.Tier
 	Job                JobKey

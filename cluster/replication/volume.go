@@ -51,21 +51,21 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 		if m.Fragment != fragment {
 			continue
 		}
-		w := p.workers[m.Node]
+		d := p.disks[m.Disk]
 		switch {
-		case w == nil:
+		case d == nil:
 			v.away = append(v.away, m)
-		case w.State == messages.WorkerState_DECOMMISSIONED || w.State == messages.WorkerState_LEFT:
+		case d.State == messages.WorkerState_DECOMMISSIONED || d.State == messages.WorkerState_LEFT:
 			v.gone = append(v.gone, m)
-		case !present(w.State) && isExcused(w, m):
+		case !present(d.State) && isExcused(d, m):
 			v.excused = append(v.excused, m)
-		case !present(w.State):
+		case !present(d.State):
 			v.away = append(v.away, m)
-		case w.DiskFailed && isExcused(w, m) && !w.Draining:
+		case d.DiskFailed && isExcused(d, m) && !d.Draining:
 			v.excused = append(v.excused, m)
-		case w.DiskFailed:
+		case d.DiskFailed:
 			v.failed = append(v.failed, m)
-		case w.Draining:
+		case d.Draining:
 			v.leaving = append(v.leaving, m)
 		case m.Verified && !m.Damaged:
 			v.good = append(v.good, m)
@@ -77,7 +77,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 }
 
 func byNode(members []*messages.VolumeMember) []*messages.VolumeMember {
-	order := func(a, b *messages.VolumeMember) int { return strings.Compare(a.Node, b.Node) }
+	order := func(a, b *messages.VolumeMember) int { return strings.Compare(a.Disk, b.Disk) }
 	if slices.IsSortedFunc(members, order) {
 		return members
 	}
@@ -86,13 +86,13 @@ func byNode(members []*messages.VolumeMember) []*messages.VolumeMember {
 
 // sources returns the nodes, without except, that have an intact copy which can be read now. Nodes that are being
 // drained come last.
-func (v *volume) sources(except string) (nodes []string) {
+func (v *volume) sources(except string) (disks []string) {
 	for _, m := range slices.Concat(v.good, v.leaving) {
-		if m.Verified && !m.Damaged && m.Node != except {
-			nodes = append(nodes, m.Node)
+		if m.Verified && !m.Damaged && m.Disk != except {
+			disks = append(disks, m.Disk)
 		}
 	}
-	return nodes
+	return disks
 }
 
 // hasSource reports whether a volume can be copied or rebuilt now. If not, it is no work for a repair or an evacuation,
@@ -124,11 +124,11 @@ func (v *volume) spare() int {
 }
 
 func nodesOf(lists ...[]*messages.VolumeMember) []string {
-	nodes := make([]string, 0, 8)
+	disks := make([]string, 0, 8)
 	for _, list := range lists {
 		for _, m := range list {
-			nodes = append(nodes, m.Node)
+			disks = append(disks, m.Disk)
 		}
 	}
-	return nodes
+	return disks
 }

@@ -67,7 +67,7 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	}
 	complete := func(m *messages.VolumeMember) bool { return m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd }
 	source := func(m *messages.VolumeMember) bool {
-		return complete(m) && !m.Damaged && rows[m.Node].GetState() == messages.WorkerState_HEALTHY
+		return complete(m) && !m.Damaged && rows[m.Disk].GetState() == messages.WorkerState_HEALTHY
 	}
 	own := volume.MemberOn(node)
 	// A job adds new copies, which can take hours.

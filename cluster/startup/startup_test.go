@@ -37,10 +37,10 @@ func TestBehind_WaitsOnlyForWhatCanCatchUp(t *testing.T) {
 	} {
 		own = &messages.WorkerRow{Address: "a:1", RaftId: 1, Incarnation: 2, State: messages.WorkerState_HEALTHY}
 		other = &messages.WorkerRow{Address: "b:1", RaftId: 2, State: messages.WorkerState_HEALTHY}
-		replica = &messages.VolumeMember{Node: "a", Fenced: true, FencedEnd: 100}
+		replica = &messages.VolumeMember{Disk: "a", Fenced: true, FencedEnd: 100}
 		volume = &messages.VolumeRow{
 			State: messages.VolumeState_SEALED, SealedEnd: 100, LiveBytes: 1,
-			Members: []*messages.VolumeMember{replica, {Node: "b", Verified: true}},
+			Members: []*messages.VolumeMember{replica, {Disk: "b", Verified: true}},
 		}
 		in = Input{Node: "a", Incarnation: 2, Voters: []uint64{1, 2, 3}, Status: &messages.ClusterStatusReply{
 			WorkerNodes: []string{"a", "b"}, Workers: []*messages.WorkerRow{own, other},

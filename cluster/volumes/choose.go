@@ -42,19 +42,19 @@ const (
 )
 
 // within returns a worker as placement should see it for a tier.
-func (p *planner) within(t Class, w placement.Worker) placement.Worker {
+func (p *planner) within(t Class, d placement.Disk) placement.Disk {
 	switch p.reach[t] {
 	case withinJobRoom:
-		w.Low = w.Low || w.CrowdedForJobs
+		d.Low = d.Low || d.CrowdedForJobs
 	case withinClass:
-		w.Low = w.Low || w.Crowded[t.Tier]
+		d.Low = d.Low || d.Crowded[t.Tier]
 	case intoReserve:
-		w.Low, w.Writable = false, max(w.Writable, w.CompactionRoom)
+		d.Low, d.Writable = false, max(d.Writable, d.CompactionRoom)
 		fallthrough
 	case beyondClass:
-		w.Watermark = ""
+		d.Watermark = ""
 	}
-	return w
+	return d
 }
 
 // best returns the workers on which a new volume of a tier would be if nothing but the
@@ -87,18 +87,18 @@ func (p *planner) best(t Class) (members []string, judged []placement.Evaluation
 // readmit plans to end the probation of returned workers, if a tier that has no volume can get one with them. They must
 // pass every filter except health, so they have reported in this round.
 func (p *planner) readmit(t Class) {
-	workers := make([]placement.Worker, len(p.in.Workers))
-	for i := range workers {
-		workers[i] = p.within(t, p.in.Workers[i].Worker)
-		if workers[i].State != messages.WorkerState_LEFT {
-			workers[i].State = messages.WorkerState_HEALTHY
+	disks := make([]placement.Disk, len(p.in.Disks))
+	for i := range disks {
+		disks[i] = p.within(t, p.in.Disks[i].Disk)
+		if disks[i].State != messages.WorkerState_LEFT {
+			disks[i].State = messages.WorkerState_HEALTHY
 		}
 	}
-	members, _ := p.pickFrom(workers, t, "", true)
+	members, _ := p.pickFrom(disks, t, "", true)
 	if len(members) < p.minCopies(t) {
 		return
 	}
-	healthy := func(node string) bool { return p.byNode[node].State == messages.WorkerState_HEALTHY }
+	healthy := func(disk string) bool { return p.byID[disk].State == messages.WorkerState_HEALTHY }
 	p.actions = append(p.actions, Action{Kind: Readmit, Tier: t.Tier, Replicas: slices.DeleteFunc(members, healthy)})
 }
 
@@ -109,9 +109,9 @@ func (p *planner) enough(t Class, members []string) bool {
 		return false
 	}
 	reach := p.reach[t]
-	tight := slices.ContainsFunc(members, func(node string) bool {
-		w := p.byNode[node]
-		return reach == withinClass && w.Tight[t.Tier] || w.Writable < placement.Plenty(w.Total)
+	tight := slices.ContainsFunc(members, func(disk string) bool {
+		d := p.byID[disk]
+		return reach == withinClass && d.Tight[t.Tier] || d.Writable < placement.Plenty(d.Total)
 	})
 	if !tight || len(members) >= p.wanted(t) {
 		return true
@@ -123,32 +123,32 @@ func (p *planner) enough(t Class, members []string) bool {
 }
 
 // outOfOrder reports whether a worker or its disk has failed, so that its open volumes must be replaced elsewhere.
-func outOfOrder(w Worker) bool {
-	return w.State != messages.WorkerState_LEFT &&
-		(w.State != messages.WorkerState_HEALTHY || w.Failing != "" || w.Suspect != "")
+func outOfOrder(d Disk) bool {
+	return d.State != messages.WorkerState_LEFT &&
+		(d.State != messages.WorkerState_HEALTHY || d.Failing != "" || d.Suspect != "")
 }
 
 // pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
 // out load, latency and open volumes. Workers in without are not chosen.
 func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
-	workers := make([]placement.Worker, 0, len(p.in.Workers))
-	for i := range p.in.Workers {
-		w := p.within(t, p.in.Workers[i].Worker)
-		if slices.Contains(without, w.Node) {
+	disks := make([]placement.Disk, 0, len(p.in.Disks))
+	for i := range p.in.Disks {
+		d := p.within(t, p.in.Disks[i].Disk)
+		if slices.Contains(without, d.ID) {
 			continue
 		}
-		if w.Open = p.load[w.Node]; lasting {
-			w.Open = 0
+		if d.Open = p.load[d.ID]; lasting {
+			d.Open = 0
 		}
-		workers = append(workers, w)
+		disks = append(disks, d)
 	}
-	return p.pickFrom(workers, t, lead, lasting)
+	return p.pickFrom(disks, t, lead, lasting)
 }
 
 func (p *planner) pickFrom(
-	workers []placement.Worker, t Class, lead string, lasting bool,
+	disks []placement.Disk, t Class, lead string, lasting bool,
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
-	}, workers, p.in.Ranking)
+	}, disks, p.in.Ranking)
 }

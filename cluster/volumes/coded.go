@@ -45,7 +45,7 @@ func (p *planner) planCoded(t Class) *tierPlan {
 		return nil
 	}
 	lowest := slices.MinFunc(members, func(a, b string) int {
-		return cmp.Compare(p.stableScore(t, p.byNode[a]), p.stableScore(t, p.byNode[b]))
+		return cmp.Compare(p.stableScore(t, p.byID[a]), p.stableScore(t, p.byID[b]))
 	})
 	plan.leaders = p.leaders(t, lowest, judged)
 	return plan

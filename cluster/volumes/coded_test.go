@@ -114,7 +114,7 @@ func TestSealCommand_EndsWhereEnoughMembersReach(t *testing.T) {
 	} {
 		var fenced []*messages.FenceVolumeReply
 		for i, end := range tc.fenced {
-			fenced = append(fenced, &messages.FenceVolumeReply{Node: fmt.Sprint(i), Watermark: end, Digest: []byte{1}})
+			fenced = append(fenced, &messages.FenceVolumeReply{Disk: fmt.Sprint(i), Watermark: end, Digest: []byte{1}})
 		}
 		seal := volumes.SealCommand(&volumes.Action{Scheme: tc.scheme}, fenced)
 		assert.Equal(t, tc.end, seal.SurvivorEnd, "%+v", tc)

@@ -25,28 +25,28 @@ func of(t model.Tier, actions []volumes.Action) (out []volumes.Action) {
 func singleton(id uint64, node string) (*messages.VolumeRow, *messages.VolumeReport) {
 	return &messages.VolumeRow{
 			Id: id, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1,
-			Members: []*messages.VolumeMember{{Node: node}},
+			Members: []*messages.VolumeMember{{Disk: node}},
 		},
 		&messages.VolumeReport{Volume: id, Tier: 3, Generation: 1, Writable: true}
 }
 
 func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWrites(t *testing.T) {
-	for cause, change := range map[string]func(*volumes.Worker){
-		"drained":     func(w *volumes.Worker) { w.Draining = true },
-		"maintenance": func(w *volumes.Worker) { w.Maintenance = true },
-		"nearly full": func(w *volumes.Worker) { w.Low = true },
+	for cause, change := range map[string]func(*volumes.Disk){
+		"drained":     func(w *volumes.Disk) { w.Draining = true },
+		"maintenance": func(w *volumes.Disk) { w.Maintenance = true },
+		"nearly full": func(w *volumes.Disk) { w.Low = true },
 	} {
 		old, oldReport := singleton(7, "n-1")
 		leaves := worker("n-1", oldReport)
 		change(&leaves)
 		in := volumes.Input{
-			Rows: []*messages.VolumeRow{old}, Workers: []volumes.Worker{leaves}, PerTier: 1, ReplicationFactor: 2,
+			Rows: []*messages.VolumeRow{old}, Disks: []volumes.Disk{leaves}, PerTier: 1, ReplicationFactor: 2,
 		}
 		usable, actions, _ := volumes.Plan(ranked(in))
 		assert.Len(t, usable, 1, "%s: nobody else can take writes", cause)
 		assert.Empty(t, of(3, actions), cause)
 
-		in.Workers = append(in.Workers, worker("n-2"))
+		in.Disks = append(in.Disks, worker("n-2"))
 		usable, actions, _ = volumes.Plan(ranked(in))
 		assert.Len(t, usable, 1, "%s: it stays usable until the next one is open", cause)
 		require.Len(t, of(3, actions), 1, cause)
@@ -54,7 +54,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 		assert.Equal(t, []string{"n-2"}, of(3, actions)[0].Replicas)
 
 		next, nextReport := singleton(8, "n-2")
-		in.Rows, in.Workers[1] = append(in.Rows, next), worker("n-2", nextReport)
+		in.Rows, in.Disks[1] = append(in.Rows, next), worker("n-2", nextReport)
 		usable, actions, _ = volumes.Plan(ranked(in))
 		require.Len(t, usable, 1, cause)
 		assert.EqualValues(t, 8, usable[0].Volume)
@@ -67,7 +67,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 
 func TestPlan_TheTiersRowSaysHowManyCopies(t *testing.T) {
 	_, actions, _ := volumes.Plan(ranked(volumes.Input{
-		Workers: []volumes.Worker{worker("n-1"), worker("n-2"), worker("n-3")}, PerTier: 1, ReplicationFactor: 2,
+		Disks: []volumes.Disk{worker("n-1"), worker("n-2"), worker("n-3")}, PerTier: 1, ReplicationFactor: 2,
 		Tiers: []*messages.TierRow{{Tier: 3, Copies: 2, DiskPreference: "any"}},
 	}))
 	require.NotEmpty(t, of(3, actions))

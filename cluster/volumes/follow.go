@@ -9,7 +9,7 @@ import (
 
 // maxOpen returns the most volumes that a tier has open. With one for every four workers, the copies of the three tiers
 // can cover all workers. The upper bound exists because each write looks at all open volumes of its tier.
-func maxOpen(workers int) int { return min(max(32, workers/4), 256) }
+func maxOpen(disks int) int { return min(max(32, disks/4), 256) }
 
 // follow lets the open volumes follow the workers:
 //
@@ -49,7 +49,7 @@ func (p *planner) follow() {
 	for _, t := range p.codedClasses() {
 		p.routeLarge(t, p.planCoded(t))
 	}
-	slowLink := func(node string) bool { return p.byNode[node].SlowLink }
+	slowLink := func(disk string) bool { return p.byID[disk].SlowLink }
 	for i, a := range p.actions {
 		if plan := plans[a.Tier]; a.Planned && plan != nil && plan.ready && plan.best.slow == 0 {
 			losesNoCopy := a.Scheme.Coded() || plan.best.copies >= len(a.Replicas)
@@ -120,18 +120,18 @@ func (p *planner) move(t Class, plan *tierPlan) {
 }
 
 // shared returns the workers that all volumes have in common.
-func shared(volumes []*open) (nodes []string) {
+func shared(volumes []*open) (disks []string) {
 	for i, o := range volumes {
 		if i == 0 {
-			nodes = slices.Clone(o.replicas)
+			disks = slices.Clone(o.replicas)
 		}
-		nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(o.replicas, node) })
+		disks = slices.DeleteFunc(disks, func(disk string) bool { return !slices.Contains(o.replicas, disk) })
 	}
-	return nodes
+	return disks
 }
 
 func overlap(a, b []string) bool {
-	return slices.ContainsFunc(a, func(node string) bool { return slices.Contains(b, node) })
+	return slices.ContainsFunc(a, func(disk string) bool { return slices.Contains(b, disk) })
 }
 
 // fill creates the volumes that a tier lacks.
@@ -171,13 +171,13 @@ func (p *planner) sort(t Class, best place) (stay, move []*open, ready bool) {
 
 // whyMove returns why a volume on members should be replaced by one placed like best, or "" if it should stay.
 func (p *planner) whyMove(t Class, members []string, best place) string {
-	for _, node := range members {
-		switch w := p.byNode[node]; {
-		case w == nil:
-		case w.Draining:
-			return node + " is being drained"
-		case w.Known && p.within(t, w.Worker).Low:
-			return "the disk of " + node + " is nearly full"
+	for _, disk := range members {
+		switch d := p.byID[disk]; {
+		case d == nil:
+		case d.Draining:
+			return disk + " is being drained"
+		case d.Known && p.within(t, d.Disk).Low:
+			return "the disk of " + disk + " is nearly full"
 		}
 	}
 	old, wanted := p.placeOf(t, members), p.wanted(t)
@@ -192,17 +192,17 @@ func (p *planner) whyMove(t Class, members []string, best place) string {
 
 // leaders returns the workers that should be the primary of a volume of a tier. They score about as well as first, the
 // best primary. Slow disks are left out unless first has one, too.
-func (p *planner) leaders(t Class, first string, judged []placement.Evaluation) (nodes []string) {
-	least := p.stableScore(t, p.byNode[first]) - placement.SimilarScore
+func (p *planner) leaders(t Class, first string, judged []placement.Evaluation) (disks []string) {
+	least := p.stableScore(t, p.byID[first]) - placement.SimilarScore
 	for _, j := range judged {
-		if w := p.byNode[j.Node]; w.Slow != "" && p.byNode[first].Slow == "" {
+		if d := p.byID[j.ID]; d.Slow != "" && p.byID[first].Slow == "" {
 			continue
 		}
-		if (j.Refusal == "" || j.Refusal == placement.SameHost) && p.stableScore(t, p.byNode[j.Node]) >= least {
-			nodes = append(nodes, j.Node)
+		if (j.Refusal == "" || j.Refusal == placement.SameHost) && p.stableScore(t, p.byID[j.ID]) >= least {
+			disks = append(disks, j.ID)
 		}
 	}
-	return nodes
+	return disks
 }
 
 // create plans a volume with lead as primary ("" for any). It returns false if there is no place where the volume would
@@ -223,7 +223,7 @@ func (p *planner) create(t Class, lead string, best place) bool {
 // premature reports whether a volume on members would lack a copy only because a report is late: a volume with more
 // copies still takes writes, and its silent follower has not failed.
 func (p *planner) premature(t Class, members []string) bool {
-	late := func(node string) bool { return !p.byNode[node].Reached && !outOfOrder(*p.byNode[node]) }
+	late := func(disk string) bool { return !p.byID[disk].Reached && !outOfOrder(*p.byID[disk]) }
 	return slices.ContainsFunc(p.usable, func(u Usable) bool {
 		return u.Tier == t.Tier && min(len(u.Replicas), p.wanted(t)) > len(members) &&
 			slices.ContainsFunc(u.Replicas, late)
@@ -249,7 +249,7 @@ func (p *planner) stay(volumes []*open) {
 
 // hold counts one more open volume for its members.
 func (p *planner) hold(members []string) {
-	for _, node := range members {
-		p.load[node]++
+	for _, disk := range members {
+		p.load[disk]++
 	}
 }

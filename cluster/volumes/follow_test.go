@@ -17,7 +17,7 @@ import (
 
 // cluster is a set of workers and their open volumes, of which every action succeeds.
 type cluster struct {
-	workers []volumes.Worker
+	workers []volumes.Disk
 	rows    []*messages.VolumeRow
 	tiers   []*messages.TierRow
 	single  map[model.Tier]bool
@@ -52,8 +52,8 @@ func (c *cluster) join(text string) {
 	c.workers = append(c.workers, w)
 }
 
-func (c *cluster) change(node string, f func(*volumes.Worker)) {
-	f(&c.workers[slices.IndexFunc(c.workers, func(w volumes.Worker) bool { return w.Node == node })])
+func (c *cluster) change(node string, f func(*volumes.Disk)) {
+	f(&c.workers[slices.IndexFunc(c.workers, func(w volumes.Disk) bool { return w.ID == node })])
 }
 
 func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
@@ -61,7 +61,7 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 		c.workers[i].Reports = make(map[uint64]*messages.VolumeReport)
 		for _, row := range c.rows {
 			for _, m := range row.Members {
-				if m.Node == c.workers[i].Node {
+				if m.Disk == c.workers[i].ID {
 					c.workers[i].Reports[row.Id] = &messages.VolumeReport{
 						Volume: row.Id, Generation: 1, Writable: true, Full: row.Id == c.full,
 					}
@@ -70,7 +70,7 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 		}
 	}
 	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
-		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2,
+		Rows: c.rows, Disks: c.workers, PerTier: 2, ReplicationFactor: 2,
 		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries, JobNeedsRoom: c.job,
 	}))
 	return usable, actions
@@ -85,7 +85,7 @@ func (c *cluster) apply(actions []volumes.Action) {
 				Erasure: uint32(a.Scheme), CreatedAt: c.next,
 			}
 			for _, node := range a.Replicas {
-				row.Members = append(row.Members, &messages.VolumeMember{Node: node})
+				row.Members = append(row.Members, &messages.VolumeMember{Disk: node})
 			}
 			c.rows = append(c.rows, row)
 			c.next++
@@ -116,7 +116,7 @@ func (c *cluster) on(t model.Tier) (sets []string) {
 		if row.Tier == uint32(t) {
 			var nodes []string
 			for _, m := range row.Members {
-				nodes = append(nodes, m.Node)
+				nodes = append(nodes, m.Disk)
 			}
 			slices.Sort(nodes)
 			sets = append(sets, strings.Join(nodes, " "))
@@ -129,10 +129,10 @@ func (c *cluster) on(t model.Tier) (sets []string) {
 func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 	joins := func(text string) func(*cluster) { return func(c *cluster) { c.join(text) } }
 	free := func(node string, percent uint64) func(*cluster) {
-		return func(c *cluster) { c.change(node, func(w *volumes.Worker) { w.Free = percent }) }
+		return func(c *cluster) { c.change(node, func(w *volumes.Disk) { w.Free = percent }) }
 	}
 	slow := func(node string) func(*cluster) {
-		return func(c *cluster) { c.change(node, func(w *volumes.Worker) { w.Slow = "it takes 100ms" }) }
+		return func(c *cluster) { c.change(node, func(w *volumes.Disk) { w.Slow = "it takes 100ms" }) }
 	}
 	both := func(changes ...func(*cluster)) func(*cluster) {
 		return func(c *cluster) {
@@ -184,7 +184,7 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 			3, []string{"a", "b", "b"}, volumes.CauseHigherScore},
 		{"I/O load and latency come and go: nothing moves", []string{"a ssd", "b ssd"},
 			func(c *cluster) {
-				c.change("a", func(w *volumes.Worker) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
+				c.change("a", func(w *volumes.Disk) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
 			},
 			3, []string{"a", "b"}, ""},
 		{"the only hard disk is in every volume: one is in reserve on others", nil,
@@ -220,12 +220,12 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 			1, []string{"a b c", "a b c", "a b c"}, ""},
 		{"a worker is degraded: its volumes stay until it fails", []string{"a ssd", "b ssd"},
 			func(c *cluster) {
-				c.change("b", func(w *volumes.Worker) { w.State = messages.WorkerState_DEGRADED })
+				c.change("b", func(w *volumes.Disk) { w.State = messages.WorkerState_DEGRADED })
 			},
 			3, []string{"a", "b"}, ""},
 		{"a worker has not reported its disk to a new master yet", []string{"a hdd", "b ssd"},
 			func(c *cluster) {
-				c.change("a", func(w *volumes.Worker) { w.Known, w.Free, w.Total, w.Writable = false, 0, 0, 0 })
+				c.change("a", func(w *volumes.Disk) { w.Known, w.Free, w.Total, w.Writable = false, 0, 0, 0 })
 			},
 			3, []string{"a", "a", "b"}, ""},
 	} {
@@ -266,9 +266,9 @@ func TestPlan_EveryWorkerLeadsAVolumeOfEachTier(t *testing.T) {
 		leads, holds := make(map[string]int), make(map[string]int)
 		for _, row := range c.rows {
 			if row.Tier == uint32(tier) {
-				leads[row.Members[0].Node]++
+				leads[row.Members[0].Disk]++
 				for _, m := range row.Members {
-					holds[m.Node]++
+					holds[m.Disk]++
 				}
 			}
 		}

@@ -24,7 +24,7 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	}
 	for _, entry := range p.in.Entries[t] {
 		r := Route{t, entry}
-		served := p.routeTo(r, p.primariesFor(p.byNode[entry], plan), byPrimary, plan)
+		served := p.routeTo(r, p.primariesFor(p.byID[entry], plan), byPrimary, plan)
 		if !served && t.Scheme.Coded() { // any coded volume is better than replicas
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
@@ -96,25 +96,25 @@ func (p *planner) serveFromOrdinary(r Route) {
 
 // primariesFor returns the best-scoring workers that are nearest to an entry node: on its host, else in its
 // datacenter, else anywhere.
-func (p *planner) primariesFor(entry *Worker, plan *tierPlan) []string {
+func (p *planner) primariesFor(entry *Disk, plan *tierPlan) []string {
 	if plan == nil || entry == nil || !entry.Reached || entry.State >= messages.WorkerState_UNREACHABLE {
 		return nil
 	}
 	var byDistance [3][]string
-	for _, node := range plan.leaders {
+	for _, disk := range plan.leaders {
 		distance := 2
-		if w := p.byNode[node]; w.Machine() == entry.Machine() {
+		if d := p.byID[disk]; d.Machine() == entry.Machine() {
 			distance = 0
-		} else if w.DC == entry.DC {
+		} else if d.DC == entry.DC {
 			distance = 1
 		}
-		byDistance[distance] = append(byDistance[distance], node)
+		byDistance[distance] = append(byDistance[distance], disk)
 	}
-	for _, nodes := range byDistance {
-		if len(nodes) > 0 {
-			slices.Sort(nodes)
-			from, _ := slices.BinarySearch(nodes, entry.Node) // so that entry nodes use different workers
-			return slices.Concat(nodes[from:], nodes[:from])[:min(len(nodes), maxPrimaries)]
+	for _, disks := range byDistance {
+		if len(disks) > 0 {
+			slices.Sort(disks)
+			from, _ := slices.BinarySearch(disks, entry.ID) // so that entry nodes use different workers
+			return slices.Concat(disks[from:], disks[:from])[:min(len(disks), maxPrimaries)]
 		}
 	}
 	return nil
@@ -135,7 +135,7 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 		return nil
 	}
 	for i := range judged {
-		judged[i].Open = p.load[judged[i].Node] // the decision shows the count, not the turn
+		judged[i].Open = p.load[judged[i].ID] // the decision shows the count, not the turn
 	}
 	if t.Scheme.Coded() {
 		members = p.rotateFollowers(members)
@@ -152,21 +152,21 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 // inTurn returns the workers with Open set to the order in which equal ones become followers: round-robin from the
 // worker after the given one, and those that already follow their share of the volumes last. Equal workers thus receive
 // equal traffic, in whatever order their volumes are created.
-func (p *planner) inTurn(t Class, after string, plan *tierPlan) []placement.Worker {
+func (p *planner) inTurn(t Class, after string, plan *tierPlan) []placement.Disk {
 	follows := make(map[string]int)
 	for _, o := range p.large[t] {
 		if p.whyReplace(t, o, plan) == "" {
-			for _, node := range o.replicas[1:] {
-				follows[node]++
+			for _, disk := range o.replicas[1:] {
+				follows[disk]++
 			}
 		}
 	}
-	n, share := len(p.in.Workers), max(1, p.wanted(t)-1)
-	first := 1 + slices.IndexFunc(p.in.Workers, func(w Worker) bool { return w.Node == after })
-	workers := make([]placement.Worker, n)
-	for i := range workers {
-		workers[i] = p.within(t, p.in.Workers[(first+i)%n].Worker)
-		workers[i].Open = follows[workers[i].Node]/share*n + i
+	n, share := len(p.in.Disks), max(1, p.wanted(t)-1)
+	first := 1 + slices.IndexFunc(p.in.Disks, func(d Disk) bool { return d.ID == after })
+	disks := make([]placement.Disk, n)
+	for i := range disks {
+		disks[i] = p.within(t, p.in.Disks[(first+i)%n].Disk)
+		disks[i].Open = follows[disks[i].ID]/share*n + i
 	}
-	return workers
+	return disks
 }

@@ -41,8 +41,8 @@ func TestPlan_LargeWritesGoToTheNearestOfTheBestWorkers(t *testing.T) {
 	} {
 		c := newCluster(tc.workers...)
 		if tc.shares != "" {
-			c.change("a", func(w *volumes.Worker) { w.Host = "shared" })
-			c.change(tc.shares, func(w *volumes.Worker) { w.Host = "shared" })
+			c.change("a", func(w *volumes.Disk) { w.Host = "shared" })
+			c.change(tc.shares, func(w *volumes.Disk) { w.Host = "shared" })
 		}
 		c.entries[volumes.Class{Tier: model.TierRebuildable}] = []string{"a"}
 		c.converge(t)
@@ -59,7 +59,7 @@ func TestPlan_EqualWorkersFollowEquallyManyVolumesForLargeWrites(t *testing.T) {
 		}
 		follows := make(map[string]int)
 		for _, i := range rng.Perm(n) {
-			entry := c.workers[i].Node
+			entry := c.workers[i].ID
 			class := volumes.Class{Tier: model.TierCritical}
 			c.entries[class] = append(c.entries[class], entry)
 			c.converge(t)
@@ -92,10 +92,10 @@ func TestPlan_ALateReportCostsNoCopy(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd")
 	c.converge(t)
 	c.entries[volumes.Class{Tier: model.TierCritical}], c.full = []string{"a"}, 1
-	c.change("c", func(w *volumes.Worker) { w.Reached = false })
+	c.change("c", func(w *volumes.Disk) { w.Reached = false })
 	c.converge(t)
 	assert.Equal(t, []string{"b a c"}, c.routed("a"))
-	c.change("c", func(w *volumes.Worker) { w.Suspect = "a write failed" })
+	c.change("c", func(w *volumes.Disk) { w.Suspect = "a write failed" })
 	c.converge(t)
 	assert.Equal(t, []string{"a b"}, c.routed("a"))
 }

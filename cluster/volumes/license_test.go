@@ -19,7 +19,7 @@ func unlicensed(
 		Rows: rows, PerTier: 1, ReplicationFactor: 2, Single: single,
 	}
 	for _, node := range []string{"n-1", "n-2", "n-3", "n-4"} {
-		in.Workers = append(in.Workers, worker(node, reports[node]))
+		in.Disks = append(in.Disks, worker(node, reports[node]))
 	}
 	return in
 }
@@ -44,7 +44,7 @@ func TestPlan_AVolumeOfATierThatIsNotLicensedHasOneCopy(t *testing.T) {
 func TestPlan_AnOpenVolumeKeepsItsCopiesWhenTheLicenceEndsAndGetsMoreWhenOneComes(t *testing.T) {
 	writable := func() *messages.VolumeReport { return report(func(r *messages.VolumeReport) { r.Writable = true }) }
 	three := row(func(r *messages.VolumeRow) {
-		r.Members = []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}, {Node: "n-3"}}
+		r.Members = []*messages.VolumeMember{{Disk: "n-1"}, {Disk: "n-2"}, {Disk: "n-3"}}
 	})
 	usable, actions, _ := volumes.Plan(ranked(unlicensed([]*messages.VolumeRow{three},
 		map[model.Tier]bool{1: true, 2: true, 3: true},

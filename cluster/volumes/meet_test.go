@@ -37,7 +37,7 @@ func TestPlan_AVolumeIsNotSealedForOneThatIsStillBeingOpened(t *testing.T) {
 		require.Equal(t, []string{"a", "b", "c"}, c.on(3))
 		again := &messages.VolumeRow{
 			Id: 99, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1,
-			Members: []*messages.VolumeMember{{Node: "a"}},
+			Members: []*messages.VolumeMember{{Disk: "a"}},
 		}
 		c.rows = append([]*messages.VolumeRow{again}, c.rows...)
 		c.opening = map[uint64]bool{99: true}
@@ -58,7 +58,7 @@ func usableOf(t model.Tier, usable []volumes.Usable) (out []volumes.Usable) {
 
 func TestPlan_ABusyWorkerStillGetsTheVolumesThatSuitItBest(t *testing.T) {
 	c := newCluster("a hdd", "b ssd")
-	c.change("a", func(w *volumes.Worker) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
+	c.change("a", func(w *volumes.Disk) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
 	c.converge(t)
 	assert.Equal(t, []string{"a", "a", "b"}, c.on(3))
 	assert.Empty(t, c.causes[3], "no volume is made where it is soon to move")
@@ -67,13 +67,13 @@ func TestPlan_ABusyWorkerStillGetsTheVolumesThatSuitItBest(t *testing.T) {
 func TestPlan_WorkersOnOneHostTakeTurnsAsPrimary(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd")
 	for _, node := range []string{"a", "b"} {
-		c.change(node, func(w *volumes.Worker) { w.Host = "one" })
+		c.change(node, func(w *volumes.Disk) { w.Host = "one" })
 	}
 	c.converge(t)
 	leads := make(map[string]bool)
 	for _, row := range c.rows {
 		if row.Tier == 2 {
-			leads[row.Members[0].Node] = true
+			leads[row.Members[0].Disk] = true
 		}
 	}
 	assert.Len(t, leads, 3, "each of them")
@@ -89,7 +89,7 @@ func TestPlan_ATierThatWantsFewerCopiesKeepsThemWhileAWorkerIsMissing(t *testing
 	c.tiers = []*messages.TierRow{{Tier: 2, Copies: 2}}
 	suspect := func(why string) {
 		for _, node := range []string{"b", "c"} {
-			c.change(node, func(w *volumes.Worker) { w.Suspect = why })
+			c.change(node, func(w *volumes.Disk) { w.Suspect = why })
 		}
 		c.converge(t)
 	}

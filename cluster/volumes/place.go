@@ -92,34 +92,34 @@ func scoresHigher(old, best []float64) bool {
 
 // placeOf rates a set of workers for a volume of a tier.
 func (p *planner) placeOf(t Class, members []string) (at place) {
-	var workers []*placement.Worker
-	for i, node := range members {
-		w := p.byNode[node]
-		if w == nil {
+	var disks []*placement.Disk
+	for i, disk := range members {
+		d := p.byID[disk]
+		if d == nil {
 			continue
 		}
-		workers = append(workers, &w.Worker)
-		if slices.Contains(w.CutFrom, members[0]) {
+		disks = append(disks, &d.Disk)
+		if slices.Contains(d.CutFrom, members[0]) {
 			at.cut++
 		}
-		if w.Maintenance {
+		if d.Maintenance {
 			at.maintenance++
 		}
-		if w.Slow != "" {
+		if d.Slow != "" {
 			at.slow++
 			if i == 0 {
 				at.slow++
 			}
 		}
-		if w.Known {
-			at.scores = append(at.scores, p.stableScore(t, w))
+		if d.Known {
+			at.scores = append(at.scores, p.stableScore(t, d))
 		}
 	}
-	at.copies, at.dcs, at.racks = placement.Spread(workers)
+	at.copies, at.dcs, at.racks = placement.Spread(disks)
 	slices.SortFunc(at.scores, func(a, b float64) int { return cmp.Compare(b, a) })
 	return at
 }
 
-func (p *planner) stableScore(t Class, w *Worker) float64 {
-	return p.in.Ranking[t.Tier][w.Node].GetStableScore()
+func (p *planner) stableScore(t Class, d *Disk) float64 {
+	return p.in.Ranking[t.Tier][d.ID].GetStableScore()
 }

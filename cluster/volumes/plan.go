@@ -74,16 +74,16 @@ type Usable struct {
 }
 
 // Worker is a node that may hold volumes.
-type Worker struct {
-	placement.Worker
+type Disk struct {
+	placement.Disk
 	// Reports has the copies that it reported in this round. Reached is false if it did not answer.
 	Reports map[uint64]*messages.VolumeReport
 }
 
 // Input is what Plan looks at.
 type Input struct {
-	Rows    []*messages.VolumeRow // the open ones
-	Workers []Worker
+	Rows  []*messages.VolumeRow // the open ones
+	Disks []Disk
 	// Fresh are the volumes whose creation, or whose present generation, this master
 	// logged and for which the workers have not been asked to open a file yet.
 	Fresh map[uint64]bool
@@ -120,14 +120,14 @@ type Short map[model.Tier]string
 // Applying the actions and planning again converges to no actions.
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
-		in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int),
+		in: in, byID: make(map[string]*Disk, len(in.Disks)), load: make(map[string]int),
 		open: pendingOf(in.Pending), short: Short{}, reach: make(map[Class]reach),
 		large: pendingOf(in.PendingLarge),
 	}
-	for i := range in.Workers {
-		w := &in.Workers[i]
-		p.byNode[w.Node] = w
-		if w.State != messages.WorkerState_LEFT && w.State != messages.WorkerState_DECOMMISSIONED {
+	for i := range in.Disks {
+		d := &in.Disks[i]
+		p.byID[d.ID] = d
+		if d.State != messages.WorkerState_LEFT && d.State != messages.WorkerState_DECOMMISSIONED {
 			p.present++
 		}
 	}
@@ -137,7 +137,7 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 		}
 	}
 	p.follow()
-	failed := slices.ContainsFunc(in.Workers, outOfOrder)
+	failed := slices.ContainsFunc(in.Disks, outOfOrder)
 	for i := range p.usable {
 		p.usable[i].Headroom = failed && p.reach[Class{Tier: p.usable[i].Tier}] > withinClass
 	}
@@ -163,7 +163,7 @@ func pendingOf(pending map[Class][][]string) map[Class][]*open {
 
 type planner struct {
 	in      Input
-	byNode  map[string]*Worker
+	byID    map[string]*Disk
 	present int               // workers that have not left
 	load    map[string]int    // open volumes that stay, by node
 	open    map[Class][]*open // the ordinary volumes
@@ -185,7 +185,7 @@ func (p *planner) row(row *messages.VolumeRow) {
 		return
 	}
 	if u, ok := p.writable(row); ok {
-		switch full := p.byNode[u.Replicas[0]].Reports[row.Id].Full; {
+		switch full := p.byID[u.Replicas[0]].Reports[row.Id].Full; {
 		case p.in.Closing[row.Id] != "":
 			p.seal(&u, p.in.Closing[row.Id])
 		case len(u.Replicas) < p.minCopies(t): // it was made when there were fewer workers
@@ -207,11 +207,11 @@ func (p *planner) row(row *messages.VolumeRow) {
 	p.actions = append(p.actions, a)
 }
 
-func replicasOf(row *messages.VolumeRow) (nodes []string) {
+func replicasOf(row *messages.VolumeRow) (disks []string) {
 	for _, m := range row.Members {
-		nodes = append(nodes, m.Node)
+		disks = append(disks, m.Disk)
 	}
-	return nodes
+	return disks
 }
 
 // seal ends a volume that takes writes.
@@ -229,15 +229,15 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
 	}
 	for i, m := range row.Members {
-		u.Replicas = append(u.Replicas, m.Node)
-		w := p.byNode[m.Node]
-		if w == nil || w.State >= messages.WorkerState_UNREACHABLE || i == 0 && !w.Reached {
+		u.Replicas = append(u.Replicas, m.Disk)
+		d := p.byID[m.Disk]
+		if d == nil || d.State >= messages.WorkerState_UNREACHABLE || i == 0 && !d.Reached {
 			return u, false
 		}
-		if !w.Reached {
+		if !d.Reached {
 			continue
 		}
-		r := w.Reports[row.Id]
+		r := d.Reports[row.Id]
 		if r == nil || !r.Writable || r.Damage != "" || r.Generation != row.Generation {
 			return u, false
 		}
@@ -258,21 +258,21 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) 
 	reached, away := 0, 0
 	var reports []*messages.VolumeReport
 	for _, m := range row.Members {
-		base.Replicas = append(base.Replicas, m.Node)
-		w := p.byNode[m.Node]
+		base.Replicas = append(base.Replicas, m.Disk)
+		d := p.byID[m.Disk]
 		switch {
-		case w == nil || w.State >= messages.WorkerState_UNREACHABLE:
+		case d == nil || d.State >= messages.WorkerState_UNREACHABLE:
 			away++
-		case w.Reached:
+		case d.Reached:
 			reached++
 		}
-		if w == nil || !w.Reached {
+		if d == nil || !d.Reached {
 			continue
 		}
-		if r := w.Reports[row.Id]; r != nil {
+		if r := d.Reports[row.Id]; r != nil {
 			reports = append(reports, r)
 			if r.Damage == "" && r.Generation == row.Generation {
-				base.Reachable = append(base.Reachable, m.Node)
+				base.Reachable = append(base.Reachable, m.Disk)
 			}
 		}
 	}
@@ -352,8 +352,8 @@ func (p *planner) planSingleReplica(
 }
 
 func (p *planner) accepts(members []string) bool {
-	for _, node := range members {
-		if w := p.byNode[node]; w == nil || w.Writable == 0 && w.CompactionRoom == 0 {
+	for _, disk := range members {
+		if d := p.byID[disk]; d == nil || d.Writable == 0 && d.CompactionRoom == 0 {
 			return false
 		}
 	}

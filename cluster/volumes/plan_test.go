@@ -14,7 +14,7 @@ import (
 func row(change ...func(*messages.VolumeRow)) *messages.VolumeRow {
 	r := &messages.VolumeRow{
 		Id: 7, Tier: 1, State: messages.VolumeState_OPEN, Generation: 3, GenerationStart: 100, CommittedEnd: 500,
-		Members: []*messages.VolumeMember{{Node: "n-1", ReplicaGen: 9}},
+		Members: []*messages.VolumeMember{{Disk: "n-1", ReplicaGen: 9}},
 	}
 	for _, c := range change {
 		c(r)
@@ -85,7 +85,7 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			in := volumes.Input{
 				Rows: []*messages.VolumeRow{tc.row}, Fresh: map[uint64]bool{7: tc.fresh},
-				Workers: []volumes.Worker{worker("n-1", tc.report)},
+				Disks: []volumes.Disk{worker("n-1", tc.report)},
 			}
 			usable, actions, _ := volumes.Plan(ranked(in))
 			actions = about(7, actions)
@@ -119,10 +119,10 @@ func present(got, want volumes.Action) []string {
 }
 
 // worker is healthy and answered.
-func worker(node string, reports ...*messages.VolumeReport) volumes.Worker {
-	w := volumes.Worker{
-		Worker: placement.Worker{
-			Node: node, State: messages.WorkerState_HEALTHY, Known: true, Writable: 100, Free: 100, Total: 200,
+func worker(node string, reports ...*messages.VolumeReport) volumes.Disk {
+	w := volumes.Disk{
+		Disk: placement.Disk{
+			ID: node, State: messages.WorkerState_HEALTHY, Known: true, Writable: 100, Free: 100, Total: 200,
 			Reached: true, DiskType: "ssd", Host: node,
 		},
 		Reports: map[uint64]*messages.VolumeReport{},
@@ -138,46 +138,46 @@ func worker(node string, reports ...*messages.VolumeReport) volumes.Worker {
 func writable(r *messages.VolumeReport) { r.Writable = true }
 
 func three(r *messages.VolumeRow) {
-	r.Members = append(r.Members, &messages.VolumeMember{Node: "n-2"}, &messages.VolumeMember{Node: "n-3"})
+	r.Members = append(r.Members, &messages.VolumeMember{Disk: "n-2"}, &messages.VolumeMember{Disk: "n-3"})
 }
 
 func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
-	away := func(w volumes.Worker) volumes.Worker { w.Reached = false; return w }
-	gone := func(w volumes.Worker) volumes.Worker {
+	away := func(w volumes.Disk) volumes.Disk { w.Reached = false; return w }
+	gone := func(w volumes.Disk) volumes.Disk {
 		w.Reached, w.State = false, messages.WorkerState_UNREACHABLE
 		return w
 	}
 	ok := report(writable)
 	for _, c := range []struct {
 		name    string
-		workers []volumes.Worker
+		workers []volumes.Disk
 		usable  bool
 		seal    bool
 		fenced  []string
 	}{
-		{"all write", []volumes.Worker{worker("n-1", ok), worker("n-2", ok), worker("n-3", ok)}, true, false, nil},
+		{"all write", []volumes.Disk{worker("n-1", ok), worker("n-2", ok), worker("n-3", ok)}, true, false, nil},
 		{"a follower did not answer: the primary watches it",
-			[]volumes.Worker{worker("n-1", ok), away(worker("n-2")), worker("n-3", ok)}, true, false, nil},
-		{"a follower was restarted", []volumes.Worker{worker("n-1", ok), worker("n-2", report()), worker("n-3", ok)},
+			[]volumes.Disk{worker("n-1", ok), away(worker("n-2")), worker("n-3", ok)}, true, false, nil},
+		{"a follower was restarted", []volumes.Disk{worker("n-1", ok), worker("n-2", report()), worker("n-3", ok)},
 			false, true, []string{"n-1", "n-2", "n-3"}},
-		{"the primary is offline", []volumes.Worker{away(worker("n-1")), worker("n-2", ok), worker("n-3", ok)}, false,
+		{"the primary is offline", []volumes.Disk{away(worker("n-1")), worker("n-2", ok), worker("n-3", ok)}, false,
 			true, []string{"n-2", "n-3"}},
-		{"the primary stopped", []volumes.Worker{
+		{"the primary stopped", []volumes.Disk{
 			worker("n-1", report(func(r *messages.VolumeReport) { r.Stopped = true })), worker("n-2", ok),
 			worker("n-3", ok),
 		}, false, true, []string{"n-1", "n-2", "n-3"}},
 		{"all are offline, so the state is unknown",
-			[]volumes.Worker{away(worker("n-1")), away(worker("n-2")), away(worker("n-3"))}, false, false, nil},
-		{"all are gone", []volumes.Worker{gone(worker("n-1")), gone(worker("n-2")), gone(worker("n-3"))},
+			[]volumes.Disk{away(worker("n-1")), away(worker("n-2")), away(worker("n-3"))}, false, false, nil},
+		{"all are gone", []volumes.Disk{gone(worker("n-1")), gone(worker("n-2")), gone(worker("n-3"))},
 			false, true, nil},
-		{"a damaged copy is no voice", []volumes.Worker{
+		{"a damaged copy is no voice", []volumes.Disk{
 			away(worker("n-1")), worker("n-2", report(func(r *messages.VolumeReport) { r.Damage = "torn" })),
 			worker("n-3", ok),
 		}, false, true, []string{"n-3"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			usable, actions, _ := volumes.Plan(ranked(volumes.Input{
-				Rows: []*messages.VolumeRow{row(three)}, Workers: c.workers, ReplicationFactor: 2,
+				Rows: []*messages.VolumeRow{row(three)}, Disks: c.workers, ReplicationFactor: 2,
 			}))
 			actions = about(7, actions)
 			assert.Equal(t, c.usable, len(usable) == 1)
@@ -196,7 +196,7 @@ func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
 func TestPlan_CreatesWhatEachTierLacks(t *testing.T) {
 	in := volumes.Input{
 		PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
-		Workers: []volumes.Worker{worker("n-1", report(writable))},
+		Disks: []volumes.Disk{worker("n-1", report(writable))},
 	}
 	usable, actions, short := volumes.Plan(ranked(in))
 	assert.Equal(t, []volumes.Usable{{Volume: 7, Generation: 3, Tier: 1, End: 600, Replicas: []string{"n-1"}}}, usable)
@@ -211,7 +211,7 @@ func TestPlan_CreatesWhatEachTierLacks(t *testing.T) {
 }
 
 func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
-	with := func(node, disk, host string, change func(*volumes.Worker)) volumes.Worker {
+	with := func(node, disk, host string, change func(*volumes.Disk)) volumes.Disk {
 		w := worker(node)
 		w.DiskType, w.Host = disk, host
 		if change != nil {
@@ -220,13 +220,13 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 		return w
 	}
 	in := volumes.Input{PerTier: 1, ReplicationFactor: 2,
-		Workers: []volumes.Worker{
+		Disks: []volumes.Disk{
 			with("n-1", "hdd", "h1", nil), with("n-2", "ssd", "h2", nil), with("n-3", "nvme", "h2", nil),
 			with("n-4", "ssd", "h4", nil),
-			with("n-5", "ssd", "h5", func(w *volumes.Worker) { w.Suspect = "its link broke" }),
-			with("n-6", "ssd", "h6", func(w *volumes.Worker) { w.Writable = 0 }),
-			with("n-7", "ssd", "h7", func(w *volumes.Worker) { w.State = messages.WorkerState_DEGRADED }),
-			with("n-8", "ssd", "h8", func(w *volumes.Worker) { w.Reached = false }),
+			with("n-5", "ssd", "h5", func(w *volumes.Disk) { w.Suspect = "its link broke" }),
+			with("n-6", "ssd", "h6", func(w *volumes.Disk) { w.Writable = 0 }),
+			with("n-7", "ssd", "h7", func(w *volumes.Disk) { w.State = messages.WorkerState_DEGRADED }),
+			with("n-8", "ssd", "h8", func(w *volumes.Disk) { w.Reached = false }),
 		}}
 	_, actions, _ := volumes.Plan(ranked(in))
 	chosen := map[model.Tier][]string{}
@@ -245,15 +245,15 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 	in := volumes.Input{
 		PerTier: 1, ReplicationFactor: 2,
-		Workers: []volumes.Worker{worker("n-1"), worker("n-2")},
+		Disks: []volumes.Disk{worker("n-1"), worker("n-2")},
 	}
-	in.Workers[1].Suspect = "its link broke"
+	in.Disks[1].Suspect = "its link broke"
 	_, actions, short := volumes.Plan(ranked(in))
 	assert.Contains(t, short[model.TierCritical], "needs workers on 2 separate hosts")
 	for _, a := range actions {
 		assert.NotEqual(t, model.TierCritical, a.Tier)
 	}
-	in.Workers[1].State = messages.WorkerState_LEFT
+	in.Disks[1].State = messages.WorkerState_LEFT
 	_, _, short = volumes.Plan(ranked(in))
 	assert.Empty(t, short, "who has left does not count")
 }
@@ -262,7 +262,7 @@ func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
 	in := volumes.Input{PerTier: 1, ReplicationFactor: 2,
 		Pending: map[volumes.Class][][]string{{Tier: 2}: {{"n-1"}, {"n-2"}}, {Tier: 3}: {{"n-1"}}},
 		Rows:    []*messages.VolumeRow{row()},
-		Workers: []volumes.Worker{worker("n-1")}, Opening: map[uint64]bool{7: true},
+		Disks:   []volumes.Disk{worker("n-1")}, Opening: map[uint64]bool{7: true},
 	}
 	usable, actions, _ := volumes.Plan(ranked(in))
 	assert.Empty(t, usable)
@@ -275,9 +275,9 @@ func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
 func TestPlan_OpensNothingOnAFullDisk(t *testing.T) {
 	in := volumes.Input{
 		PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
-		Workers: []volumes.Worker{worker("n-1", report())},
+		Disks: []volumes.Disk{worker("n-1", report())},
 	}
-	in.Workers[0].Writable = 0
+	in.Disks[0].Writable = 0
 	usable, actions, _ := volumes.Plan(ranked(in))
 	assert.Empty(t, usable)
 	assert.Empty(t, actions)

@@ -11,25 +11,25 @@ import (
 )
 
 func TestPlan_ReadmitsAReturnedWorkerOnlyIfThatLetsWritesResume(t *testing.T) {
-	same := func(*volumes.Worker) {}
-	silent := func(w *volumes.Worker) { w.Reached = false }
-	in := func(s messages.WorkerState) func(*volumes.Worker) { return func(w *volumes.Worker) { w.State = s } }
+	same := func(*volumes.Disk) {}
+	silent := func(w *volumes.Disk) { w.Reached = false }
+	in := func(s messages.WorkerState) func(*volumes.Disk) { return func(w *volumes.Disk) { w.State = s } }
 	for _, tc := range []struct {
 		name            string
-		returned, third func(*volumes.Worker) // the returned worker is degraded, the third one healthy
+		returned, third func(*volumes.Disk) // the returned worker is degraded, the third one healthy
 		want            []string
 	}{
 		{"two others take the writes", same, same, nil},
 		{"the third is silent", same, silent, []string{"b"}},
-		{"the disk of the third fails", same, func(w *volumes.Worker) { w.Failing = "EIO" }, []string{"b"}},
+		{"the disk of the third fails", same, func(w *volumes.Disk) { w.Failing = "EIO" }, []string{"b"}},
 		{"the third has just returned, too", same, in(messages.WorkerState_DEGRADED), []string{"b", "c"}},
 		{"it was unreachable", in(messages.WorkerState_UNREACHABLE), silent, []string{"b"}},
 		{"it was decommissioned", in(messages.WorkerState_DECOMMISSIONED), silent, []string{"b"}},
 		{"it has left", in(messages.WorkerState_LEFT), silent, nil},
 		{"it has not reported", silent, silent, nil},
-		{"a write to it has failed", func(w *volumes.Worker) { w.Suspect = "timeout" }, silent, nil},
-		{"its disk is full", func(w *volumes.Worker) { w.Writable = 0 }, silent, nil},
-		{"it shares the host of the healthy one", func(w *volumes.Worker) { w.Host = "a" }, silent, nil},
+		{"a write to it has failed", func(w *volumes.Disk) { w.Suspect = "timeout" }, silent, nil},
+		{"its disk is full", func(w *volumes.Disk) { w.Writable = 0 }, silent, nil},
+		{"it shares the host of the healthy one", func(w *volumes.Disk) { w.Host = "a" }, silent, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			a, b, c := worker("a"), worker("b"), worker("c")
@@ -37,7 +37,7 @@ func TestPlan_ReadmitsAReturnedWorkerOnlyIfThatLetsWritesResume(t *testing.T) {
 			tc.returned(&b)
 			tc.third(&c)
 			_, actions, _ := volumes.Plan(ranked(volumes.Input{
-				Workers: []volumes.Worker{a, b, c}, PerTier: 1, ReplicationFactor: 2,
+				Disks: []volumes.Disk{a, b, c}, PerTier: 1, ReplicationFactor: 2,
 			}))
 			var readmitted []string
 			for _, action := range actions {

@@ -14,7 +14,7 @@ import (
 func SealCommand(a *Action, fenced []*messages.FenceVolumeReply) *messages.SealVolume {
 	seal := &messages.SealVolume{Volume: a.Volume, Generation: a.Generation, Cause: a.Cause}
 	for _, f := range fenced {
-		seal.Fenced = append(seal.Fenced, &messages.FencedCopy{Node: f.Node, End: f.Watermark})
+		seal.Fenced = append(seal.Fenced, &messages.FencedCopy{Disk: f.Disk, End: f.Watermark})
 	}
 	if len(fenced) < a.Scheme.Data() {
 		return seal
@@ -26,7 +26,7 @@ func SealCommand(a *Action, fenced []*messages.FenceVolumeReply) *messages.SealV
 	seal.SurvivorEnd, seal.Digest = last.Watermark, last.Digest
 	for _, f := range fenced {
 		if f.Watermark == seal.SurvivorEnd && bytes.Equal(f.Digest, seal.Digest) {
-			seal.Intact = append(seal.Intact, f.Node)
+			seal.Intact = append(seal.Intact, f.Disk)
 		}
 	}
 	slices.Sort(seal.Intact)

@@ -21,8 +21,8 @@ func TestView_SaysUpToWhatTheDisksAreFull(t *testing.T) {
 	assert.Equal(t, "up to disk.read_only_used_share (0.5)", v.FullUpTo())
 	v.Space["c"] = full(60)
 	assert.Equal(t, "up to disk.read_only_used_share (0.5) or up to the reserve", v.FullUpTo())
-	view := &messages.WorkerView{Report: v.Space["a"].Report}
-	assert.InDelta(t, 0.5, placement.WorkerOf("a", &messages.WorkerRow{}, view, v.Cluster).ReadOnlyShare, 0,
+	view := &messages.DiskView{Report: v.Space["a"].Report}
+	assert.InDelta(t, 0.5, placement.DiskOf("a", &messages.WorkerRow{}, view, v.Cluster).ReadOnlyShare, 0,
 		"explain says the same")
 }
 

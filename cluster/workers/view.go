@@ -12,8 +12,8 @@ type View struct {
 	Nodes   []string              // every worker in the catalog, in order
 	Rows    []*messages.WorkerRow // of Nodes
 	// By node:
-	Space  map[string]*placement.Space     // the newest report of its disk
-	Scores map[string]*messages.WorkerView // the newest reply of the placement actor
+	Space  map[string]*placement.Space   // the newest report of its disk
+	Scores map[string]*messages.DiskView // the newest reply of the placement actor
 	Cuts   network.Cuts
 }
 

@@ -86,7 +86,7 @@ func ShowReplication(c *request.Call) error {
 		}
 		for _, f := range t.Followers {
 			a.Followers = append(a.Followers, api.Follower{
-				WorkerID: f.Node, LagBytes: int64(f.LagBytes), LagMs: f.LagMs,
+				WorkerID: f.Disk, LagBytes: int64(f.LagBytes), LagMs: f.LagMs,
 			})
 		}
 		out.Tiers = append(out.Tiers, a)

@@ -126,10 +126,10 @@ func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 		},
 		Workers: []api.ScoredWorker{}, Choice: append([]string{}, r.Chosen...), OpenVolumes: []api.PlacedVolume{},
 	}
-	for _, w := range r.Workers {
+	for _, w := range r.Disks {
 		j := api.ScoredWorker{
-			WorkerID: w.Node, Terms: api.PlacementTerms{
-				FreeCapacity: w.Free, DiskType: w.Disk, IOLoad: w.Load, Latency: w.Latency,
+			WorkerID: w.Disk, Terms: api.PlacementTerms{
+				FreeCapacity: w.Free, DiskType: w.DiskType, IOLoad: w.Load, Latency: w.Latency,
 			}, Score: w.Score, Detail: w.Detail,
 			OpenVolumes: int(w.Open), Chosen: w.Chosen > 0,
 		}
@@ -153,7 +153,7 @@ func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
 	}
 	for i, m := range v.Members {
-		a := api.VolumeMember{WorkerID: m.Node, Primary: i == 0, Verified: m.Verified, Cause: m.Cause}
+		a := api.VolumeMember{WorkerID: m.Disk, Primary: i == 0, Verified: m.Verified, Cause: m.Cause}
 		if m.Job != 0 {
 			a.JobID = new(strconv.FormatUint(m.Job, 10))
 		}
@@ -193,8 +193,8 @@ func whereIs(
 		a.VolumeIDs = append(a.VolumeIDs, v.Id)
 		a.Volumes = append(a.Volumes, newPlacedVolume(v))
 		for _, m := range v.Members {
-			if !slices.Contains(a.Members, m.Node) {
-				a.Members = append(a.Members, m.Node)
+			if !slices.Contains(a.Members, m.Disk) {
+				a.Members = append(a.Members, m.Disk)
 			}
 		}
 	}

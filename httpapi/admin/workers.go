@@ -63,7 +63,7 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 			TotalBytes: int64(max(v.CommittedEnd, v.SealedEnd)),
 		}
 		for i, m := range v.Members {
-			if m.Node == w.Node {
+			if m.Disk == w.Node {
 				out.Primary, out.Verified = i == 0, m.Verified
 			}
 		}

@@ -120,7 +120,7 @@ func inDoubt(stat *messages.StatReply) bool {
 		sound := false
 		for _, m := range v.Members {
 			whole := m.Verified || v.State == messages.VolumeState_OPEN
-			sound = sound || whole && !m.Damaged && !slices.Contains(stat.Away, m.Node)
+			sound = sound || whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk)
 		}
 		if !sound || len(v.Lost) > 0 {
 			return true

@@ -60,7 +60,7 @@ func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span pars
 	for _, v := range volumes {
 		for _, m := range v.Members {
 			if !v.Scheme().Coded() && (m.Verified || v.State == messages.VolumeState_OPEN) {
-				holders[v.Id] = append(holders[v.Id], m.Node)
+				holders[v.Id] = append(holders[v.Id], m.Disk)
 			}
 		}
 		slices.Sort(holders[v.Id])

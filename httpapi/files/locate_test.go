@@ -12,10 +12,10 @@ import (
 
 func TestLocate_JoinsEqualHoldersAndOmitsUnfinishedCopies(t *testing.T) {
 	volumes := []*messages.VolumeRow{
-		{Id: 1, State: messages.VolumeState_OPEN, Members: []*messages.VolumeMember{{Node: "a"}, {Node: "b"}}},
-		{Id: 2, State: messages.VolumeState_OPEN, Members: []*messages.VolumeMember{{Node: "b"}, {Node: "a"}}},
+		{Id: 1, State: messages.VolumeState_OPEN, Members: []*messages.VolumeMember{{Disk: "a"}, {Disk: "b"}}},
+		{Id: 2, State: messages.VolumeState_OPEN, Members: []*messages.VolumeMember{{Disk: "b"}, {Disk: "a"}}},
 		{Id: 3, State: messages.VolumeState_SEALED,
-			Members: []*messages.VolumeMember{{Node: "c", Verified: true}, {Node: "d"}}},
+			Members: []*messages.VolumeMember{{Disk: "c", Verified: true}, {Disk: "d"}}},
 	}
 	var extents []*messages.Extent
 	for _, volume := range []uint64{3, 1, 2, 3, 4, 1} {

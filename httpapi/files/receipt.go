@@ -78,7 +78,7 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 			if hardened {
 				durableHere++
 			}
-			copies = addReplica(copies, replica{m.Node, hardened, inSync, coded})
+			copies = addReplica(copies, replica{m.Disk, hardened, inSync, coded})
 		}
 		if coded {
 			tolerates := v.Tolerates(func(m *messages.VolumeMember) bool { return holdsCommitted(v, m) })

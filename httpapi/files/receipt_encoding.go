@@ -67,7 +67,7 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	for _, v := range r.volumes {
 		a.Erasure = cmp.Or(a.Erasure, v.Scheme().String())
 		a.SurvivesLosses = min(a.SurvivesLosses, max(-1, v.Tolerates(func(m *messages.VolumeMember) bool {
-			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Node)
+			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Disk)
 		})))
 	}
 	volumes := r.volumesByID()

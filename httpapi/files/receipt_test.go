@@ -57,7 +57,7 @@ func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
 			path: "/a", row: &messages.FileRow{Tier: 1}, wanted: wanted,
 			volumes: []*messages.VolumeRow{
 				{Id: 1, Tier: 1, State: messages.VolumeState_OPEN, LicensedCopies: licensed,
-					Members: []*messages.VolumeMember{{Node: "n-1"}}},
+					Members: []*messages.VolumeMember{{Disk: "n-1"}}},
 			},
 		}
 		return string(r.Append(nil))
@@ -83,8 +83,8 @@ func TestReceipt_FragmentsAreNotCopies(t *testing.T) {
 		`"replicas":[{"worker_id":"a","durable":true,"in_sync":true,"fragments":true}`)
 	assert.Empty(t, locate(r.extents, r.volumes, parse.Span{To: 600})[0].NodeIDs)
 
-	v.Members = append(v.Members, &messages.VolumeMember{Node: "moved", Fragment: 5, Verified: true},
-		&messages.VolumeMember{Node: "unfinished", Job: 1})
+	v.Members = append(v.Members, &messages.VolumeMember{Disk: "moved", Fragment: 5, Verified: true},
+		&messages.VolumeMember{Disk: "unfinished", Job: 1})
 	r.away, v.Members[1].Damaged = []string{"a"}, true
 	assert.Zero(t, r.Encoding().SurvivesLosses)
 	r.away = []string{"a", "c", "d"}

@@ -226,7 +226,7 @@ func (s *serving) startNode(ctx context.Context) error {
 	}
 	s.client = edge.New(edge.Config{
 		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Volumes: s.data.Volumes,
-		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.WorkerPath) },
+		Node: string(id.NodeID), Disk: func(id string) *actor.PID { return runtime.DiskActor(s.node, id) },
 		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
 		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath), DiskProgress: s.node.DiskProgress,
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,

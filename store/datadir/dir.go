@@ -295,3 +295,12 @@ func (d *Dir) Close() error {
 	d.lock = nil
 	return err
 }
+
+// RaiseEpoch makes it durable that the node has accepted orders of this epoch.
+func (d *Dir) RaiseEpoch(epoch model.Epoch) error {
+	return d.UpdateNode(func(n *NodeFile) {
+		if n.HighestEpoch.Less(epoch) {
+			n.HighestEpoch = epoch
+		}
+	})
+}

@@ -22,7 +22,7 @@ seeds: 200
 expect: lost .* write
 timeout: 30s
 
---- file actors/worker/volume.go
+--- file actors/disk/volume.go
 --- old
 	sync()
 
@@ -46,7 +46,7 @@ timeout: 30s
 		Run: "TestSeeds/durability$", Env: []string{"TIERCEL_SEEDS=1", "TIERCEL_LOG=1"}, Seeds: 200,
 		Timeout: 30 * time.Second,
 		Edits: []Edit{
-			{File: "actors/worker/volume.go", Old: "\tsync()\n\n\treply()", New: "\treply()\n\tsync()"},
+			{File: "actors/disk/volume.go", Old: "\tsync()\n\n\treply()", New: "\treply()\n\tsync()"},
 			{File: "store/volume.go", Old: "\tcheck()", New: ""},
 		},
 	}, bug)

@@ -51,7 +51,7 @@ func (a *Archive) appendFile(
 			}
 		}
 	})
-	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.VolumePath(g.Volume, g.Generation)),
+	ctx.RequestBulk(runtime.VolumeActor(ctx.Runtime(), g.Primary, g.Volume, g.Generation),
 		&messages.AppendRecords{
 			Header: header, Volume: g.Volume, Generation: g.Generation,
 			Items: []*messages.AppendItem{{

@@ -20,7 +20,7 @@ func TestCompactor_PlansForAPartOfALargeBacklogAndOverlooksNoVolume(t *testing.T
 	for id := uint64(10); id < 10+volumes; id++ {
 		row := &messages.VolumeRow{
 			Id: id, Tier: 2, State: messages.VolumeState_SEALED, SealedEnd: 1 << 30, LiveBytes: 1 << 20,
-			Members: []*messages.VolumeMember{{Node: "w-1", Verified: true}},
+			Members: []*messages.VolumeMember{{Disk: "w-1", Verified: true}},
 		}
 		if id == deadest {
 			row.LiveBytes = 1

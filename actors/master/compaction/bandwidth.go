@@ -49,8 +49,8 @@ func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.Begi
 		return
 	}
 	bytes := make(map[string]uint64, len(g.Members))
-	for _, node := range g.Members {
-		bytes[node] = model.Scheme(g.Erasure).MemberBytes(m.named.Extent.BodyBytes)
+	for _, disk := range g.Members {
+		bytes[disk] = model.Scheme(g.Erasure).MemberBytes(m.named.Extent.BodyBytes)
 	}
 	bytes[g.Primary] = m.named.Extent.BodyBytes
 	c.to(ctx, m, moveDelayed)

@@ -11,7 +11,6 @@ import (
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -78,8 +77,8 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onLookup(ctx, m)
 	case *messages.CommitReply:
 		c.OnOutcomes(ctx, m)
-	case *messages.ScoreWorkersReply:
-		c.space.Workers = m.Workers
+	case *messages.ScoreDisksReply:
+		c.space.Disks = m.Disks
 		c.readRows(ctx)
 	case *messages.ListPinsReply:
 		c.onPins(ctx, m)
@@ -112,7 +111,7 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	ctx.After(pause, due{})
 	c.Expire(ctx.Now())
 	c.sweep(ctx)
-	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreWorkers{})
+	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreDisks{})
 }
 
 func (c *Compactor) readRows(ctx *runtime.Context) {
@@ -160,12 +159,12 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.space.Squeezed = make(map[string]bool)
 	for _, need := range needs {
 		if !evicting {
-			c.space.Squeezed[need.Node] = true
+			c.space.Squeezed[need.Disk] = true
 		}
 	}
-	for _, node := range c.nodes {
-		if c.space.BlocksJob(node) {
-			c.space.Squeezed[node] = true
+	for _, disk := range c.nodes {
+		if c.space.BlocksJob(disk) {
+			c.space.Squeezed[disk] = true
 		}
 	}
 	c.window = c.windowBytes()
@@ -201,7 +200,7 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
 	space.JobWaits = slices.ContainsFunc(s.Jobs, rules.AwaitsSpace)
-	space.SetWorkers(c.cluster, c.nodes, c.workers)
+	space.SetDisks(c.cluster, c.nodes, c.workers)
 	if !space.Rest.Fits(space) {
 		space.Rest = rules.NewRest(space)
 		c.view.Judge(space.Rest)
@@ -253,7 +252,7 @@ func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
 		}}}, nil)
 }
 
-func (c *Compactor) isShort(node string) bool { return c.space.Short(node) }
+func (c *Compactor) isShort(disk string) bool { return c.space.Short(disk) }
 
 // drop proposes to drop a volume. The catalog refuses while any extent refers to it.
 func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
@@ -272,7 +271,7 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 // workers that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), messages.WorkerPath), &messages.DropCopy{
+		ctx.Request(runtime.DiskActor(ctx.Runtime(), m.Disk), &messages.DropCopy{
 			Header: &messages.Header{EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
 			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped",
 		})

@@ -56,10 +56,10 @@ func newDump(t *testing.T, extents int) *dump {
 		{Id: 1, Tier: 2, State: messages.VolumeState_RETIRING, RetiredAt: 3, Generation: 1, SealedEnd: 9000,
 			LiveBytes: int64(extents) * 150,
 			Members: []*messages.VolumeMember{
-				{Node: "w-1", ReplicaGen: 11, Verified: true}, {Node: "w-2", ReplicaGen: 12},
+				{Disk: "w-1", ReplicaGen: 11, Verified: true}, {Disk: "w-2", ReplicaGen: 12},
 			}},
 		{Id: 9, Tier: 2, State: messages.VolumeState_OPEN, Generation: 4,
-			Members: []*messages.VolumeMember{{Node: "w-1"}, {Node: "w-2"}}},
+			Members: []*messages.VolumeMember{{Disk: "w-1"}, {Disk: "w-2"}}},
 	}
 	for i := range extents {
 		d.left = append(d.left, &messages.NamedExtent{
@@ -83,15 +83,15 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Spawn("m", messages.CoordinatorPath, d.commits)
 	d.Spawn("m", messages.RepairPath, d.repair)
 	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) {
-		views := map[string]*messages.WorkerView{}
+		views := map[string]*messages.DiskView{}
 		for _, node := range d.Status.WorkerNodes {
-			views[node] = &messages.WorkerView{Reached: true}
+			views[node] = &messages.DiskView{Reached: true}
 		}
-		ctx.Reply(&messages.ScoreWorkersReply{Workers: views})
+		ctx.Reply(&messages.ScoreDisksReply{Disks: views})
 	})
-	d.Spawn("w-1", messages.WorkerPath, d.worker("w-1"))
-	d.Spawn("w-2", messages.WorkerPath, d.worker("w-2"))
-	d.Spawn("m", messages.WorkerPath, d.worker("m"))
+	d.Spawn("w-1", messages.DiskPath("w-1"), d.worker("w-1"))
+	d.Spawn("w-2", messages.DiskPath("w-2"), d.worker("w-2"))
+	d.Spawn("m", messages.DiskPath("m"), d.worker("m"))
 	return d
 }
 
@@ -167,7 +167,7 @@ func (d *dump) worker(node string) mastertest.Func {
 				report.Watermark, report.Fenced = 10, d.fenced
 			}
 			ctx.Reply(&messages.ReportVolumesReply{
-				Header: messages.ReplyHeader(m.Header), Node: node, Volumes: []*messages.VolumeReport{report},
+				Header: messages.ReplyHeader(m.Header), Disk: node, Volumes: []*messages.VolumeReport{report},
 			})
 		}
 	}

@@ -71,22 +71,22 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 	}
 	var here, healthy, others, damaged []string
 	for _, m := range of.row.Members {
-		i, known := slices.BinarySearch(c.nodes, m.Node)
+		i, known := slices.BinarySearch(c.nodes, m.Disk)
 		switch {
-		case slices.Contains(of.tried, m.Node):
+		case slices.Contains(of.tried, m.Disk):
 		case m.Damaged:
-			damaged = append(damaged, m.Node)
+			damaged = append(damaged, m.Disk)
 		case !whole(m) && of.row.State != messages.VolumeState_OPEN:
-		case m.Node == reader:
-			here = append(here, m.Node)
-		case c.space.Offline[m.Node]:
-			others = append(others, m.Node)
-		case m.Node == of.pass.Source:
-			healthy = slices.Insert(healthy, 0, m.Node)
+		case m.Disk == reader:
+			here = append(here, m.Disk)
+		case c.space.Offline[m.Disk]:
+			others = append(others, m.Disk)
+		case m.Disk == of.pass.Source:
+			healthy = slices.Insert(healthy, 0, m.Disk)
 		case known && c.workers[i].State == messages.WorkerState_HEALTHY:
-			healthy = append(healthy, m.Node)
+			healthy = append(healthy, m.Disk)
 		default:
-			others = append(others, m.Node)
+			others = append(others, m.Disk)
 		}
 	}
 	return slices.Concat(here, healthy, others, damaged)
@@ -185,7 +185,7 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 	m.tried = append(m.tried, source)
 	c.space.Merges.Moving(m.row, g.Volume, c.space.Settings)
 	c.to(ctx, m, moveCopying)
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
+	ctx.Request(runtime.DiskActor(ctx.Runtime(), g.Primary), &messages.CopyRecord{
 		Header: &messages.Header{
 			Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
 			BudgetMs: readLimit.Milliseconds(),
@@ -193,7 +193,7 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 		Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
 		Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
 		KeepOriginal: c.space.NewerThanBackups(m.row),
-		Holders:      m.row.Holders(func(node string) bool { return c.space.Offline[node] }),
+		Holders:      m.row.Holders(func(disk string) bool { return c.space.Offline[disk] }),
 	})
 }
 
@@ -214,7 +214,7 @@ func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) 
 	case r.Unread:
 		volume := m.named.Extent.Volume
 		if r.Error.GetCode() == string(model.CodeCorrupt) && whole(c.rows[volume].MemberOn(r.Source)) {
-			ctx.Send(ctx.Runtime().Peer(model.NodeID(r.Source), messages.WorkerPath), &messages.CheckCopy{
+			ctx.Send(runtime.DiskActor(ctx.Runtime(), r.Source), &messages.CheckCopy{
 				Volume: volume, Cause: "compaction met damage: " + r.Error.GetMessage(),
 			})
 		}
@@ -234,7 +234,7 @@ func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) 
 // proceed commits once every member has fsynced the new record, even if the tier requires less of a write: the old
 // copies, which will be dropped, were complete and durable.
 func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
-	if slices.ContainsFunc(m.target.Members, func(node string) bool { return !slices.Contains(m.proven, node) }) {
+	if slices.ContainsFunc(m.target.Members, func(disk string) bool { return !slices.Contains(m.proven, disk) }) {
 		c.prove(ctx, m)
 		return
 	}
@@ -258,9 +258,9 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 // prove requests the watermarks of the members that have not confirmed the record.
 func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveProving)
-	for _, node := range m.target.Members {
-		if !slices.Contains(m.proven, node) {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.ReportVolumes{
+	for _, disk := range m.target.Members {
+		if !slices.Contains(m.proven, disk) {
+			ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), &messages.ReportVolumes{
 				Header: &messages.Header{
 					Request: m.id, EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 				},
@@ -274,7 +274,7 @@ func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 // move ends, and does not hold up its pass.
 func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply) {
 	m := c.moveOf(r.Header.GetRequest(), moveProving)
-	if m == nil || r.Error != nil || slices.Contains(m.proven, r.Node) {
+	if m == nil || r.Error != nil || slices.Contains(m.proven, r.Disk) {
 		return
 	}
 	var v *messages.VolumeReport
@@ -283,12 +283,12 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 	}
 	switch {
 	case v.GetGeneration() == m.extent.Generation && v.GetWatermark() >= m.extent.Offset+m.extent.RecordBytes:
-		if m.proven = append(slices.Clone(m.proven), r.Node); len(m.proven) >= len(m.target.Members) {
+		if m.proven = append(slices.Clone(m.proven), r.Disk); len(m.proven) >= len(m.target.Members) {
 			c.proceed(ctx, m)
 		}
 	case v == nil || v.Fenced || v.Stopped && v.End < m.extent.Offset+m.extent.RecordBytes: // else it is being synced
 		c.end(ctx, m)
-	case v.Watermark > m.behind[r.Node]:
-		m.behind[r.Node], m.began = v.Watermark, ctx.Now()
+	case v.Watermark > m.behind[r.Disk]:
+		m.behind[r.Disk], m.began = v.Watermark, ctx.Now()
 	}
 }

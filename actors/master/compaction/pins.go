@@ -67,7 +67,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 				first[row.Id], r.news = c.next, c.next
 			}
 			req.Short = req.Short ||
-				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) })
+				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) })
 		}
 	}
 	due := r.news == c.next || now.Sub(r.askedAt) >= pinsEvery.Get(ctx)
@@ -75,15 +75,15 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		r.askedAt = now
 	}
 	r.first, r.awaited = first, 0
-	for i, node := range c.nodes {
-		n := r.nodes[node]
+	for i, disk := range c.nodes {
+		n := r.nodes[disk]
 		switch {
 		case c.workers[i].State == messages.WorkerState_LEFT:
-			delete(r.nodes, node)
+			delete(r.nodes, disk)
 			continue
 		case n == nil:
 			n = &pinsOf{}
-			r.nodes[node] = n
+			r.nodes[disk] = n
 		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
 			n.pins, n.tenants = nil, nil
 		}
@@ -94,7 +94,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 			if n.waiting.IsZero() {
 				n.waiting = now
 			}
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.GatewayPath), req)
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(disk), messages.GatewayPath), req)
 		}
 	}
 }
@@ -103,8 +103,8 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	r := &c.readers
 	var tenants []string
-	for _, node := range c.nodes {
-		if n := r.nodes[node]; n != nil {
+	for _, disk := range c.nodes {
+		if n := r.nodes[disk]; n != nil {
 			tenants = append(tenants, n.tenants...)
 		}
 	}
@@ -191,8 +191,8 @@ func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 // readerPins returns the pins of readers by node.
 func (c *Compactor) readerPins() map[string][]*messages.ReaderPin {
 	pins := make(map[string][]*messages.ReaderPin)
-	for node, n := range c.readers.nodes { // a map: the order does not matter
-		pins[node] = n.pins
+	for disk, n := range c.readers.nodes { // a map: the order does not matter
+		pins[disk] = n.pins
 	}
 	return pins
 }

@@ -77,12 +77,12 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	r, _, other := coordinated(t, 2)
 	host := r.World.Node("w-1").Runtime().(runtime.Host)
 	for _, c := range []*messages.CapacityReport{
-		{Node: "w-1", DiskType: "ssd", TotalBytes: 100, UsedBytes: 30, FreeBytes: 70, WritableBytes: 60,
+		{Disk: "w-1", DiskType: "ssd", TotalBytes: 100, UsedBytes: 30, FreeBytes: 70, WritableBytes: 60,
 			AcceptsWrites: true},
-		{Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 10, FreeBytes: 40, WritableBytes: 35,
+		{Disk: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 10, FreeBytes: 40, WritableBytes: 35,
 			AcceptsWrites: true},
-		{Node: "m", DiskType: "hdd", TotalBytes: 10, UsedBytes: 10, Failing: "it hangs"},
-		{Node: "stranger", DiskType: "hdd", TotalBytes: 1000},
+		{Disk: "m", DiskType: "hdd", TotalBytes: 10, UsedBytes: 10, Failing: "it hangs"},
+		{Disk: "stranger", DiskType: "hdd", TotalBytes: 1000},
 	} {
 		host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), c)
 	}
@@ -101,7 +101,7 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	assert.Empty(t, m.Capacity[1].FailingDisks)
 
 	host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.CapacityReport{
-		Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50,
+		Disk: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50,
 	})
 	r.World.Run(2 * r.cfg.MasterInterval)
 	m = (*other)[len(*other)-1]
@@ -116,7 +116,7 @@ func TestCoordinator_CapacityCountsADiskOnceAndTheDeadNever(t *testing.T) {
 	sum := func() (total, free uint64) {
 		for _, node := range []string{"m", "w-1", "w-2", "w-3"} {
 			c := &messages.CapacityReport{
-				Node: node, DiskType: "ssd", TotalBytes: 100, FreeBytes: 50, WritableBytes: 40, AcceptsWrites: true,
+				Disk: node, DiskType: "ssd", TotalBytes: 100, FreeBytes: 50, WritableBytes: 40, AcceptsWrites: true,
 				FileSystem: "own of " + node, FileSystemTotalBytes: 100, FileSystemWritableBytes: 40,
 			}
 			if node == "w-1" || node == "w-2" {

@@ -128,8 +128,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onProgress(ctx, m)
 	case *messages.CommandsApplied:
 		c.deliver(ctx, m.Outcomes)
-	case *messages.CapacityReport:
-		c.onCapacity(ctx, m)
+	case *messages.WorkerReport:
+		c.onCapacity(ctx, m.DataDir)
 	case *messages.NetworkReport:
 		c.network.Report(m, ctx.Now())
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
@@ -182,14 +182,14 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 // onCapacity stores the report of a worker's disk and passes it on. Bytes that were granted and have not arrived
 // count against this report, and no longer after it: by then they have arrived, or the write was given up.
 func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
-	c.network.Heard(m.Node, ctx.Now())
-	old := c.Space[m.Node]
-	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
+	c.network.Heard(m.Disk, ctx.Now())
+	old := c.Space[m.Disk]
+	c.Space[m.Disk] = &placement.Space{Report: m, At: ctx.Now()}
 	ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
 	for _, open := range c.usable {
 		for i := range open {
-			if open[i].Outstanding != 0 && slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {
-				c.Space[m.Node].Granted += uint64(open[i].Outstanding)
+			if open[i].Outstanding != 0 && slices.Contains(c.grants[open[i].Volume].replicas, m.Disk) {
+				c.Space[m.Disk].Granted += uint64(open[i].Outstanding)
 				open[i].Outstanding = 0
 			}
 		}

@@ -23,11 +23,11 @@ func TestCoordinator_KnowsTheRoomForMetadataWhenItBecomesReady(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, ready := newRig(t, 0), false
-			r.Spawn("m", messages.WorkerPath, func(ctx *runtime.Context, msg any) {
+			r.Spawn("m", messages.DiskPath("m"), func(ctx *runtime.Context, msg any) {
 				if m, ok := msg.(*messages.ReportVolumes); ok {
 					ctx.Reply(&messages.ReportVolumesReply{
-						Header: messages.ReplyHeader(m.Header), Node: "m", Capacity: &messages.CapacityReport{
-							Node:         "m",
+						Header: messages.ReplyHeader(m.Header), Disk: "m", Capacity: &messages.CapacityReport{
+							Disk:         "m",
 							MetadataRoom: &messages.MetadataRoom{LogBytes: c.roomBytes, ArchiveBytes: c.roomBytes},
 						},
 					})

@@ -14,7 +14,7 @@ import (
 func TestCoordinator_RepeatsALostRequestForScores(t *testing.T) {
 	r, requests := newRigWithoutPlacement(t, 0), make(map[uint64]int)
 	r.Spawn("m", messages.PlacementPath, func(_ *runtime.Context, msg any) {
-		if m, ok := msg.(*messages.ScoreWorkers); ok {
+		if m, ok := msg.(*messages.ScoreDisks); ok {
 			requests[m.Request]++
 		}
 	})

@@ -95,11 +95,11 @@ func lagByNode(m *messages.DescribeReplicationReply) map[string]*messages.Follow
 	out := make(map[string]*messages.FollowerLag)
 	for _, t := range m.Tiers {
 		for _, f := range t.Followers {
-			if out[f.Node] == nil {
-				out[f.Node] = &messages.FollowerLag{Node: f.Node}
+			if out[f.Disk] == nil {
+				out[f.Disk] = &messages.FollowerLag{Disk: f.Disk}
 			}
-			out[f.Node].LagBytes += f.LagBytes
-			out[f.Node].LagMs = max(out[f.Node].LagMs, f.LagMs)
+			out[f.Disk].LagBytes += f.LagBytes
+			out[f.Disk].LagMs = max(out[f.Disk].LagMs, f.LagMs)
 		}
 	}
 	return out

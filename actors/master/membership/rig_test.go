@@ -92,7 +92,7 @@ func (p *process) beat() {
 	p.send(messages.MembershipPath, &messages.Heartbeat{
 		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address,
 		Worker:   p.row(),
-		Capacity: &messages.CapacityReport{Node: p.node, TotalBytes: 100, FreeBytes: 50}, ClusterId: "c",
+		Capacity: &messages.CapacityReport{Disk: p.node, TotalBytes: 100, FreeBytes: 50}, ClusterId: "c",
 	})
 }
 

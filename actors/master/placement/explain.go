@@ -56,15 +56,15 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	open := make(map[string]int)
 	for _, row := range status.Volumes {
 		for _, member := range row.Members {
-			open[member.Node]++
+			open[member.Disk]++
 		}
 		if slices.Contains(e.Usable, row.Id) {
 			r.Volumes = append(r.Volumes, row)
 		}
 	}
-	var workers []rules.Worker
+	var workers []rules.Disk
 	for i, node := range status.WorkerNodes {
-		w := rules.WorkerOf(node, status.Workers[i], views[node], cluster)
+		w := rules.DiskOf(node, status.Workers[i], views[node], cluster)
 		if w.Open = open[node]; m.From != "" {
 			w.Latency, w.HasLatency = p.latencyBetween(m.From, node)
 		}
@@ -87,8 +87,8 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		r.Chosen, judged = rules.Pick(req, workers, ranking)
 	}
 	for _, j := range judged {
-		r.Workers = append(r.Workers, &messages.JudgedWorker{
-			Node: j.Node, Free: j.Terms.Free, Disk: j.Terms.Disk, Load: j.Terms.Load, Latency: j.Terms.Latency,
+		r.Disks = append(r.Disks, &messages.JudgedDisk{
+			Disk: j.ID, Free: j.Terms.Free, DiskType: j.Terms.Disk, Load: j.Terms.Load, Latency: j.Terms.Latency,
 			Score:   j.Score,
 			Refusal: string(j.Refusal), Detail: j.Detail, Chosen: uint32(j.Chosen), Open: uint32(j.Open),
 		})
@@ -99,7 +99,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 // explainCoded returns the members of a coded volume that could take a write, or why it would go to replicas. A write
 // without a size counts as a large one.
 func explainCoded(
-	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, workers []rules.Worker,
+	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, workers []rules.Disk,
 	ranking rules.Ranking,
 ) (members []string, fallback string) {
 	t, scheme := model.Tier(m.Tier), model.Scheme(m.Erasure)
@@ -114,7 +114,7 @@ func explainCoded(
 	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {
 		return usable[i].Nodes(), ""
 	}
-	fast := slices.DeleteFunc(slices.Clone(workers), func(w rules.Worker) bool { return w.Slow != "" })
+	fast := slices.DeleteFunc(slices.Clone(workers), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
 	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
 		return nil, fmt.Sprintf("%s needs %d hosts, and only %d can take it now; it is converted later",

@@ -56,13 +56,13 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	case *messages.TestLinkReply:
 		p.links.Tested(m, p.endpoints(ctx.Now()), ctx.Now())
 	case *messages.CapacityReport:
-		p.disks[m.Node] = &rules.Space{Report: m, At: ctx.Now()}
-		p.suspects.MarkAlive(m.Node, ctx.Now())
+		p.disks[m.Disk] = &rules.Space{Report: m, At: ctx.Now()}
+		p.suspects.MarkAlive(m.Disk, ctx.Now())
 	case *messages.WorkerLatency:
 		p.latency[m.Node] = m
-	case *messages.SuspectWorker:
+	case *messages.SuspectDisk:
 		p.onSuspect(ctx, m)
-	case *messages.ScoreWorkers:
+	case *messages.ScoreDisks:
 		if p.learn(ctx, m.Round); p.round != nil {
 			ctx.Reply(p.scores(ctx.Now(), m))
 		}
@@ -85,30 +85,30 @@ func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
 }
 
 // scores returns the view of every worker, and the ranking for each tier.
-func (p *Scorer) scores(now time.Time, m *messages.ScoreWorkers) *messages.ScoreWorkersReply {
+func (p *Scorer) scores(now time.Time, m *messages.ScoreDisks) *messages.ScoreDisksReply {
 	status := p.round.Status
-	r := &messages.ScoreWorkersReply{Request: m.Request, Workers: p.views(now, m.Round)}
-	workers := make([]rules.Worker, 0, len(r.Workers))
-	for _, node := range slices.Sorted(maps.Keys(r.Workers)) {
-		row := &messages.WorkerRow{DiskType: r.Workers[node].Report.GetDiskType()} // if it joined after the round
+	r := &messages.ScoreDisksReply{Request: m.Request, Disks: p.views(now, m.Round)}
+	workers := make([]rules.Disk, 0, len(r.Disks))
+	for _, node := range slices.Sorted(maps.Keys(r.Disks)) {
+		row := &messages.WorkerRow{DiskType: r.Disks[node].Report.GetDiskType()} // if it joined after the round
 		if i, ok := slices.BinarySearch(status.WorkerNodes, node); ok {
 			row = status.Workers[i]
 		}
-		workers = append(workers, rules.WorkerOf(node, row, r.Workers[node], status.Cluster))
+		workers = append(workers, rules.DiskOf(node, row, r.Disks[node], status.Cluster))
 	}
 	r.Rankings = rules.Rank(workers, status.Cluster.GetTiers(), rules.WeightsOf(status.Cluster.GetSettings()))
 	return r
 }
 
 // views returns what is known of each worker, by node. round may be nil.
-func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*messages.WorkerView {
-	views := make(map[string]*messages.WorkerView, len(p.disks))
+func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*messages.DiskView {
+	views := make(map[string]*messages.DiskView, len(p.disks))
 	nodes := round.GetStatus().GetWorkerNodes()
 	if round == nil {
 		nodes = slices.Sorted(maps.Keys(p.disks)) // includes workers that have joined since the last round
 	}
 	for _, node := range nodes {
-		v := &messages.WorkerView{
+		v := &messages.DiskView{
 			Slow: p.slow.Reason(node), SlowLink: p.slowLink(node), LatencyMicros: p.latency[node].GetMicros(),
 		}
 		if d := p.disks[node]; d != nil {
@@ -124,10 +124,10 @@ func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*m
 }
 
 // onSuspect keeps a worker from new volumes for a while (docs/design.md "Suspicion").
-func (p *Scorer) onSuspect(ctx *runtime.Context, m *messages.SuspectWorker) {
-	if pause := p.suspects.Suspect(m.Node, m.By, m.Reason, ctx.Now()); pause > 0 {
+func (p *Scorer) onSuspect(ctx *runtime.Context, m *messages.SuspectDisk) {
+	if pause := p.suspects.Suspect(m.Disk, m.By, m.Reason, ctx.Now()); pause > 0 {
 		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. "+
-			"If this recurs, check that the reporting worker can reach it", "worker", m.Node, "address", m.Address,
+			"If this recurs, check that the reporting worker can reach it", "worker", m.Disk, "address", m.Address,
 			"said_by", cmp.Or(m.By, string(ctx.Runtime().Node())), "reason", m.Reason, "pause", pause)
 	}
 }

@@ -42,9 +42,9 @@ func TestScorer_RanksTheWorkersForEachTier(t *testing.T) {
 			}
 		}
 		order := make(map[uint32][]string)
-		for _, ranking := range p.scores(time.Time{}, &messages.ScoreWorkers{}).Rankings {
-			for _, s := range ranking.Workers {
-				order[ranking.Tier] = append(order[ranking.Tier], s.Node)
+		for _, ranking := range p.scores(time.Time{}, &messages.ScoreDisks{}).Rankings {
+			for _, s := range ranking.Disks {
+				order[ranking.Tier] = append(order[ranking.Tier], s.Disk)
 			}
 		}
 		assert.Equal(t, c.critical, order[1], name)

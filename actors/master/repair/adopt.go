@@ -18,7 +18,7 @@ func (r *Repair) adopt(
 	// If the volume is busy, the next sweep finds the copy again.
 	r.edit(ctx, row.Id, "adopt a copy", &messages.Command{Kind: &messages.Command_AdoptCopy{
 		AdoptCopy: &messages.AdoptCopy{
-			Volume: row.Id, Generation: row.Generation, Node: node, ReplicaGen: report.ReplicaGen,
+			Volume: row.Id, Generation: row.Generation, Disk: node, ReplicaGen: report.ReplicaGen,
 			CopyGeneration: report.Generation, Fragment: report.Fragment,
 		},
 	}}, func(ctx *runtime.Context) {

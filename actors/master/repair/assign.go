@@ -29,20 +29,20 @@ const (
 func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	add := func(s *assignment) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
-			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why, CopiedBytes: s.copied,
+			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Disk: s.Disk, Why: s.Why, CopiedBytes: s.copied,
 			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.serves),
 		})
 	}
 	for _, s := range r.output.Steps {
-		key := replication.Copy{Volume: s.Volume, Node: s.Node}
+		key := replication.Copy{Volume: s.Volume, Disk: s.Disk}
 		if s.Kind == replication.RemoveReplica {
-			r.behind[s.Node] = now
+			r.behind[s.Disk] = now
 		}
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(&assignment{Step: s})
 		} else if r.copies[key] == nil {
 			r.step++
-			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Node).GetReplicaGen(), 0}
+			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Disk).GetReplicaGen(), 0}
 		}
 	}
 	for _, a := range r.assignments() {
@@ -59,12 +59,12 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 	if remote(ctx) {
 		return
 	}
-	key := replication.Copy{Volume: m.Volume, Node: m.Node}
+	key := replication.Copy{Volume: m.Volume, Disk: m.Disk}
 	if m.SoundReplicaGen != 0 {
 		r.verified[key] = verifiedCopy{m.SoundReplicaGen, ctx.Now()}
 	}
 	if m.UsageChanged {
-		r.behind[m.Node] = ctx.Now()
+		r.behind[m.Disk] = ctx.Now()
 	}
 	if a := r.copies[key]; a != nil && a.id == m.EndedStep {
 		delete(r.copies, key)
@@ -86,7 +86,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, er
 	case model.CodeOverloaded:
 		return
 	case model.CodeStaleEpoch:
-		ctx.Log().Warn("a worker follows a newer master", "worker", key.Node, "error", err)
+		ctx.Log().Warn("a worker follows a newer master", "worker", key.Disk, "error", err)
 		return
 	}
 	x := r.failed[key]
@@ -97,7 +97,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, er
 	x.times++
 	pause := min(settlePause.Get(ctx)<<min(x.times-1, 5), settlePauseMax)
 	x.reason, x.until, x.check = err.Error(), ctx.Now().Add(pause), check
-	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
+	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Disk, "error", err, "again_in", pause)
 }
 
 // isSuspended reports whether a job is paused or aborted. Its copies stop where they are, and that is no failure.
@@ -110,7 +110,7 @@ func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
 	for _, a := range r.assignments() {
 		if a.JobID == job {
 			out = append(out, &messages.PlannedMove{
-				Volume: a.Volume, From: a.From, To: a.Node, Bytes: a.Bytes, Why: "in progress",
+				Volume: a.Volume, From: a.From, To: a.Disk, Bytes: a.Bytes, Why: "in progress",
 			})
 		}
 	}

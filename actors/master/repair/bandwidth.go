@@ -36,7 +36,7 @@ type bandwidthKey struct {
 }
 
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
-	if a := r.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]; a != nil {
+	if a := r.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]; a != nil {
 		a.copied = m.CopiedBytes
 	}
 	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
@@ -113,8 +113,8 @@ func (r *Repair) yieldToRepair(ctx *runtime.Context, q bandwidthRequest) {
 // receivers returns how many bytes each node may receive under a grant.
 func (r *Repair) receivers(m *messages.AskBandwidth, bytes uint64) map[string]uint64 {
 	switch {
-	case m.Node != "":
-		return map[string]uint64{m.Node: bytes}
+	case m.Disk != "":
+		return map[string]uint64{m.Disk: bytes}
 	case !m.AnyNode:
 		return m.MemberBytes
 	}

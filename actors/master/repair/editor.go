@@ -62,10 +62,10 @@ func took(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
 func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, cause string) {
 	e.edit(ctx, row.Id, "mark a copy as damaged", &messages.Command{Kind: &messages.Command_MarkDamaged{
 		MarkDamaged: &messages.MarkDamaged{
-			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Cause: clipText(cause),
+			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, Cause: clipText(cause),
 		},
 	}}, func(ctx *runtime.Context) {
-		ctx.Log().Error("a copy is damaged", "volume", row.Id, "worker", m.Node, "cause", cause)
+		ctx.Log().Error("a copy is damaged", "volume", row.Id, "worker", m.Disk, "cause", cause)
 	})
 }
 
@@ -81,11 +81,11 @@ func (e *editor) drop(ctx *runtime.Context, node string, volume, replicaGen uint
 
 func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 	if m.Error != nil {
-		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Node,
+		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Disk,
 			"error", m.Error.Message)
 		return
 	}
-	e.report(ctx, &messages.StepReport{Node: m.Node, UsageChanged: true})
+	e.report(ctx, &messages.StepReport{Disk: m.Disk, UsageChanged: true})
 }
 
 func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
@@ -96,7 +96,7 @@ func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
 func remote(ctx *runtime.Context) bool { return ctx.Sender().GetAddress() != ctx.Self().Address }
 
 func (e *editor) worker(ctx *runtime.Context, node string) *actor.PID {
-	return ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath)
+	return runtime.DiskActor(ctx.Runtime(), node)
 }
 
 // header carries the epoch with every order to a worker.

@@ -89,7 +89,7 @@ func (r *Repair) maintenanceInput() maintenance.Input {
 		Cluster: r.cluster(), Hosts: r.hosts(), Workers: make(map[string]*messages.WorkerRow), VolumesOn: r.view.On,
 		Log: r.log.Progress, Joint: len(conf.VotersOutgoing) > 0, Network: r.network,
 		Responds: func(node string) bool {
-			age := r.scores.GetWorkers()[node].GetReportAgeMicros()
+			age := r.scores.GetDisks()[node].GetReportAgeMicros()
 			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()
 		},
 	}

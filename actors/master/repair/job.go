@@ -90,7 +90,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 // partialBytes returns how much of the remaining work the unfinished copies have done.
 func (j *job) partialBytes() (bytes uint64) {
 	for _, s := range j.work.Steps {
-		if c := j.copies[replication.Copy{Volume: s.Volume.Id, Node: s.Node}]; c != nil && !c.ended {
+		if c := j.copies[replication.Copy{Volume: s.Volume.Id, Disk: s.Disk}]; c != nil && !c.ended {
 			bytes += s.CopiedBytes
 		}
 	}

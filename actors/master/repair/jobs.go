@@ -73,7 +73,7 @@ func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 			if r.disks[node].Failed {
 				state = messages.WorkerState_UNREACHABLE // the scrub must not wait for it
 			}
-			out = append(out, &messages.ScrubTarget{Node: node, State: state, Reporting: r.reached(node)})
+			out = append(out, &messages.ScrubTarget{Disk: node, State: state, Reporting: r.reached(node)})
 		}
 	}
 	return out

@@ -23,8 +23,8 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 	})
 	for range 200 {
 		for _, m := range filling.Members {
-			y.send(m.Node, &messages.SettleVolumeReply{
-				Volume: 2, Generation: 1, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: filling.Digest,
+			y.send(m.Disk, &messages.SettleVolumeReply{
+				Volume: 2, Generation: 1, Disk: m.Disk, ReplicaGen: m.ReplicaGen, Digest: filling.Digest,
 				End: 1000, Intact: true,
 			})
 		}
@@ -36,7 +36,7 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 			}
 			if y.World.Elapsed()%time.Second < 100*time.Millisecond {
 				y.send(node, &messages.CapacityReport{
-					Node: node, TotalBytes: 1 << 40, FreeBytes: free, AcceptsWrites: true, WritableBytes: free,
+					Disk: node, TotalBytes: 1 << 40, FreeBytes: free, AcceptsWrites: true, WritableBytes: free,
 				})
 			}
 		}

@@ -35,7 +35,7 @@ type Repair struct {
 	rows   map[uint64]*messages.VolumeRow // of view
 	due    []*messages.VolumeRow          // not at rest, as of the newest plan
 	output replication.Output             // of the newest plan
-	scores *messages.ScoreWorkersReply    // the newest; nil before the first
+	scores *messages.ScoreDisksReply      // the newest; nil before the first
 	disks  replication.FailingDisks
 	behind map[string]time.Time // by node: when its copies changed, until its report surely shows that
 
@@ -114,7 +114,7 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onLookup(ctx, m)
 	case *messages.CommitReply:
 		r.OnOutcomes(ctx, m)
-	case *messages.ScoreWorkersReply:
+	case *messages.ScoreDisksReply:
 		r.onScores(ctx, m)
 	case *messages.StepReport:
 		r.onStepReport(ctx, m)
@@ -153,13 +153,13 @@ func (r *Repair) onDue(ctx *runtime.Context) {
 }
 
 // onScores reads the catalog. A disk report that arrived within a tick of a change may have been measured before it.
-func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreWorkersReply) {
+func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreDisksReply) {
 	if m.Request != r.lookup {
 		return
 	}
 	r.scores = m
 	maps.DeleteFunc(r.behind, func(node string, changed time.Time) bool {
-		age := time.Duration(m.Workers[node].GetReportAgeMicros()) * time.Microsecond
+		age := time.Duration(m.Disks[node].GetReportAgeMicros()) * time.Microsecond
 		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
 	})
 	r.readChanges(ctx)
@@ -182,7 +182,7 @@ func (r *Repair) follow(s *messages.ClusterStatusReply) bool {
 }
 
 // reached reports whether a worker has reported its disk recently.
-func (r *Repair) reached(node string) bool { return r.scores.GetWorkers()[node].GetReached() }
+func (r *Repair) reached(node string) bool { return r.scores.GetDisks()[node].GetReached() }
 
 // serves reports whether a worker is reached and its disk has not failed. Other workers are read last.
 func (r *Repair) serves(node string) bool { return r.reached(node) && !r.disks[node].Failed }
@@ -190,7 +190,7 @@ func (r *Repair) serves(node string) bool { return r.reached(node) && !r.disks[n
 // readCatalog starts a plan. It requests the scores first, so that the rows are current when the plan is made.
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
-	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreWorkers{Request: r.lookup})
+	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreDisks{Request: r.lookup})
 }
 
 // onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries
@@ -207,7 +207,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
-	r.disks.Update(r.scores.GetWorkers(), ctx.Now(), s.Applied)
+	r.disks.Update(r.scores.GetDisks(), ctx.Now(), s.Applied)
 	if !r.follow(s) {
 		r.readChanges(ctx)
 		return
@@ -235,13 +235,13 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 func (r *Repair) forget(ctx *runtime.Context) {
 	now := ctx.Now()
 	maps.DeleteFunc(r.copies, func(key replication.Copy, a *assignment) bool {
-		m := r.rows[key.Volume].MemberOn(key.Node)
+		m := r.rows[key.Volume].MemberOn(key.Disk)
 		return m == nil || m.ReplicaGen != a.replicaGen || a.JobID != 0 && !r.job(a.JobID).Active()
 	})
 	maps.DeleteFunc(r.granted, func(id uint64, _ []grant) bool { return !r.job(id).Active() })
 	r.budget.Forget(func(id uint64) bool { return !r.job(id).Active() })
 	maps.DeleteFunc(r.failed, func(key replication.Copy, x *failure) bool {
-		m := r.rows[key.Volume].MemberOn(key.Node)
+		m := r.rows[key.Volume].MemberOn(key.Disk)
 		return m == nil || m.Verified && !x.check || now.After(x.until.Add(failureKept))
 	})
 	r.forgetUnread(now)
@@ -275,14 +275,14 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		}
 	}
 	for key, x := range r.verified {
-		in.JustVerified[key] = r.rows[key.Volume].MemberOn(key.Node).GetReplicaGen() == x.replicaGen
+		in.JustVerified[key] = r.rows[key.Volume].MemberOn(key.Disk).GetReplicaGen() == x.replicaGen
 	}
 	for i, node := range r.status.WorkerNodes {
 		row := r.status.Workers[i]
-		w := replication.Worker{Worker: placement.WorkerOf(node, row, r.scores.GetWorkers()[node], r.cluster())}
+		w := replication.Disk{Disk: placement.DiskOf(node, row, r.scores.GetDisks()[node], r.cluster())}
 		_, w.Outdated = r.behind[node]
-		w.Spare = placement.Spare(r.scores.GetWorkers()[node].GetReport(), in.Settings.GetFullUsedShare())
-		if disk := r.scores.GetWorkers()[node].GetReport(); disk != nil {
+		w.Spare = placement.Spare(r.scores.GetDisks()[node].GetReport(), in.Settings.GetFullUsedShare())
+		if disk := r.scores.GetDisks()[node].GetReport(); disk != nil {
 			w.ClientBytes = int64(disk.FreeBytes) - placement.JobRoom(disk, in.Settings.GetFullUsedShare())
 		}
 		w.Unswept = !r.swept(node, now)
@@ -292,9 +292,9 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		if disk := r.disks[node]; disk.Failed {
 			w.DiskFailed, w.ChangedAt = true, max(w.ChangedAt, disk.Index)
 		}
-		in.Workers = append(in.Workers, w)
+		in.Disks = append(in.Disks, w)
 	}
-	in.PerWorker, in.Total = replication.Limits(in.Workers)
+	in.PerDisk, in.Total = replication.Limits(in.Disks)
 	return in
 }
 

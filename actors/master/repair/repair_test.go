@@ -48,7 +48,7 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 	y.Status.Cluster.NextVolume, y.Status.Cluster.NextReplicaGen = 100, 1000
 	for _, node := range y.Status.WorkerNodes {
 		if node != "m" {
-			y.Spawn(node, messages.WorkerPath, func(ctx *runtime.Context, msg any) { y.worker(ctx, node, msg) })
+			y.Spawn(node, messages.DiskPath(node), func(ctx *runtime.Context, msg any) { y.worker(ctx, node, msg) })
 		}
 	}
 	y.Spawn("m", messages.CoordinatorPath, y.commits)
@@ -57,12 +57,12 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 	})
 	master := y.World.Node("m").Runtime().(runtime.Host)
 	master.System().Root.Send(master.Local(messages.PlacementPath),
-		&messages.ScoreWorkers{Round: &messages.VolumeRound{Status: y.Status}})
+		&messages.ScoreDisks{Round: &messages.VolumeRound{Status: y.Status}})
 	y.Start("m", messages.MasterPath, func() runtime.Actor { return NewSupervisor(y.cfg) })
 	y.Start("m", messages.RepairPath, func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
 		y.send(node, &messages.CapacityReport{
-			Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
+			Disk: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
 		})
 	}
 	return y
@@ -78,7 +78,7 @@ func (y *repairRig) commits(ctx *runtime.Context, msg any) {
 			}
 			mark := cmd.GetMarkDamaged()
 			for _, row := range y.Status.Volumes {
-				if member := row.MemberOn(mark.GetNode()); member != nil && row.Id == mark.Volume {
+				if member := row.MemberOn(mark.GetDisk()); member != nil && row.Id == mark.Volume {
 					member.Verified, member.Damaged = false, true
 				}
 			}
@@ -91,7 +91,7 @@ func (y *repairRig) worker(ctx *runtime.Context, node string, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumes:
 		ctx.SendBulk(ctx.Sender(), &messages.ReportVolumesReply{
-			Header: messages.ReplyHeader(m.Header), Node: node, Volumes: y.copies[node],
+			Header: messages.ReplyHeader(m.Header), Disk: node, Volumes: y.copies[node],
 		})
 	case *messages.SettleVolume, *messages.VerifyCopy, *messages.DropCopy:
 		y.orders[node] = append(y.orders[node], m.(proto.Message))
@@ -125,7 +125,7 @@ func (y *repairRig) sealed(id uint64, nodes ...string) *messages.VolumeRow {
 	}
 	for i, node := range nodes {
 		row.Members = append(row.Members, &messages.VolumeMember{
-			Node: node, ReplicaGen: 10*id + uint64(i), Verified: true,
+			Disk: node, ReplicaGen: 10*id + uint64(i), Verified: true,
 		})
 		y.copies[node] = append(y.copies[node], &messages.VolumeReport{
 			Volume: id, Tier: 1, Generation: 1, ReplicaGen: 10*id + uint64(i), End: 1000, Watermark: 1000, Sealed: true,
@@ -140,7 +140,7 @@ func (y *repairRig) keepReporting() {
 	y.World.At(time.Second, func() {
 		for _, node := range y.Status.WorkerNodes {
 			y.send(node, &messages.CapacityReport{
-				Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
+				Disk: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
 			})
 		}
 		y.keepReporting()
@@ -183,7 +183,7 @@ func TestRepair_ACopyThatAppearsWhileItIsAskedIsNotDeleted(t *testing.T) {
 	y.copies["w-3"] = []*messages.VolumeReport{{Volume: 1, Generation: 1, ReplicaGen: 999, End: 1000, Sealed: true}}
 	y.World.At(1, func() {
 		y.Status.Volumes[0].Members = append(y.Status.Volumes[0].Members,
-			&messages.VolumeMember{Node: "w-3", ReplicaGen: 999})
+			&messages.VolumeMember{Disk: "w-3", ReplicaGen: 999})
 	})
 	y.World.Run(5 * time.Second)
 	assert.Empty(t, dropped(y.orders["w-3"]))
@@ -209,7 +209,7 @@ func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
 	var marked []string
 	for _, cmd := range y.Logged {
 		if m := cmd.GetMarkDamaged(); m != nil {
-			marked = append(marked, m.Node+" "+m.Cause)
+			marked = append(marked, m.Disk+" "+m.Cause)
 		}
 	}
 	slices.Sort(marked)
@@ -278,7 +278,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 			y.World.RunUntil(func() bool { return len(y.orders["w-1"]) > 0 }, time.Minute) // idle plans are rare
 			require.NotEmpty(t, y.orders["w-1"], "it is told to settle its copy")
 			r := tc.reply
-			r.Header, r.Volume, r.Node, r.Generation, r.ReplicaGen = &messages.Header{}, 1, "w-1", 1, 10
+			r.Header, r.Volume, r.Disk, r.Generation, r.ReplicaGen = &messages.Header{}, 1, "w-1", 1, 10
 			r.Error = &messages.Error{Code: "unavailable", Message: "the copy is not whole"}
 			y.send("w-1", r)
 			y.World.Run(3 * time.Second)
@@ -294,7 +294,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 			}
 			require.NotEmpty(t, logged)
 			assert.True(t, proto.Equal(&messages.TruncateVolume{
-				Volume: 1, Generation: 1, Node: "w-1", ReplicaGen: 10, End: 400,
+				Volume: 1, Generation: 1, Disk: "w-1", ReplicaGen: 10, End: 400,
 			}, logged[0]))
 		})
 	}

@@ -65,7 +65,7 @@ func (r *Repair) adoptRecovered(
 func adoption(node string, report *messages.VolumeReport, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: end,
-		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
+		Copies: []*messages.MemberRef{{Disk: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
 		Erasure: report.Erasure, Fragment: report.Fragment,
 	}}}
 }
@@ -79,21 +79,21 @@ func (r *Repair) giveUpTail(
 	ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
 	for i, node := range r.status.WorkerNodes {
-		if r.status.Workers[i].State != messages.WorkerState_LEFT && !r.swept(node, r.sweeps[m.Node].requestedAt) {
+		if r.status.Workers[i].State != messages.WorkerState_LEFT && !r.swept(node, r.sweeps[m.Disk].requestedAt) {
 			return false
 		}
 	}
 	switch {
 	case storage.FencedEnd(row) > 0 || row.LiveBytes > 0:
-		r.Propose(ctx, adoption(m.Node, report, row.SealedEnd),
+		r.Propose(ctx, adoption(m.Disk, report, row.SealedEnd),
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "give up incomplete records", o) })
 	case ctx.WallClock().Sub(time.UnixMilli(row.SealedUnixMs)) > awaitFragments:
-		r.drop(ctx, m.Node, row.Id, m.ReplicaGen, true, "too few fragments of its volume were found after a recovery")
+		r.drop(ctx, m.Disk, row.Id, m.ReplicaGen, true, "too few fragments of its volume were found after a recovery")
 	default:
 		return false
 	}
 	ctx.Log().Warn("records with too few fragments cannot be stored under /lost+found", "volume", row.Id,
-		"worker", m.Node, "from", row.SealedEnd, "to", m.FencedEnd)
+		"worker", m.Disk, "from", row.SealedEnd, "to", m.FencedEnd)
 	return true
 }
 
@@ -102,7 +102,7 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
 	for _, row := range r.due {
 		if row.MemberOn(node).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
-				Volume: row.Id, Copies: []*messages.MemberRef{{Node: node}},
+				Volume: row.Id, Copies: []*messages.MemberRef{{Disk: node}},
 			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report an absent copy", o) })
 		}
 	}
@@ -127,7 +127,7 @@ func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent)
 		return false
 	}
 	expected := func(m *messages.VolumeMember) bool {
-		return (m.Verified || undecided(m)) && (r.reached(m.Node) || waited < awaitWorkers)
+		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || waited < awaitWorkers)
 	}
 	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
 	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
@@ -156,7 +156,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 			continue
 		}
 		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
-			return !r.reached(m.Node) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
+			return !r.reached(m.Disk) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
 		})
 		if len(sources) == 0 {
 			continue
@@ -164,7 +164,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		s := &scan{request: ctx.Rand() | 1, from: from, since: now}
 		r.scans[row.Id] = s
 		source := sources[ctx.Rand()%uint64(len(sources))]
-		ctx.Request(r.worker(ctx, source.Node), &messages.ScanVolume{
+		ctx.Request(r.worker(ctx, source.Disk), &messages.ScanVolume{
 			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below,
 			SkipDamaged: damaged,
 		})

@@ -11,23 +11,23 @@ import (
 func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 	var total, done, waiting uint64
 	for _, w := range j.work.Targets {
-		reply := j.scrubbed[w.Node]
+		reply := j.scrubbed[w.Disk]
 		total, done = total+reply.GetTotalBytes(), done+reply.GetDoneBytes()
 		if reply.GetDamaged() > 0 {
 			found = append(found, fmt.Sprintf(
 				"%d damaged copies were found on %s; each is replaced from an intact copy, if one exists",
-				reply.Damaged, w.Node))
+				reply.Damaged, w.Disk))
 		}
 		switch {
 		case reply.GetFinished():
 		case w.State >= messages.WorkerState_UNREACHABLE:
-			found = append(found, w.Node+" is offline or its disk has failed; its copies are skipped")
+			found = append(found, w.Disk+" is offline or its disk has failed; its copies are skipped")
 		case !w.Reporting:
 			waiting++
-			found = append(found, w.Node+" has not reported to this master yet")
+			found = append(found, w.Disk+" has not reported to this master yet")
 		default:
 			waiting++
-			ctx.Request(j.worker(ctx, w.Node), &messages.ScrubCopies{
+			ctx.Request(j.worker(ctx, w.Disk), &messages.ScrubCopies{
 				Header: j.header(), Job: j.id(), BytesPerSecond: j.work.Job.BytesPerSecond,
 				Pause: j.work.Job.State == messages.JobState_PAUSED,
 			})
@@ -42,14 +42,14 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 // stopScrub pauses the workers that still check copies. If the job is still active, the next master resumes them.
 func (j *job) stopScrub(ctx *runtime.Context) {
 	for _, w := range j.work.GetTargets() {
-		if reply := j.scrubbed[w.Node]; reply != nil && !reply.Finished {
-			ctx.Request(j.worker(ctx, w.Node), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
+		if reply := j.scrubbed[w.Disk]; reply != nil && !reply.Finished {
+			ctx.Request(j.worker(ctx, w.Disk), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
 		}
 	}
 }
 
 func (j *job) onScrubbed(m *messages.ScrubCopiesReply) {
 	if m.Job == j.id() && m.Error == nil {
-		j.scrubbed[m.Node] = m
+		j.scrubbed[m.Disk] = m
 	}
 }

@@ -31,16 +31,16 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 	before := j.copies
 	j.copies = make(map[replication.Copy]*copying)
 	for _, s := range j.work.Steps {
-		kind, m := replication.Kind(s.Kind), s.Volume.MemberOn(s.Node)
+		kind, m := replication.Kind(s.Kind), s.Volume.MemberOn(s.Disk)
 		if kind == replication.AddReplica || kind == replication.RemoveReplica {
 			j.changeMembers(ctx, s, m)
 			continue
 		}
-		key := replication.Copy{Volume: s.Volume.Id, Node: s.Node}
+		key := replication.Copy{Volume: s.Volume.Id, Disk: s.Disk}
 		c := before[key]
 		if c == nil || c.step != s.Id {
 			// The step's job, if any, replaces the one that created the copy.
-			c = &copying{step: s.Id, check: kind == replication.Check, node: s.Node, job: cmp.Or(j.id(), m.Job)}
+			c = &copying{step: s.Id, check: kind == replication.Check, node: s.Disk, job: cmp.Or(j.id(), m.Job)}
 		}
 		j.copies[key], c.row, c.offline = c, s.Volume, s.Offline
 		switch {
@@ -59,22 +59,22 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	row := s.Volume
 	change := &messages.ChangeMembers{Volume: row.Id, Generation: row.Generation, Job: j.id(), Cause: s.Why}
 	for _, m := range row.Members {
-		change.Expect = append(change.Expect, &messages.MemberRef{Node: m.Node, ReplicaGen: m.ReplicaGen})
+		change.Expect = append(change.Expect, &messages.MemberRef{Disk: m.Disk, ReplicaGen: m.ReplicaGen})
 	}
 	if replication.Kind(s.Kind) == replication.AddReplica {
-		change.Add = []string{s.Node}
+		change.Add = []string{s.Disk}
 		if row.Scheme().Coded() {
 			change.AddFragments = []uint32{s.Fragment}
 		}
 	} else {
-		change.Remove = []*messages.MemberRef{{Node: remove.Node, ReplicaGen: remove.ReplicaGen}}
+		change.Remove = []*messages.MemberRef{{Disk: remove.Disk, ReplicaGen: remove.ReplicaGen}}
 	}
 	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}}
 	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
-		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "worker", s.Node,
+		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "worker", s.Disk,
 			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
 		if change.Remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
-			j.drop(ctx, s.Node, row.Id, remove.ReplicaGen, false, s.Why)
+			j.drop(ctx, s.Disk, row.Id, remove.ReplicaGen, false, s.Why)
 		}
 	})
 }
@@ -85,7 +85,7 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	row := c.row
 	c.sent = ctx.Now()
 	if c.check {
-		ctx.Request(j.worker(ctx, m.Node), &messages.VerifyCopy{
+		ctx.Request(j.worker(ctx, m.Disk), &messages.VerifyCopy{
 			Header: j.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 			SealedEnd: row.SealedEnd,
 		})
@@ -100,7 +100,7 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	if row.Recovered {
 		order.KeepTailBelow = j.work.AdoptBelow
 	}
-	ctx.Request(j.worker(ctx, m.Node), order)
+	ctx.Request(j.worker(ctx, m.Disk), order)
 }
 
 // sources returns the workers from which a copy may be fetched: complete copies first, never a damaged one. If the
@@ -110,14 +110,14 @@ func (c *copying) sources(of *messages.VolumeMember) []string {
 	var whole, lastResort, others []string
 	for _, m := range c.row.Members {
 		switch {
-		case m.Node == of.Node || m.Damaged || m.Fragment != of.Fragment:
-		case c.row.Scheme().Coded() && c.isOffline(m.Node):
-		case m.Verified && c.isOffline(m.Node):
-			lastResort = append(lastResort, m.Node)
+		case m.Disk == of.Disk || m.Damaged || m.Fragment != of.Fragment:
+		case c.row.Scheme().Coded() && c.isOffline(m.Disk):
+		case m.Verified && c.isOffline(m.Disk):
+			lastResort = append(lastResort, m.Disk)
 		case m.Verified:
-			whole = append(whole, m.Node)
+			whole = append(whole, m.Disk)
 		default:
-			others = append(others, m.Node)
+			others = append(others, m.Disk)
 		}
 	}
 	return slices.Concat(whole, lastResort, others)
@@ -125,12 +125,12 @@ func (c *copying) sources(of *messages.VolumeMember) []string {
 
 // end reports the end of a step to the planner.
 func (j *job) end(ctx *runtime.Context, c *copying, m *messages.StepReport) {
-	c.ended, m.EndedStep, m.Volume, m.Node = true, c.step, c.row.Id, c.node
+	c.ended, m.EndedStep, m.Volume, m.Disk = true, c.step, c.row.Id, c.node
 	j.report(ctx, m)
 }
 
 func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
-	c := j.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]
+	c := j.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]
 	if c == nil || c.ended || c.check {
 		return
 	}
@@ -138,17 +138,17 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
 		if c.row.Scheme().Coded() {
 			j.cutTail(ctx, c, m)
-		} else if !slices.ContainsFunc(c.offline, func(node string) bool { return node != m.Node }) {
+		} else if !slices.ContainsFunc(c.offline, func(node string) bool { return node != m.Disk }) {
 			j.truncate(ctx, c.row, m)
 		}
 		j.missing(ctx, c.row, m)
 		return
 	}
 	if c.job != 0 { // each byte has just come from another copy, or was read
-		j.report(ctx, &messages.StepReport{Volume: m.Volume, Node: m.Node, SoundReplicaGen: m.ReplicaGen})
+		j.report(ctx, &messages.StepReport{Volume: m.Volume, Disk: m.Disk, SoundReplicaGen: m.ReplicaGen})
 	}
 	j.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
-		Volume: m.Volume, Generation: m.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
+		Volume: m.Volume, Generation: m.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
 		End: m.End,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		switch err := o.Result.Err("verify a copy"); {
@@ -170,8 +170,8 @@ func (j *job) settled(ctx *runtime.Context, c *copying) {
 
 // onVerified handles the outcome of VerifyCopy: the copy was read to its end, or could not be.
 func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
-	c := j.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]
-	if c == nil || c.ended || !c.check || c.row.MemberOn(m.Node).ReplicaGen != m.ReplicaGen {
+	c := j.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]
+	if c == nil || c.ended || !c.check || c.row.MemberOn(m.Disk).ReplicaGen != m.ReplicaGen {
 		return
 	}
 	switch err := m.Error.Err("verify a copy"); model.CodeOf(err) {
@@ -179,7 +179,7 @@ func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 		j.end(ctx, c, &messages.StepReport{Succeeded: true, SoundReplicaGen: m.ReplicaGen})
 	case model.CodeCorrupt, model.CodeConflict:
 		j.end(ctx, c, &messages.StepReport{})
-		j.markDamaged(ctx, c.row, c.row.MemberOn(m.Node), err.Error())
+		j.markDamaged(ctx, c.row, c.row.MemberOn(m.Disk), err.Error())
 	default:
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
 	}
@@ -189,41 +189,41 @@ func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 // was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
 func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	holder := replication.SoleHolder(row)
-	if !m.Intact || holder.GetNode() != m.Node || holder.Verified || holder.Damaged || m.End >= row.SealedEnd {
+	if !m.Intact || holder.GetDisk() != m.Disk || holder.Verified || holder.Damaged || m.End >= row.SealedEnd {
 		return
 	}
 	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
 		TruncateVolume: &messages.TruncateVolume{
-			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: m.End,
+			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: m.End,
 		},
 	}}, func(ctx *runtime.Context) {
 		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
-			"worker", m.Node, "from", m.End, "to", row.CommittedEnd)
-		j.report(ctx, &messages.StepReport{Volume: row.Id, Node: m.Node, Succeeded: true})
+			"worker", m.Disk, "from", m.End, "to", row.CommittedEnd)
+		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
 	})
 }
 
 // cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.
 func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolumeReply) {
 	row := c.row
-	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Node), func(node string) bool { return !c.isOffline(node) })
+	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Disk), func(node string) bool { return !c.isOffline(node) })
 	if !ok || !m.Intact || m.End < end || m.End >= row.SealedEnd {
 		return
 	}
 	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
 		TruncateVolume: &messages.TruncateVolume{
-			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: end,
+			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: end,
 		},
 	}}, func(ctx *runtime.Context) {
 		ctx.Log().Info("uncommitted records with too few fragments are dropped", "volume", row.Id, "from", end)
-		j.report(ctx, &messages.StepReport{Volume: row.Id, Node: m.Node, Succeeded: true})
+		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
 	})
 }
 
 // missing marks a copy as damaged if its worker has no file for it although it had taken appends, or if it is a
 // fragment without a record that it had synced. Compaction then saves the other records.
 func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
-	member := row.MemberOn(m.Node)
+	member := row.MemberOn(m.Disk)
 	switch {
 	case member.ReplicaGen != m.ReplicaGen || member.Job != 0 || member.Verified || member.Damaged:
 	case m.Error.Details[model.DetailReason] == model.ReasonAbsent:

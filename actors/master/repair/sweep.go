@@ -94,7 +94,7 @@ func (r *Repair) requestPage(ctx *runtime.Context, node string, s *sweep, after 
 }
 
 func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
-	s := r.sweeps[m.Node]
+	s := r.sweeps[m.Disk]
 	if s == nil || s.request == 0 || m.Header.GetRequest() != s.request {
 		return
 	}
@@ -108,7 +108,7 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 		s.reports[report.Volume], last = report, report.Volume
 	}
 	if m.More && last > 0 {
-		r.requestPage(ctx, m.Node, s, last)
+		r.requestPage(ctx, m.Disk, s, last)
 		return
 	}
 	s.whole, s.after = true, r.lookup // the read of the next tick is new enough
@@ -166,7 +166,7 @@ const lostPart = "it was made in a part of the log that the cluster has lost: " 
 // Until then, a copy that the catalog does not know may be needed.
 func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time.Time) bool {
 	return row.Tolerates(func(m *messages.VolumeMember) bool {
-		return m.Node != node && m.Whole() && r.swept(m.Node, before)
+		return m.Disk != node && m.Whole() && r.swept(m.Disk, before)
 	}) >= 0
 }
 
@@ -193,7 +193,7 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 // onDamaged marks a copy of a sealed volume as damaged. The next plan replaces it.
 func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
 	row := r.rows[m.Volume]
-	member := row.MemberOn(m.Node)
+	member := row.MemberOn(m.Disk)
 	if member == nil || member.ReplicaGen != m.ReplicaGen || member.Damaged || row.State == messages.VolumeState_OPEN {
 		return
 	}

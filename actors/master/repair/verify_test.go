@@ -72,7 +72,7 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 	ordered := len(y.orders["w-1"])
 	require.NotZero(t, ordered)
 	stops := &messages.SettleVolumeReply{
-		Header: &messages.Header{}, Volume: 1, Generation: 1, ReplicaGen: 10, Node: "w-1",
+		Header: &messages.Header{}, Volume: 1, Generation: 1, ReplicaGen: 10, Disk: "w-1",
 		Error: &messages.Error{Code: "unavailable", Message: "refused"},
 	}
 
@@ -103,13 +103,13 @@ func TestRepair_ACopyGoesWhenAnotherOneWasReadAMomentAgo(t *testing.T) {
 	y.World.Run(25 * time.Second)
 	assert.Len(t, y.verifies(), 3, "an order that is not answered is repeated")
 	assert.Empty(t, y.lost)
-	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 10, Node: "w-2"})
+	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 10, Disk: "w-2"})
 	y.World.Run(time.Second)
 	assert.Empty(t, y.lost, "the answer of an earlier copy says nothing")
-	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 11, Node: "w-2"})
+	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 11, Disk: "w-2"})
 	y.World.Run(time.Second)
 	require.NotEmpty(t, y.lost)
-	assert.True(t, proto.Equal(&messages.MemberRef{Node: "w-1", ReplicaGen: 10}, y.lost[0].Remove[0]))
+	assert.True(t, proto.Equal(&messages.MemberRef{Disk: "w-1", ReplicaGen: 10}, y.lost[0].Remove[0]))
 
 	asked := len(y.verifies())
 	y.World.Run(20 * time.Second)
@@ -146,7 +146,7 @@ func TestRepair_ACopyThatIsNotSoundKeepsTheOtherOne(t *testing.T) {
 		t.Run(code, func(t *testing.T) {
 			y := leaving(t)
 			y.send("w-2", &messages.VerifyCopyReply{
-				Volume: 1, ReplicaGen: 11, Node: "w-2", Error: &messages.Error{Code: code, Message: "the disk hums"},
+				Volume: 1, ReplicaGen: 11, Disk: "w-2", Error: &messages.Error{Code: code, Message: "the disk hums"},
 			})
 			y.World.Run(5 * time.Second)
 			assert.Empty(t, y.lost)
@@ -207,7 +207,7 @@ func TestRepair_CutsAnUncommittedTailThatTooFewFragmentsHave(t *testing.T) {
 	row := y.sealed(1, "w-1", "w-2", "dead")
 	row.Erasure, row.CommittedEnd, row.Members[1].Verified = uint32(model.SchemeOf(2, 1)), 900, false
 	for i, m := range row.Members {
-		m.Fragment, y.copies[m.Node][0].Fragment, y.copies[m.Node][0].Erasure = uint32(i), uint32(i), row.Erasure
+		m.Fragment, y.copies[m.Disk][0].Fragment, y.copies[m.Disk][0].Erasure = uint32(i), uint32(i), row.Erasure
 	}
 	// With an active job, repair plans in each tick.
 	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_SCRUB, State: messages.JobState_PAUSED}}
@@ -217,7 +217,7 @@ func TestRepair_CutsAnUncommittedTailThatTooFewFragmentsHave(t *testing.T) {
 	assert.Empty(t, order.Sources, "the others have other fragments")
 	assert.Equal(t, "dead", order.Holders[2].Node)
 	y.send("w-2", &messages.SettleVolumeReply{
-		Volume: 1, Node: "w-2", ReplicaGen: order.ReplicaGen, End: 950, Intact: true,
+		Volume: 1, Disk: "w-2", ReplicaGen: order.ReplicaGen, End: 950, Intact: true,
 		Error: messages.FromError(model.Errorf(model.CodeUnavailable, "settle volume", "too few fragments")),
 	})
 	y.World.Run(time.Second)

@@ -16,7 +16,7 @@ import (
 func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResult {
 	needs := map[string]uint64{}
 	for _, need := range evict.GetNeeds() {
-		needs[need.GetNode()] = need.GetBytes()
+		needs[need.GetDisk()] = need.GetBytes()
 	}
 	res, next := &messages.CommandResult{Version: e.Index}, max(evict.GetAfter(), dueEvict)
 	for rows := 0; ; rows++ {
@@ -57,11 +57,11 @@ func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]u
 			freed = append(freed, x)
 		}
 		for _, m := range c.VolumeByID[x.Volume].Row.Members {
-			need, short := needs[m.Node]
+			need, short := needs[m.Disk]
 			if some = some || short; need > bytes {
-				needs[m.Node] -= bytes
+				needs[m.Disk] -= bytes
 			} else {
-				delete(needs, m.Node)
+				delete(needs, m.Disk)
 			}
 		}
 	}

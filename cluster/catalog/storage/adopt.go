@@ -48,14 +48,14 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	case adopt.ReplicaGen == 0 ||
 		adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen),
 		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap:
-		return refusal.New("copy_too_new", "node", adopt.Node, "volume", refusal.Decimal(row.Id),
+		return refusal.New("copy_too_new", "node", adopt.Disk, "volume", refusal.Decimal(row.Id),
 			"replica_gen", refusal.Decimal(adopt.ReplicaGen))
 	}
-	if refused := c.CheckWorker(adopt.Node); refused != nil {
+	if refused := c.CheckWorker(adopt.Disk); refused != nil {
 		return refused
 	}
-	adopted := &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}
-	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == adopt.Node })
+	adopted := &messages.VolumeMember{Disk: adopt.Disk, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}
+	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Disk == adopt.Disk })
 	switch {
 	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen &&
 		(adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):

@@ -29,7 +29,7 @@ func FencedEnd(row *messages.VolumeRow) (end uint64) {
 func ShorterEnd(
 	row *messages.VolumeRow, short *messages.VolumeMember, online func(node string) bool,
 ) (end uint64, ok bool) {
-	source := func(m *messages.VolumeMember) bool { return m.Whole() && online(m.Node) }
+	source := func(m *messages.VolumeMember) bool { return m.Whole() && online(m.Disk) }
 	if short.Verified || short.Damaged || short.Job != 0 || row.Tolerates(source) >= 0 {
 		return 0, false
 	}
@@ -45,9 +45,9 @@ func ShorterEnd(
 
 // cutTail applies TruncateVolume to a coded volume. It loses no committed record.
 func (c *State) cutTail(v *Volume, cut *messages.TruncateVolume) *messages.CommandResult {
-	m := v.Row.MemberOn(cut.Node)
+	m := v.Row.MemberOn(cut.Disk)
 	if m == nil || m.ReplicaGen != cut.ReplicaGen {
-		return refusal.New("no_member", "volume", refusal.Decimal(v.Row.Id), "node", cut.Node)
+		return refusal.New("no_member", "volume", refusal.Decimal(v.Row.Id), "node", cut.Disk)
 	}
 	if end, ok := ShorterEnd(v.Row, m, c.present); !ok || end != cut.End {
 		return refusal.New("members_changed", "volume", refusal.Decimal(v.Row.Id))

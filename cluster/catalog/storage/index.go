@@ -55,7 +55,7 @@ func (x *volumeIndex) update(v *Volume) {
 	} else {
 		delete(x.unreadable, v.Row.Id)
 	}
-	if !slices.EqualFunc(v.nodes, v.Row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Node }) {
+	if !slices.EqualFunc(v.nodes, v.Row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Disk }) {
 		nodes := v.Row.Nodes()
 		x.byNode.Move(v.Row.Id, v.nodes, nodes)
 		v.nodes = nodes

@@ -38,7 +38,7 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 	first := cluster.NextReplicaGen
 	for i, node := range change.Add {
 		stay = append(stay, &messages.VolumeMember{
-			Node: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
+			Disk: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
 		})
 		if row.Scheme().Coded() {
 			stay[len(stay)-1].Fragment = change.AddFragments[i]
@@ -84,14 +84,14 @@ func (c *State) checkChange(row *messages.VolumeRow, change *messages.ChangeMemb
 	}
 	for _, ref := range change.Remove {
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return isMember(m, ref) }) {
-			return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", ref.GetNode())
+			return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", ref.GetDisk())
 		}
 	}
 	return nil
 }
 
 func isMember(m *messages.VolumeMember, ref *messages.MemberRef) bool {
-	return m.Node == ref.GetNode() && m.ReplicaGen == ref.GetReplicaGen()
+	return m.Disk == ref.GetDisk() && m.ReplicaGen == ref.GetReplicaGen()
 }
 
 // sameMembers compares members in any order.
@@ -123,7 +123,7 @@ func splitMembers(
 // presentVerified returns the verified copies on workers that are not away.
 func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messages.VolumeMember) {
 	for _, m := range members {
-		if m.Verified && c.present(m.Node) {
+		if m.Verified && c.present(m.Disk) {
 			out = append(out, m)
 		}
 	}
@@ -154,7 +154,7 @@ func (c *State) ableToHold(without []*messages.VolumeMember) int {
 	for node, w := range c.WorkerByNode { // a set: the order does not matter
 		able := w.State == messages.WorkerState_HEALTHY || w.State == messages.WorkerState_DEGRADED
 		if !able || w.Draining ||
-			slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+			slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Disk == node }) {
 			continue
 		}
 		if w.Host != "" {
@@ -172,19 +172,19 @@ func (c *State) MarkDamaged(e core.Entry, mark *messages.MarkDamaged) *messages.
 		return refused
 	}
 	row := v.Row
-	m := row.MemberOn(mark.Node)
+	m := row.MemberOn(mark.Disk)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case m == nil || m.ReplicaGen != mark.ReplicaGen:
-		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", mark.Node)
+		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", mark.Disk)
 	case !core.ValidText(mark.Cause, core.MaxDecisionBytes):
 		return refusal.BadField("cause")
 	}
 	if m.Verified || !m.Damaged {
 		m.Verified, m.Damaged, m.DamagedAt = false, true, e.Index
 		c.RecordEvent(e, messages.EventRow_COPY_DAMAGED,
-			&core.Event{Worker: mark.Node, Number: row.Id, Cause: mark.Cause})
+			&core.Event{Worker: mark.Disk, Number: row.Id, Cause: mark.Cause})
 		if compaction.Damaged(v.Row) {
 			c.DamagedAt = e.Index
 		}

@@ -87,7 +87,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		return refusal.BadField(field)
 	}
 	ref, v := adopt.Copies[0], c.VolumeByID[adopt.Volume]
-	if refused := c.CheckWorker(ref.Node); refused != nil {
+	if refused := c.CheckWorker(ref.Disk); refused != nil {
 		return refused
 	}
 	if v == nil {
@@ -96,8 +96,8 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		}
 	}
 	row := v.Row
-	m := row.MemberOn(ref.Node)
-	adopted := &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen, Fragment: adopt.Fragment}
+	m := row.MemberOn(ref.Disk)
+	adopted := &messages.VolumeMember{Disk: ref.Disk, ReplicaGen: ref.ReplicaGen, Fragment: adopt.Fragment}
 	switch {
 	case !row.Recovered || row.State != messages.VolumeState_SEALED:
 		return refuseState(row)
@@ -115,7 +115,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		row.Members[slices.Index(row.Members, m)] = adopted
 	}
 	if row.Scheme().Coded() {
-		noteLength(row, row.MemberOn(ref.Node), adopt.End)
+		noteLength(row, row.MemberOn(ref.Disk), adopt.End)
 	} else if archive.Extends(row, adopt.Generation, adopt.End) {
 		AddUnscanned(row, row.SealedEnd, adopt.End)
 		row.Generation, row.SealedEnd, row.Digest = adopt.Generation, max(row.SealedEnd, adopt.End), nil

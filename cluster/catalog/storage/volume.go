@@ -121,7 +121,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	cluster.NextVolume++
 	for i, node := range create.Members {
 		row.Members = append(row.Members, &messages.VolumeMember{
-			Node: node, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
+			Disk: node, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
 		})
 		cluster.NextReplicaGen++
 	}
@@ -159,9 +159,9 @@ func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.Co
 			v.Row.Digest = append([]byte(nil), seal.Digest...)
 		}
 		for _, m := range v.Row.Members {
-			m.Verified = whole && slices.Contains(seal.Intact, m.Node)
+			m.Verified = whole && slices.Contains(seal.Intact, m.Disk)
 			if i := slices.IndexFunc(seal.Fenced,
-				func(f *messages.FencedCopy) bool { return f.Node == m.Node }); i >= 0 {
+				func(f *messages.FencedCopy) bool { return f.Disk == m.Disk }); i >= 0 {
 				m.Fenced, m.FencedEnd = true, seal.Fenced[i].End
 			}
 		}
@@ -221,8 +221,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return c.cutTail(v, cut)
 	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
-	case holder.Node != cut.Node || holder.ReplicaGen != cut.ReplicaGen || holder.Verified:
-		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Node)
+	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || holder.Verified:
+		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Disk)
 	case cut.End >= row.SealedEnd:
 		return volumeResult(row) // nothing is missing
 	}

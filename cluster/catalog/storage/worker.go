@@ -210,7 +210,7 @@ func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messa
 			live += row.LiveBytes
 		}
 		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
-			len(row.Members) > 1 && row.Members[0].Node == node && !row.Scheme().Coded() {
+			len(row.Members) > 1 && row.Members[0].Disk == node && !row.Scheme().Coded() {
 			ahead++
 		}
 	}
@@ -244,7 +244,7 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 	var stay []*messages.VolumeMember
 	verified, known, end := false, true, uint64(0)
 	for _, m := range row.Members {
-		if c.WorkerByNode[m.Node].GetState() == messages.WorkerState_LEFT {
+		if c.WorkerByNode[m.Disk].GetState() == messages.WorkerState_LEFT {
 			continue
 		}
 		stay = append(stay, m)
@@ -288,18 +288,18 @@ func (c *State) VerifyMember(verify *messages.VerifyMember) *messages.CommandRes
 		return refused
 	}
 	row := v.Row
-	m := row.MemberOn(verify.Node)
+	m := row.MemberOn(verify.Disk)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case m == nil || m.ReplicaGen != verify.ReplicaGen:
-		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", verify.Node)
+		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	case len(verify.Digest) == 0 || len(verify.Digest) > core.MaxNameBytes:
 		return refusal.BadField("digest")
 	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest),
 		row.Scheme().Coded() && verify.End != row.SealedEnd, // its end has moved meanwhile
 		row.Recovered && verify.End < row.SealedEnd:         // a longer copy has extended the volume meanwhile
-		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Node)
+		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	}
 	row.Digest = slices.Clone(verify.Digest)
 	m.Verified, m.Damaged = true, false

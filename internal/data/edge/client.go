@@ -36,10 +36,10 @@ type Config struct {
 	Root        func(model.NodeID) *actor.PID // the root actor of a node
 	PeerGateway func(model.NodeID) *actor.PID // the gateway of a node
 	Volumes     *volume.Store
-	Node        string                        // id of this node
-	Worker      func(model.NodeID) *actor.PID // the worker of a node
-	BodyCredit  int64                         // maximum bytes of bodies held in memory
-	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
+	Node        string                     // id of this node
+	Disk        func(id string) *actor.PID // the actor of a disk of any node
+	BodyCredit  int64                      // maximum bytes of bodies held in memory
+	StepTimeout time.Duration              // of one step: a part, a commit, a lookup
 	Ready       func() (ok bool, reason string)
 	// DiskProgress says when the disk under Volumes last completed work. It may be nil.
 	DiskProgress func() vfs.Progress

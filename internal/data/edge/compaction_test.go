@@ -29,7 +29,7 @@ func TestClient_ReadsWhatCompactionHasMoved(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	old, holder := before.Row.Extents[0].Volume, before.Volumes[0].Members[0].Node
+	old, holder := before.Row.Extents[0].Volume, before.Volumes[0].Members[0].Disk
 	gone := func() bool {
 		s, err := n.Status(t.Context(), holder)
 		if err != nil {

@@ -66,7 +66,7 @@ func newRecordRig(t *testing.T) *recordRig {
 	r.keys = FixedKeys{"": {ID: 10, Secret: &[32]byte{1}}, "hr": {ID: 11, Secret: &[32]byte{2}}}
 	r.Client = New(Config{
 		Asker: r, Node: "edge", Keys: r.keys, StepTimeout: time.Hour, Ready: func() (bool, string) { return true, "" },
-		Worker: func(model.NodeID) *actor.PID { return nil }, Reads: fetch.Config{ReadAheadBytes: 64 * mib},
+		Disk: func(string) *actor.PID { return nil }, Reads: fetch.Config{ReadAheadBytes: 64 * mib},
 	})
 	r.holders.learn(&messages.DescribeVolumesReply{Volumes: []*messages.VolumeRow{on(1, "a")}})
 	t.Cleanup(func() {

@@ -43,7 +43,7 @@ func (h *holders) learn(reply volumesReply) {
 	for _, row := range reply.GetVolumes() {
 		h.rows[row.Id] = row
 		for _, m := range row.Members {
-			delete(h.away, m.Node)
+			delete(h.away, m.Disk)
 		}
 	}
 	for _, node := range reply.GetAway() {
@@ -84,12 +84,12 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, m := range row.Members {
-		holder := fetch.Holder{Node: m.Node, Fragment: m.Fragment,
-			Distance: reads.Between(c.cfg.Location, h.locations[m.Node])}
+		holder := fetch.Holder{Node: m.Disk, Fragment: m.Fragment,
+			Distance: reads.Between(c.cfg.Location, h.locations[m.Disk])}
 		switch {
-		case m.Node == c.cfg.Node && !src.Scheme.Coded():
+		case m.Disk == c.cfg.Node && !src.Scheme.Coded():
 			continue
-		case h.away[m.Node]:
+		case h.away[m.Disk]:
 			holder.Standing = reads.Away
 		case m.Damaged || m.Absent || m.Job != 0 && !m.Verified:
 			holder.Standing = reads.Doubtful
@@ -105,7 +105,7 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 // isLocal reports whether a read tries this node's disk: the node has a full copy, or no member is known.
 func (c *Client) isLocal(row *messages.VolumeRow) bool {
 	return len(row.GetMembers()) == 0 || !row.Scheme().Coded() &&
-		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == c.cfg.Node })
+		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Disk == c.cfg.Node })
 }
 
 // isLost reports whether the catalog says that no copy of an extent exists.
@@ -116,7 +116,7 @@ func isLost(row *messages.VolumeRow, e *messages.Extent) bool {
 
 func memberNodes(row *messages.VolumeRow) (nodes []string) {
 	for _, m := range row.GetMembers() {
-		nodes = append(nodes, m.Node)
+		nodes = append(nodes, m.Disk)
 	}
 	return nodes
 }

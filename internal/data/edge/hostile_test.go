@@ -29,6 +29,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
+	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
@@ -72,7 +73,7 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 		t.Fatal("the node does not get ready")
 	}
 	return edge.New(edge.Config{
-		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Node: string(rt.Node()), Disk: func(id string) *actor.PID { return runtime.DiskActor(rt, id) },
 		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 0,
 		StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" }, StatDirectly: data.Lookups.Stat,
 	}), rt

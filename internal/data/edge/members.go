@@ -95,8 +95,8 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 // are away, or for the only copy if the master does not hear from its worker either.
 func (c *Client) worthRetry(err error, row *messages.VolumeRow, silent []string) bool {
 	return model.CodeOf(err) != model.CodeCorrupt && row.Tolerates(func(m *messages.VolumeMember) bool {
-		return (m.Node != c.cfg.Node || row.Scheme().Coded()) && !c.holders.isAway(m.Node) &&
-			(len(row.Members) > 1 || !slices.Contains(silent, m.Node))
+		return (m.Disk != c.cfg.Node || row.Scheme().Coded()) && !c.holders.isAway(m.Disk) &&
+			(len(row.Members) > 1 || !slices.Contains(silent, m.Disk))
 	}) >= 0
 }
 
@@ -140,7 +140,7 @@ type owningAsker interface {
 func (c *Client) askWorker(ctx context.Context, node string, msg *messages.ReadExtent) (_ fetch.Reply, err error) {
 	var answer proto.Message
 	var memory runtime.Payload
-	worker := c.cfg.Worker(model.NodeID(node))
+	worker := c.cfg.Disk(node)
 	if asker, ok := c.cfg.Asker.(owningAsker); ok {
 		answer, memory, err = asker.AskOwned(ctx, worker, msg)
 	} else {

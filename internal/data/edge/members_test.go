@@ -35,7 +35,7 @@ func (s slowMember) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (p
 func (s slowMember) read(t *testing.T) ([]byte, error) {
 	c := New(Config{Asker: s, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
 		BodyCredit: 64 << 20,
-		Worker:     func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
+		Disk:       func(node string) *actor.PID { return actor.NewPID(node, "worker") }})
 	c.learn([]*messages.VolumeRow{on(3, "n-1", "n-2")}, nil)
 	return c.ReadExtent(t.Context(), &messages.Extent{Volume: 3, BodyBytes: 10}, 0, 10, nil)
 }

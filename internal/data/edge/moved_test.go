@@ -81,7 +81,7 @@ func (f *fakeCluster) Ask(_ context.Context, to *actor.PID, msg messages.Headed)
 				Code: string(model.CodeUnavailable), Message: "not on this node",
 			}}, nil
 		}
-		return &messages.ReadExtentReply{Body: content[m.From:m.To], Node: to.Id}, nil
+		return &messages.ReadExtentReply{Body: content[m.From:m.To], Disk: to.Id}, nil
 	}
 	return nil, model.Errorf(model.CodeInternal, "ask", "%T is not expected", msg)
 }
@@ -89,7 +89,7 @@ func (f *fakeCluster) Ask(_ context.Context, to *actor.PID, msg messages.Headed)
 func (f *fakeCluster) client() *Client {
 	return New(Config{
 		Asker: f, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
-		Worker: func(n model.NodeID) *actor.PID { return actor.NewPID("there", string(n)) },
+		Disk: func(n string) *actor.PID { return actor.NewPID("there", n) },
 	})
 }
 
@@ -100,7 +100,7 @@ func (c *Client) learn(rows []*messages.VolumeRow, away []string) {
 func on(id uint64, nodes ...string) *messages.VolumeRow {
 	row := &messages.VolumeRow{Id: id, State: messages.VolumeState_SEALED}
 	for _, n := range nodes {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: n, Verified: true})
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: n, Verified: true})
 	}
 	return row
 }

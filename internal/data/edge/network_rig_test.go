@@ -64,7 +64,7 @@ func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) 
 		n.set(func(l *holderLink) { l.rate, l.roundTrip, l.busy = gigabit, time.Millisecond/5, make(chan struct{}, 1) })
 		n.Client = New(Config{
 			Asker: n, Node: "edge", Reads: fetch.Config{CacheBytes: cacheBytes, ReadAheadBytes: 64 * mib},
-			Worker: func(node model.NodeID) *actor.PID { return actor.NewPID("", string(node)) },
+			Disk: func(node string) *actor.PID { return actor.NewPID("", node) },
 		})
 		n.holders.learn(n.catalog)
 		test(t, n)

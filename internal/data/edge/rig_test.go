@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
+	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
@@ -111,7 +112,7 @@ func startOn(
 	require.NoError(t, err)
 	n = &node{data: data}
 	n.Client = edge.New(edge.Config{
-		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Node: string(rt.Node()), Disk: func(id string) *actor.PID { return runtime.DiskActor(rt, id) },
 		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes,
 		BodyCredit: credit, StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
 		Keys: edge.FixedKeys{"": defaultKey},

@@ -32,7 +32,7 @@ func newShareRig() *shareRig {
 	}
 	r.edge = New(Config{
 		Asker: r, Gateway: r.edge.cfg.Gateway, Node: "n-edge", StepTimeout: r.edge.cfg.StepTimeout,
-		Worker: r.edge.cfg.Worker, BodyCredit: 64 << 20,
+		Disk: r.edge.cfg.Disk, BodyCredit: 64 << 20,
 	})
 	return r
 }

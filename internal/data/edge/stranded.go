@@ -22,12 +22,12 @@ func (c *Client) describeVolume(ctx context.Context, volume uint64) (*messages.D
 func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	var down []string
 	for _, m := range row.GetMembers() {
-		if slices.Contains(silent, m.Node) {
-			down = append(down, m.Node)
+		if slices.Contains(silent, m.Disk) {
+			down = append(down, m.Disk)
 		}
 	}
 	readable := row.Tolerates(func(m *messages.VolumeMember) bool {
-		return replication.Filled(m) && !m.Damaged && !slices.Contains(silent, m.Node)
+		return replication.Filled(m) && !m.Damaged && !slices.Contains(silent, m.Disk)
 	}) >= 0
 	if readable || len(down) == 0 || model.CodeOf(err) != model.CodeUnavailable {
 		return err

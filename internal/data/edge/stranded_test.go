@@ -12,7 +12,7 @@ import (
 func TestStranded_OnlyIfEveryUndamagedCopyIsOnASilentWorker(t *testing.T) {
 	failed := model.Errorf(model.CodeUnavailable, "read", "no answer")
 	row := &messages.VolumeRow{Tier: 2, Members: []*messages.VolumeMember{
-		{Node: "n-1"}, {Node: "n-2"}, {Node: "n-3", Damaged: true},
+		{Disk: "n-1"}, {Disk: "n-2"}, {Disk: "n-3", Damaged: true},
 	}}
 	assert.Same(t, failed, stranded(failed, row, nil))
 	assert.Same(t, failed, stranded(failed, row, []string{"n-1", "n-3"}))

@@ -54,7 +54,7 @@ func (c *rewritableCluster) Ask(ctx context.Context, to *actor.PID, msg messages
 	file := c.pages["2"].Records[0]
 	switch m := msg.(type) {
 	case *messages.Stat:
-		volume := &messages.VolumeRow{Id: 1, Members: []*messages.VolumeMember{{Node: "a"}}}
+		volume := &messages.VolumeRow{Id: 1, Members: []*messages.VolumeMember{{Disk: "a"}}}
 		return &messages.StatReply{Volumes: []*messages.VolumeRow{volume}}, nil
 	case *messages.ReadExtent:
 		assert.Equal(c.t, m.To, c.granted, "each read needs its bandwidth")
@@ -90,7 +90,7 @@ func (c *rewritableCluster) rewrite(t *testing.T) (reports []*messages.MoverRepo
 		c.t = t
 		c.pagedCluster, _ = plainFile()
 		cfg := Config{
-			Edge:  edge.New(edge.Config{Asker: c, Keys: c, Worker: func(model.NodeID) *actor.PID { return nil }}),
+			Edge:  edge.New(edge.Config{Asker: c, Keys: c, Disk: func(string) *actor.PID { return nil }}),
 			Asker: c,
 			RetireKeys: func(context.Context) error {
 				err := c.fault(nil)

@@ -44,11 +44,11 @@ func (b *base) leftBehind(fs vfs.FS, raftID uint64, gone []uint64) *Left {
 		}
 	}
 	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
-		elsewhere := func(m *messages.VolumeMember) bool { return m.Node != self && !lost[m.Node] }
+		elsewhere := func(m *messages.VolumeMember) bool { return m.Disk != self && !lost[m.Disk] }
 		switch spare := row.Tolerates(elsewhere); {
 		case row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 || spare >= 0:
 			return math.MaxUint64
-		case row.Tolerates(func(m *messages.VolumeMember) bool { return m.Node == self || elsewhere(m) }) >= 0:
+		case row.Tolerates(func(m *messages.VolumeMember) bool { return m.Disk == self || elsewhere(m) }) >= 0:
 			return volume.Size(fs, model.Tier(row.Tier), model.VolumeID(row.Id))
 		}
 		return 0

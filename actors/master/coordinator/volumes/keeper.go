@@ -84,7 +84,7 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumesReply:
 		k.onReport(ctx, m)
-	case *messages.ScoreWorkersReply:
+	case *messages.ScoreDisksReply:
 		k.finishRound(ctx, m)
 	case *messages.Progress:
 		k.onProgress(ctx, m)

@@ -26,17 +26,17 @@ func lagOf(r *round, tier uint32) []*messages.FollowerLag {
 		if row.Tier != tier || len(row.Members) == 0 {
 			continue
 		}
-		for _, f := range r.reports[row.Members[0].Node][row.Id].GetFollowers() {
-			if sums[f.Node] == nil {
-				sums[f.Node] = &messages.FollowerLag{Node: f.Node}
+		for _, f := range r.reports[row.Members[0].Disk][row.Id].GetFollowers() {
+			if sums[f.Disk] == nil {
+				sums[f.Disk] = &messages.FollowerLag{Disk: f.Disk}
 			}
-			sums[f.Node].LagBytes += f.LagBytes
-			sums[f.Node].LagMs = max(sums[f.Node].LagMs, f.LagMs)
+			sums[f.Disk].LagBytes += f.LagBytes
+			sums[f.Disk].LagMs = max(sums[f.Disk].LagMs, f.LagMs)
 		}
 	}
 	var out []*messages.FollowerLag
-	for _, node := range slices.Sorted(maps.Keys(sums)) {
-		out = append(out, sums[node])
+	for _, disk := range slices.Sorted(maps.Keys(sums)) {
+		out = append(out, sums[disk])
 	}
 	return out
 }

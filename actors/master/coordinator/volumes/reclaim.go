@@ -19,15 +19,15 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.Roomy
 		for _, m := range row.Members {
 			if before != nil && k.uses[row.Id].writes == 0 { // on a full link, a write is in flight for many rounds
-				end = max(end, before.reports[m.Node][row.Id].GetEnd())
+				end = max(end, before.reports[m.Disk][row.Id].GetEnd())
 			}
-			if s := k.Space[m.Node]; s != nil {
+			if s := k.Space[m.Disk]; s != nil {
 				disk = max(disk, s.Report.TotalBytes)
 				if placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0 {
 					pressure = max(pressure, compaction.Short)
 				}
 			}
-			if slices.Contains(k.Squeezed, m.Node) {
+			if slices.Contains(k.Squeezed, m.Disk) {
 				pressure = compaction.Squeezed
 			}
 		}
@@ -65,9 +65,9 @@ func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRo
 		Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Scheme: row.Scheme(), Cause: cause, Planned: true,
 	}
 	for _, m := range row.Members {
-		a.Replicas = append(a.Replicas, m.Node)
-		if r.reports[m.Node][row.Id] != nil {
-			a.Reachable = append(a.Reachable, m.Node)
+		a.Replicas = append(a.Replicas, m.Disk)
+		if r.reports[m.Disk][row.Id] != nil {
+			a.Reachable = append(a.Reachable, m.Disk)
 		}
 	}
 	if len(a.Reachable) >= a.Scheme.Data() {

@@ -41,11 +41,11 @@ const reportValidTicks = 2
 type roundDue struct{ number uint64 }
 
 // suspect reports a failed worker to the placement actor. by is the worker that complained; empty: this master.
-func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
-	if i, found := slices.BinarySearch(k.Nodes, node); found && k.Rows[i].State != messages.WorkerState_LEFT {
-		k.Doubt(ctx, node)
+func (k *Keeper) suspect(ctx *runtime.Context, disk, by, reason string) {
+	if i, found := slices.BinarySearch(k.Nodes, disk); found && k.Rows[i].State != messages.WorkerState_LEFT {
+		k.Doubt(ctx, disk)
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
-			&messages.SuspectWorker{Node: node, Address: k.Rows[i].Address, By: by, Reason: reason})
+			&messages.SuspectDisk{Disk: disk, Address: k.Rows[i].Address, By: by, Reason: reason})
 	}
 }
 
@@ -76,30 +76,30 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 	held, asked := make(map[string][]uint64), 0
 	for _, row := range k.round.rows {
 		for _, m := range row.Members {
-			held[m.Node], k.replicaGens[replicaKey{row.Id, m.Node}] = append(held[m.Node], row.Id), m.ReplicaGen
+			held[m.Disk], k.replicaGens[replicaKey{row.Id, m.Disk}] = append(held[m.Disk], row.Id), m.ReplicaGen
 		}
 	}
-	for i, node := range k.Nodes {
+	for i, disk := range k.Nodes {
 		if k.Rows[i].State == messages.WorkerState_LEFT {
 			continue
 		}
 		healthy := k.Rows[i].State == messages.WorkerState_HEALTHY
-		if (healthy || !k.short) && held[node] == nil && k.reportedRecently(ctx, node) {
-			k.round.skipped[node] = true
+		if (healthy || !k.short) && held[disk] == nil && k.reportedRecently(ctx, disk) {
+			k.round.skipped[disk] = true
 			continue
 		}
-		if k.contacts[node] == nil && !healthy {
-			k.Doubt(ctx, node)
+		if k.contacts[disk] == nil && !healthy {
+			k.Doubt(ctx, disk)
 		}
-		if !k.contact(node).silent {
-			k.round.expected[node] = true
+		if !k.contact(disk).silent {
+			k.round.expected[disk] = true
 		}
 		asked++
-		req := &messages.ReportVolumes{Header: header, Volumes: held[node]}
+		req := &messages.ReportVolumes{Header: header, Volumes: held[disk]}
 		if req.Volumes == nil {
 			req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
 		}
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), req)
+		ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), req)
 	}
 	if asked == 0 {
 		k.requestScores(ctx)
@@ -111,20 +111,20 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 }
 
 // reportedRecently reports whether a worker has reported its disk within the last reportValidTicks ticks.
-func (k *Keeper) reportedRecently(ctx *runtime.Context, node string) bool {
-	s := k.Space[node]
+func (k *Keeper) reportedRecently(ctx *runtime.Context, disk string) bool {
+	s := k.Space[disk]
 	return s != nil && ctx.Now().Sub(s.At) < reportValidTicks*k.cfg.ReconcileTick
 }
 
 func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
 	if m.Error != nil {
-		ctx.Log().Warn("a worker did not report", "worker", m.Node, "error", m.Error.Message)
-		k.Doubt(ctx, m.Node)
+		ctx.Log().Warn("a worker did not report", "worker", m.Disk, "error", m.Error.Message)
+		k.Doubt(ctx, m.Disk)
 		return
 	}
-	k.responded(ctx, m.Node, m.Header.GetRequest())
-	if m.Capacity != nil && k.Space[m.Node] == nil {
-		k.Space[m.Node] = &placement.Space{Report: m.Capacity, At: ctx.Now()}
+	k.responded(ctx, m.Disk, m.Header.GetRequest())
+	if m.Capacity != nil && k.Space[m.Disk] == nil {
+		k.Space[m.Disk] = &placement.Space{Report: m.Capacity, At: ctx.Now()}
 	}
 	if k.round == nil || k.round.reports == nil || k.round.collected != nil || m.Header.GetRequest() != k.round.number {
 		return
@@ -133,8 +133,8 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	for _, r := range m.Volumes {
 		reports[r.Volume] = r
 	}
-	k.round.reports[m.Node] = reports
-	delete(k.round.expected, m.Node)
+	k.round.reports[m.Disk] = reports
+	delete(k.round.expected, m.Disk)
 	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)
 	}
@@ -143,32 +143,32 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 // requestScores ends the collection of reports, and passes them to the placement actor.
 func (k *Keeper) requestScores(ctx *runtime.Context) {
 	r := k.round
-	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.WorkerView, len(k.Nodes))}
-	for _, node := range k.Nodes {
-		if s := cmp.Or(k.Space[node], &placement.Space{}); r.reports[node] != nil || r.skipped[node] {
-			r.collected.Reached[node] = &messages.WorkerView{Report: s.Report, GrantedBytes: s.Granted}
+	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.DiskView, len(k.Nodes))}
+	for _, disk := range k.Nodes {
+		if s := cmp.Or(k.Space[disk], &placement.Space{}); r.reports[disk] != nil || r.skipped[disk] {
+			r.collected.Reached[disk] = &messages.DiskView{Report: s.Report, GrantedBytes: s.Granted}
 		}
 	}
 	ctx.Request(ctx.Runtime().Local(messages.PlacementPath),
-		&messages.ScoreWorkers{Request: r.number, Round: r.collected})
+		&messages.ScoreDisks{Request: r.number, Round: r.collected})
 	ctx.After(scoresTimeout.Get(ctx), roundDue{r.number})
 }
 
 // finishRound compares the reports with the catalog and carries out the actions that follow.
-func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkersReply) {
+func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksReply) {
 	r := k.round
 	if r == nil || r.number != scores.Request || r.collected == nil {
 		return
 	}
-	k.round, k.Scores = nil, scores.Workers
-	workers := make([]rules.Worker, len(k.Nodes))
-	for i, node := range k.Nodes {
-		workers[i].Worker = placement.WorkerOf(node, k.Rows[i], scores.Workers[node], k.Cluster)
-		workers[i].Reports, workers[i].CutFrom = r.reports[node], k.Cuts[node]
+	k.round, k.Scores = nil, scores.Disks
+	disks := make([]rules.Disk, len(k.Nodes))
+	for i, disk := range k.Nodes {
+		disks[i].Disk = placement.DiskOf(disk, k.Rows[i], scores.Disks[disk], k.Cluster)
+		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[disk]
 	}
 	k.expireUses(ctx, r)
 	usable, actions, short := rules.Plan(rules.Input{
-		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
+		Rows: r.rows, Disks: disks, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
 		Entries: k.entries(ctx), Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),

@@ -66,7 +66,7 @@ func TestKeeper_EndsIdleCodedRoutesAndThenSealsTheirVolumes(t *testing.T) {
 	coded := rules.Route{Class: rules.Class{Tier: model.TierImportant, Scheme: model.SchemeOf(2, 1)}, Entry: "a"}
 	rig, k := mastertest.New(t, 1), New(Config{}, workers.NewView(), passiveHost{})
 	k.number, k.last = 1, &round{
-		rows:    []*messages.VolumeRow{{Id: 7, Members: []*messages.VolumeMember{{Node: "a"}}}},
+		rows:    []*messages.VolumeRow{{Id: 7, Members: []*messages.VolumeMember{{Disk: "a"}}}},
 		reports: map[string]map[uint64]*messages.VolumeReport{"a": {7: {}}},
 	}
 	var classes, seals []int

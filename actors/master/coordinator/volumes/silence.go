@@ -8,7 +8,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -28,26 +27,26 @@ const maxSlack = 4 * time.Second
 
 type lingerDue struct{ number uint64 }
 
-func (k *Keeper) contact(node string) *contact {
-	if k.contacts[node] == nil {
-		k.contacts[node] = &contact{}
+func (k *Keeper) contact(disk string) *contact {
+	if k.contacts[disk] == nil {
+		k.contacts[disk] = &contact{}
 	}
-	return k.contacts[node]
+	return k.contacts[disk]
 }
 
 // responded clears all doubts about a worker that has reported for a round, and measures its round trip.
-func (k *Keeper) responded(ctx *runtime.Context, node string, round uint64) {
+func (k *Keeper) responded(ctx *runtime.Context, disk string, round uint64) {
 	c, kept := contact{}, uint64(len(k.askedAt))
 	if k.number-round < kept {
 		c.roundTrip = ctx.Now().Sub(k.askedAt[round%kept])
 	}
-	*k.contact(node) = c
+	*k.contact(disk) = c
 }
 
 // slack returns what to add to a timeout for the slowest round trip of these workers, and for this node's delays.
-func (k *Keeper) slack(ctx *runtime.Context, nodes ...string) (slack time.Duration) {
-	for _, node := range nodes {
-		slack = max(slack, min(2*k.contact(node).roundTrip, maxSlack))
+func (k *Keeper) slack(ctx *runtime.Context, disks ...string) (slack time.Duration) {
+	for _, disk := range disks {
+		slack = max(slack, min(2*k.contact(disk).roundTrip, maxSlack))
 	}
 	return slack + ctx.Slack()
 }
@@ -64,30 +63,30 @@ func (k *Keeper) onProgress(ctx *runtime.Context, m *messages.Progress) {
 }
 
 // Doubt records evidence that a worker has failed.
-func (k *Keeper) Doubt(ctx *runtime.Context, node string) {
-	k.contact(node).doubted = true
-	if k.round != nil && k.round.expected[node] {
+func (k *Keeper) Doubt(ctx *runtime.Context, disk string) {
+	k.contact(disk).doubted = true
+	if k.round != nil && k.round.expected[disk] {
 		ctx.After(reportLinger.Get(ctx), lingerDue{k.round.number})
 	}
 }
 
 // onLingerDue watches the late workers, which reveals a dead process immediately, and gives up the doubted ones.
 func (k *Keeper) onLingerDue(ctx *runtime.Context, m lingerDue) {
-	for _, node := range k.awaited(m.number) {
-		c := k.contact(node)
+	for _, disk := range k.awaited(m.number) {
+		c := k.contact(disk)
 		if c.doubted {
-			k.giveUp(ctx, node)
+			k.giveUp(ctx, disk)
 			continue
 		}
-		c.watched = ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath)
+		c.watched = runtime.DiskActor(ctx.Runtime(), disk)
 		ctx.Watch(c.watched)
 	}
 }
 
 func (k *Keeper) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
-	for _, node := range k.awaited(k.number) {
-		if pid := k.contact(node).watched; pid != nil && runtime.SameActor(pid, m.Who) {
-			k.giveUp(ctx, node)
+	for _, disk := range k.awaited(k.number) {
+		if pid := k.contact(disk).watched; pid != nil && runtime.SameActor(pid, m.Who) {
+			k.giveUp(ctx, disk)
 		}
 	}
 }
@@ -107,8 +106,8 @@ func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 		ctx.After(min(max(left, time.Millisecond), reportTimeout.Get(ctx)), m) // the slack may shrink
 		return
 	}
-	for _, node := range late {
-		k.giveUp(ctx, node)
+	for _, disk := range late {
+		k.giveUp(ctx, disk)
 	}
 }
 
@@ -121,9 +120,9 @@ func (k *Keeper) awaited(round uint64) []string {
 }
 
 // giveUp continues the round without an awaited worker.
-func (k *Keeper) giveUp(ctx *runtime.Context, node string) {
-	k.contact(node).silent = true
-	delete(k.round.expected, node)
+func (k *Keeper) giveUp(ctx *runtime.Context, disk string) {
+	k.contact(disk).silent = true
+	delete(k.round.expected, disk)
 	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -35,7 +34,7 @@ func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 		k.create(ctx, a)
 		return
 	case rules.Readmit:
-		if slices.ContainsFunc(a.Replicas, func(node string) bool { return k.last.skipped[node] }) {
+		if slices.ContainsFunc(a.Replicas, func(disk string) bool { return k.last.skipped[disk] }) {
 			k.again = true // the next round asks them
 			return
 		}
@@ -93,8 +92,8 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 // open orders the followers to open the volume, then the primary, which needs them as soon as it takes writes.
 func (k *Keeper) open(ctx *runtime.Context, s *step) {
 	s.waiting = slices.Clone(s.action.Replicas[1:])
-	for _, node := range s.waiting {
-		k.openOn(ctx, s, node)
+	for _, disk := range s.waiting {
+		k.openOn(ctx, s, disk)
 	}
 	if len(s.waiting) == 0 {
 		k.openPrimary(ctx, s)
@@ -107,14 +106,14 @@ func (k *Keeper) openPrimary(ctx *runtime.Context, s *step) {
 	k.openOn(ctx, s, s.action.Replicas[0])
 }
 
-func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
+func (k *Keeper) openOn(ctx *runtime.Context, s *step, disk string) {
 	a := &s.action
 	m := &messages.OpenVolume{
 		Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation,
 		Start: a.Start, Members: a.Replicas, Erasure: uint32(a.Scheme),
 	}
-	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, node}]
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), m)
+	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, disk}]
+	ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), m)
 }
 
 func (k *Keeper) reopen(ctx *runtime.Context, a *rules.Action) {
@@ -134,13 +133,13 @@ func (k *Keeper) onVolumeOpened(ctx *runtime.Context, m *messages.OpenVolumeRepl
 		return
 	}
 	if m.Error != nil {
-		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "worker", m.Node, "code", m.Error.Code,
+		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "worker", m.Disk, "code", m.Error.Code,
 			"error", m.Error.Message)
-		k.suspect(ctx, m.Node, "", "it could not open a volume")
+		k.suspect(ctx, m.Disk, "", "it could not open a volume")
 		k.opened(ctx, m.Volume) // the next round sees which members have opened it
 		return
 	}
-	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n string) bool { return n == m.Node })
+	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n string) bool { return n == m.Disk })
 	switch {
 	case len(s.waiting) > 0:
 	case !s.primary:
@@ -181,9 +180,9 @@ func (k *Keeper) fenceFollowers(ctx *runtime.Context, s *step) {
 	}
 }
 
-func (k *Keeper) fence(ctx *runtime.Context, a *rules.Action, nodes []string) {
-	for _, node := range nodes {
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.FenceVolume{
+func (k *Keeper) fence(ctx *runtime.Context, a *rules.Action, disks []string) {
+	for _, disk := range disks {
+		ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), &messages.FenceVolume{
 			Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Generation: a.Generation,
 		})
 	}
@@ -195,12 +194,12 @@ func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
 		return
 	}
 	if m.Error != nil {
-		ctx.Log().Error("a copy could not be fenced", "volume", m.Volume, "worker", m.Node, "error", m.Error.Message)
-	} else if !slices.ContainsFunc(s.fenced, func(f *messages.FenceVolumeReply) bool { return f.Node == m.Node }) {
+		ctx.Log().Error("a copy could not be fenced", "volume", m.Volume, "worker", m.Disk, "error", m.Error.Message)
+	} else if !slices.ContainsFunc(s.fenced, func(f *messages.FenceVolumeReply) bool { return f.Disk == m.Disk }) {
 		s.fenced = append(s.fenced, m)
 	}
 	k.fenceFollowers(ctx, s)
-	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n string) bool { return n == m.Node })
+	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n string) bool { return n == m.Disk })
 	if len(s.waiting) == 0 {
 		k.logSeal(ctx, s)
 	}
@@ -216,8 +215,8 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	enough := len(s.fenced) >= s.action.Scheme.Data()
 	switch {
 	case s.action.Kind == rules.Open && age >= openTimeout.Get(ctx):
-		for _, node := range s.waiting {
-			k.suspect(ctx, node, "", "it did not open a volume in time")
+		for _, disk := range s.waiting {
+			k.suspect(ctx, disk, "", "it did not open a volume in time")
 		}
 		k.opened(ctx, m.volume)
 	case s.action.Kind == rules.Seal && (enough && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
@@ -253,7 +252,7 @@ func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 	if s := k.steps[m.Volume]; s != nil && s.action.Kind == rules.Seal || slices.Contains(k.sealed, m.Volume) {
 		return // expected: a primary whose follower was fenced first takes that for a failure
 	}
-	k.suspect(ctx, m.Suspect, m.Node, m.Cause)
+	k.suspect(ctx, m.Suspect, m.Disk, m.Cause)
 	k.Reconcile(ctx)
 }
 

@@ -47,8 +47,8 @@ func (k *Keeper) onVolumesInUse(ctx *runtime.Context, m *messages.VolumesInUse) 
 // volume gets no more grants, and the next round plans the seal again.
 func (k *Keeper) postpone(a *rules.Action) bool {
 	_, busy := k.uses[a.Volume]
-	for _, node := range a.Replicas[1:] {
-		r := k.last.reports[node][a.Volume]
+	for _, disk := range a.Replicas[1:] {
+		r := k.last.reports[disk][a.Volume]
 		busy = busy || r != nil && r.End != k.last.reports[a.Replicas[0]][a.Volume].GetEnd()
 	}
 	if busy && k.closing[a.Volume] == "" {

@@ -45,7 +45,7 @@ func TestCatchesUp_OnlyIfTheCopyHasLostNothingAndOthersHaveTheRest(t *testing.T)
 		{"the only source is damaged", 1, sealed, &member{Damaged: true}, added, partial, false},
 		{"the only source is incomplete, too", 1, sealed, &member{Job: 8}, added, partial, false},
 	} {
-		tc.own.Node = "own"
+		tc.own.Disk = "own"
 		row := &messages.VolumeRow{
 			Tier: tc.tier, State: tc.state, CommittedEnd: 900, SealedEnd: 1000, Members: []*member{tc.other, tc.own},
 		}
@@ -55,11 +55,11 @@ func TestCatchesUp_OnlyIfTheCopyHasLostNothingAndOthersHaveTheRest(t *testing.T)
 
 func TestCatchesUp_NotIfAPrimaryIsShortOrTooFewFragmentsRemain(t *testing.T) {
 	row := &messages.VolumeRow{Tier: 2, State: messages.VolumeState_SEALED, CommittedEnd: 900, SealedEnd: 900,
-		Members: []*messages.VolumeMember{{Node: "a"}, {Node: "b", Verified: true, Fragment: 1}}}
+		Members: []*messages.VolumeMember{{Disk: "a"}, {Disk: "b", Verified: true, Fragment: 1}}}
 	assert.False(t, catchesUp(row, "a", volume.State{End: 500}))
 
 	row.Erasure = uint32(model.SchemeOf(2, 1))
-	row.Members = append(row.Members, &messages.VolumeMember{Node: "c", Job: 7, Fragment: 2})
+	row.Members = append(row.Members, &messages.VolumeMember{Disk: "c", Job: 7, Fragment: 2})
 	assert.True(t, catchesUp(row, "c", volume.State{}))
 	row.Members[0].Damaged = true
 	assert.False(t, catchesUp(row, "c", volume.State{}))
@@ -88,7 +88,7 @@ func receiving(t *testing.T, begun bool) *rig {
 		Volume: id, Generation: 1, SurvivorEnd: end, Digest: []byte("digest"), Intact: []string{"source"},
 	}}})
 	replicaGen := r.do(&messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: &messages.ChangeMembers{
-		Volume: id, Generation: 1, Expect: []*messages.MemberRef{{Node: "source", ReplicaGen: id}}, Add: []string{self},
+		Volume: id, Generation: 1, Expect: []*messages.MemberRef{{Disk: "source", ReplicaGen: id}}, Add: []string{self},
 		Job: 7,
 	}}}).Id
 	if begun {
@@ -154,7 +154,7 @@ func TestCheck_ACopyMayBeGoneIfAnEntryBeyondTheStoredCommitIndexDropsIt(t *testi
 func TestCatchesUp_NotIfTheSealHasFoundThePrimaryShort(t *testing.T) {
 	row := &messages.VolumeRow{Tier: 2, State: messages.VolumeState_SEALED, CommittedEnd: 900, SealedEnd: 900,
 		Members: []*messages.VolumeMember{
-			{Node: "primary", Fenced: true, FencedEnd: 500}, {Node: "own", Fenced: true, FencedEnd: 500}}}
+			{Disk: "primary", Fenced: true, FencedEnd: 500}, {Disk: "own", Fenced: true, FencedEnd: 500}}}
 	assert.False(t, catchesUp(row, "own", volume.State{End: 500}))
 }
 
@@ -167,7 +167,7 @@ func TestCheck_ARejectedRemovalDoesNotHideAMissingCopy(t *testing.T) {
 	r.put("default", "/vectors/x", 2, "vector")
 	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: &messages.ChangeMembers{
 		Volume: 2, Generation: 1,
-		Remove: []*messages.MemberRef{{Node: string(r.dir.Identity().NodeID), ReplicaGen: 99}},
+		Remove: []*messages.MemberRef{{Disk: string(r.dir.Identity().NodeID), ReplicaGen: 99}},
 	}}}
 	data, err := proto.Marshal(cmd)
 	require.NoError(t, err)

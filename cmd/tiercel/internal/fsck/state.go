@@ -199,7 +199,7 @@ func (c *check) noteRemovals(w *wal.Log, first, last uint64) error {
 				c.removed[drop.Volume] = true
 			}
 			for _, member := range cmd.GetChangeMembers().GetRemove() {
-				if member.GetNode() == string(c.node.NodeID) {
+				if member.GetDisk() == string(c.node.NodeID) {
 					c.removed[cmd.GetChangeMembers().Volume] = true
 				}
 			}

@@ -108,7 +108,7 @@ func (c *check) holdsReplica(row *messages.VolumeRow) bool {
 		return false
 	}
 	for _, m := range row.Members {
-		if m.Node == string(c.node.NodeID) {
+		if m.Disk == string(c.node.NodeID) {
 			return true
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"tiercel/actors"
+	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/mirroring"
@@ -125,7 +126,7 @@ func (c *cluster) newRun() *run {
 	// Without Node and StatDirectly, lookups and reads of content are calls, too.
 	r.edge = edge.New(edge.Config{
 		Asker: r.faults, Gateway: c.node.Local(messages.GatewayPath), Catalog: actors.Catalog(c.node),
-		Worker:  func(model.NodeID) *actor.PID { return c.node.Local(messages.WorkerPath) },
+		Disk:    func(id string) *actor.PID { return runtime.DiskActor(c.node, id) },
 		Volumes: c.data.Volumes, BodyCredit: 256 << 20, StepTimeout: timeout,
 		Ready: func() (bool, string) { return true, "" },
 	})

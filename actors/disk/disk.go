@@ -1,0 +1,305 @@
+package disk
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/vfs"
+	"tiercel/store/volume"
+)
+
+// Config configures the worker.
+type Config struct {
+	Volumes         *volume.Store
+	ID              string
+	Device          runtime.Device
+	FS              vfs.FS // of Device
+	CoordinatorPath string // on the master's node
+	RepairPath      string // on the master's node; grants bandwidth to jobs
+	WorkerPath      string // receives every capacity report
+	DiskType        string
+	MaxVolumeBytes  uint64
+	// ReserveBytes of the disk are kept free of new content, so that the log, snapshots, seals and deletes still
+	// succeed when users have filled the disk.
+	ReserveBytes uint64
+	// KeepBallast is that of the data directory. It is needed if there is a reserve.
+	KeepBallast func(size int64) int64
+	// CapacityBytes caps what is reported as total; 0: the file system's size.
+	CapacityBytes uint64
+	// FileSystem identifies the file system under the data directory among all machines, so
+	// that workers that share one are known. Empty: not known.
+	FileSystem  string
+	ReportEvery time.Duration
+	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
+	// returns false, the write time of the volumes is used instead.
+	DiskBusy func() (time.Duration, bool)
+	// AppendTimeout is how long a primary waits for a follower's acknowledgement.
+	AppendTimeout time.Duration
+	// TokenFile, if not nil, returns the digest of the node's token file.
+	TokenFile func() uint64
+	// Notices, if not nil, returns messages about this node for operators. It must not block.
+	Notices func() []*messages.Warning
+	// Epoch is the highest epoch accepted so far. RaiseEpoch makes a higher one durable.
+	Epoch      model.Epoch
+	RaiseEpoch func(model.Epoch) error
+}
+
+// Disk is the actor.
+type Disk struct {
+	reserve reserve
+
+	cfg                  Config
+	open                 map[uint64]*openVolume
+	peers                map[string]*peer // running pipelines, by node
+	opening              map[uint64]*opening
+	capacity             *messages.CapacityReport
+	copiedBytes          uint64      // by jobs, since the capacity was last read
+	epoch                model.Epoch // highest accepted epoch; durable
+	raising              bool        // a higher one is being made durable
+	orders               []order     // orders that wait for the higher epoch
+	master               *actor.PID  // coordinator of the newest epoch; nil before its first order
+	load                 load
+	inbound, outbound    rate // of the host
+	settling             map[uint64]*settling
+	settings             *messages.Settings // nil until received, which means no limits
+	incoming             turns              // rate limit for settling
+	verifying            map[uint64]*check
+	verifies             turns                       // rate limit for verifying
+	records              map[uint64]*recordCopy      // by the number of their read and append
+	recordBytes          uint64                      // of their content
+	fragments            map[uint64]*fragmentRequest // by their number
+	silentAt             map[string]time.Time        // when holders of fragments last failed to answer
+	scrub                scrub
+	health               diskHealth
+	syncs                syncs
+	syncMicros           uint64  // of the newest regular report
+	atWork               waiting // pending disk operations
+	reads                waiting // pending reads for other actors
+	fences               waiting // pending FenceVolume orders
+	readEnded, readTried time.Time
+	diskTimerSet         bool // a diskDue timer is set
+}
+
+type openVolume struct {
+	generation uint64
+	pid        *actor.PID
+	followers  []string // on the primary only
+	writable   bool
+	full       bool
+	suspect    string
+	shared     *shared
+}
+
+// New makes the actor.
+func New(cfg Config) *Disk {
+	return &Disk{
+		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
+		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
+		records: make(map[uint64]*recordCopy), fragments: make(map[uint64]*fragmentRequest),
+		silentAt: make(map[string]time.Time),
+	}
+}
+
+// opening is an OpenVolume order in progress.
+type opening struct {
+	to  *actor.PID
+	req *messages.OpenVolume
+}
+
+type volumeOpened struct {
+	*opening
+	writer *volume.Writer
+	err    error
+}
+
+type volumeFenced struct {
+	number    uint64 // in Worker.fences
+	to        *actor.PID
+	req       *messages.FenceVolume
+	watermark uint64
+	digest    []byte
+	err       error
+}
+
+// Receive handles one message; each case is one line.
+func (d *Disk) Receive(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case *actor.Started, reportDue:
+		d.readCapacity(ctx, false)
+	case *capacityRead:
+		d.onCapacityRead(ctx, m)
+	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume,
+		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies, *messages.CopyRecord:
+		d.onOrder(ctx, order{from: ctx.Sender(), m: m.(messages.Headed)})
+	case *raised:
+		d.onRaised(ctx, m)
+	case *volumeOpened:
+		d.onOpened(ctx, m)
+	case *volumeFenced:
+		d.onFenced(ctx, m)
+	case *messages.VolumeFilled:
+		d.onVolumeFilled(ctx, m)
+	case *messages.VolumeStopped:
+		d.onVolumeStopped(ctx, m)
+	case *actor.Terminated:
+		d.onTerminated(ctx, m)
+	case pipelinesDue:
+		d.reconcilePipelines(ctx)
+	case *messages.ReadExtent:
+		d.onReadExtent(ctx, m)
+	case *messages.ReadExtentReply:
+		d.onRecordRead(ctx, m)
+	case *messages.AppendRecordsReply:
+		d.onRecordAppended(ctx, m)
+	case *messages.Progress:
+		d.onProgress(ctx, m)
+	case fragmentDue:
+		d.onFragmentDue(ctx, m)
+	case *rebuilt:
+		d.onRebuilt(ctx, m)
+	case recordDue:
+		d.onRecordDue(ctx, m)
+	case *messages.ReadVolume:
+		d.onReadVolume(ctx, m)
+	case *messages.ScanVolume:
+		d.onScanVolume(ctx, m)
+	case *readDone:
+		d.onReadDone(ctx, m)
+	case *messages.ReadVolumeReply:
+		d.onPiece(ctx, m)
+	case *settled:
+		d.onSettled(ctx, m)
+	case settleDue:
+		d.onSettleDue(ctx, m)
+	case *messages.BandwidthGranted:
+		d.onGranted(ctx, m)
+	case *dropped:
+		d.onDropped(ctx, m)
+	case *givenUp:
+		d.noteDisk(ctx, 0, m.err)
+	case *messages.SettingsChanged:
+		d.settings = m.Settings
+	case *fromDisk:
+		d.onFromDisk(ctx, m)
+	case *syncProbed:
+		d.onSyncProbed(ctx, m)
+	case diskDue:
+		d.onDiskDue(ctx)
+	default:
+		d.onCheck(ctx, msg)
+	}
+}
+
+// onCheck handles the messages of scrubbing and verifying.
+func (d *Disk) onCheck(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case *messages.CheckCopy:
+		d.onCheckCopy(ctx, m)
+	case *checkOpened:
+		d.onCheckOpened(ctx, m)
+	case scrubGrant:
+		d.onScrubGrantSilent(ctx, m)
+	case checkDueNow:
+		d.step(ctx, m.check)
+	case *checkStepped:
+		d.onCheckStepped(ctx, m)
+	case *checkEnded:
+		d.onCheckEnded(ctx, m)
+	}
+}
+
+// reportVolumes replies with one page of the states of the local copies.
+func (d *Disk) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.ReportVolumes) {
+	reply := &messages.ReportVolumesReply{
+		Header: messages.ReplyHeader(m.Header), Disk: d.cfg.ID,
+		Incarnation: ctx.Runtime().Incarnation(), Capacity: d.capacity,
+	}
+	wanted := make(map[uint64]bool, len(m.Volumes))
+	for _, id := range m.Volumes {
+		wanted[id] = true
+	}
+	for _, s := range d.cfg.Volumes.States() {
+		id := uint64(s.ID)
+		if len(m.Volumes) > 0 && !wanted[id] || len(m.Volumes) == 0 && id <= m.After {
+			continue
+		}
+		if len(m.Volumes) == 0 && len(reply.Volumes) == reportPage.Get(ctx) {
+			reply.More = true
+			break
+		}
+		reply.Volumes = append(reply.Volumes, d.report(&s))
+	}
+	ctx.SendBulk(to, reply)
+}
+
+func (d *Disk) report(s *volume.State) *messages.VolumeReport {
+	r := &messages.VolumeReport{
+		Volume: uint64(s.ID), Tier: uint32(s.Tier), Generation: s.Generation, ReplicaGen: s.ReplicaGen,
+		End: s.End, Watermark: s.Watermark, Fenced: s.Fenced, Sealed: s.Sealed, Damage: s.Damage,
+		Erasure: uint32(s.Fragment.Scheme), Fragment: uint32(s.Fragment.Index),
+	}
+	if o := d.open[r.Volume]; o != nil && o.generation == s.Generation {
+		r.Writable, r.Stopped, r.Full, r.Suspect = o.writable && !s.Fenced, !o.writable, o.full, o.suspect
+		for _, disk := range o.followers {
+			l := d.lagOf(disk, stream{r.Volume, o.generation})
+			r.Followers = append(r.Followers, &messages.FollowerLag{
+				Disk: disk, LagBytes: l.bytes, LagMs: l.age.Milliseconds(),
+			})
+		}
+	}
+	return r
+}
+
+// fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
+func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.FenceVolume) {
+	if o := d.open[m.Volume]; o != nil && o.generation == m.Generation {
+		o.writable = false
+		ctx.Send(o.pid, m)
+	}
+	volumes, number := d.cfg.Volumes, d.fences.begin(ctx.Now(), to, m.Header.GetRequest())
+	d.watchDisk(ctx)
+	ctx.OffloadTo(d.cfg.Device, func() any { // the digest of a large volume may take long on a healthy disk
+		id := model.VolumeID(m.Volume)
+		watermark, err := volumes.Fence(id)
+		f := &volumeFenced{number: number, to: to, req: m, watermark: watermark, err: err}
+		// A copy that is still being received has no digest yet.
+		if state, _ := volumes.State(id); err == nil && !state.Partial {
+			f.digest, f.err = volumes.Seal(id, watermark)
+		}
+		return f
+	})
+}
+
+func (d *Disk) onFenced(ctx *runtime.Context, m *volumeFenced) {
+	d.fences.end(m.number)
+	if o := d.open[m.req.Volume]; o != nil && o.generation == m.req.Generation {
+		d.closeVolume(ctx, m.req.Volume)
+	}
+	d.noteDisk(ctx, m.req.Volume, m.err)
+	state, _ := d.cfg.Volumes.State(model.VolumeID(m.req.Volume))
+	ctx.Send(m.to, &messages.FenceVolumeReply{
+		Header: messages.ReplyHeader(m.req.Header), Volume: m.req.Volume, Generation: m.req.Generation,
+		Disk: d.cfg.ID, ReplicaGen: state.ReplicaGen,
+		Watermark: m.watermark, Digest: m.digest, Error: messages.FromError(m.err),
+	})
+}
+
+func (d *Disk) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) {
+	if o := d.open[m.Volume]; o != nil && o.generation == m.Generation {
+		o.writable, o.suspect = false, m.Suspect
+		switch {
+		case o.shared.diskHangs.Load():
+			d.diskHangs(ctx)
+		case o.shared.diskFailed.Load():
+			d.diskFailed(ctx, m.Volume, m.Cause)
+		}
+	}
+	d.reconcilePipelines(ctx)
+	// Not a warning: another volume takes its place, and any underlying failure is logged separately.
+	ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
+	ctx.Send(d.master, m)
+}

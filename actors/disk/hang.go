@@ -1,0 +1,173 @@
+package disk
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/messages"
+	"tiercel/store/datadir"
+)
+
+// A disk can hang without returning an error, for example during a bus reset, on a disconnected network block device or
+// on a frozen file system. The process still sends heartbeats, so only the worker itself can detect this. It treats the
+// disk as failing until a probe succeeds. All timeouts count only the time in which the disk makes no progress
+// (vfs.Progress), so a saturated disk is not affected.
+
+// workWaits is the timeout of the worker's own disk operations, in multiples of AppendTimeout. One operation may need
+// several syncs.
+const workWaits = 2
+
+// waiting tracks the pending disk operations in the order in which they started.
+type waiting struct {
+	next    uint64
+	pending map[uint64]struct{}
+	order   []begun // finished operations are trimmed from the front
+}
+
+type begun struct {
+	number uint64
+	at     time.Time
+	// The request that waits for it; from is nil if there is none.
+	from    *actor.PID
+	request uint64
+}
+
+func (q *waiting) begin(now time.Time, from *actor.PID, request uint64) (number uint64) {
+	if q.pending == nil {
+		q.pending = make(map[uint64]struct{})
+	}
+	q.next++
+	q.pending[q.next] = struct{}{}
+	q.order = append(q.order, begun{q.next, now, from, request})
+	return q.next
+}
+
+func (q *waiting) end(number uint64) {
+	delete(q.pending, number)
+	for len(q.order) > 0 {
+		if _, waits := q.pending[q.order[0].number]; waits {
+			return
+		}
+		q.order = q.order[1:]
+	}
+}
+
+// oldest returns the start time of the oldest pending operation, or the argument if there is none.
+func (q *waiting) oldest(otherwise time.Time) time.Time {
+	if len(q.order) == 0 {
+		return otherwise
+	}
+	return q.order[0].at
+}
+
+// fromDisk is the result of an operation started by atDisk.
+type fromDisk struct {
+	number uint64
+	result any
+}
+
+type diskDue struct{}
+
+// probed is the result of the probe of a disk that had hung.
+type probed struct{ err error }
+
+// atDisk does work outside the mailbox, and watches how long it takes.
+func (d *Disk) atDisk(ctx *runtime.Context, work func() any) {
+	number := d.atWork.begin(ctx.Now(), nil, 0)
+	d.watchDisk(ctx)
+	ctx.OffloadTo(d.cfg.Device, func() any { return &fromDisk{number, work()} })
+}
+
+func (d *Disk) watchDisk(ctx *runtime.Context) {
+	if !d.diskTimerSet {
+		d.diskTimerSet = true
+		ctx.After(checkEvery.Get(ctx), diskDue{})
+	}
+}
+
+func (d *Disk) onFromDisk(ctx *runtime.Context, m *fromDisk) {
+	d.atWork.end(m.number)
+	if p, ok := m.result.(*probed); ok {
+		d.onProbed(ctx, p.err)
+		return
+	}
+	d.Receive(ctx, m.result)
+}
+
+// onDiskDue checks whether a disk operation has timed out.
+func (d *Disk) onDiskDue(ctx *runtime.Context) {
+	d.diskTimerSet = len(d.atWork.pending)+len(d.reads.pending)+len(d.fences.pending) > 0
+	if !d.diskTimerSet {
+		return
+	}
+	ctx.After(checkEvery.Get(ctx), diskDue{})
+	stall := d.cfg.Device.Progress().WriteStall(d.atWork.oldest(ctx.Now()), ctx.Now())
+	if stall > workWaits*d.cfg.AppendTimeout+ctx.Slack() {
+		d.diskHangs(ctx)
+	}
+	d.reportProgress(ctx)
+}
+
+// reportProgress sends Progress for the reads and orders that wait for a working disk. The requesters' timeouts begin
+// when it stops, so it tolerates only a short stall.
+func (d *Disk) reportProgress(ctx *runtime.Context) {
+	now, disk, tolerated := ctx.Now(), d.cfg.Device.Progress(), d.cfg.AppendTimeout/3
+	advances := func(began time.Time, stall func(began, now time.Time) time.Duration) bool {
+		return stall(began, now) < min(now.Sub(began), checkEvery.Get(ctx)+tolerated)
+	}
+	var requesters runtime.Requesters
+	add := func(q *waiting) {
+		for _, op := range q.order {
+			if _, pending := q.pending[op.number]; pending && advances(op.at, disk.ReadStall) {
+				requesters.Add(op.from, op.request)
+			}
+		}
+	}
+	add(&d.reads)
+	if d.health.failing == "" {
+		add(&d.fences)
+	}
+	if advances(d.atWork.oldest(now), disk.WriteStall) {
+		for _, o := range d.orders {
+			requesters.Add(o.from, o.m.GetHeader().GetRequest())
+		}
+		for _, id := range slices.Sorted(maps.Keys(d.opening)) {
+			requesters.Add(d.opening[id].to, d.opening[id].req.Header.GetRequest())
+		}
+	}
+	requesters.Progress(ctx)
+}
+
+// diskHangs marks the disk as failing until a probe succeeds, and reports that to the master immediately.
+func (d *Disk) diskHangs(ctx *runtime.Context) {
+	h := &d.health
+	if h.probing {
+		return
+	}
+	if h.failing == "" {
+		h.failing = fmt.Sprintf("it has not answered since %s", ctx.Now().UTC().Format(time.RFC3339))
+		ctx.Log().Error("the disk does not answer; it accepts no new data until it does")
+	}
+	h.probing = true
+	fs := d.cfg.FS
+	d.atDisk(ctx, func() any { return &probed{datadir.ProbeDisk(fs)} })
+	if d.capacity == nil {
+		return
+	}
+	d.capacity = proto.CloneOf(d.capacity)
+	d.capacity.Failing, d.capacity.AcceptsWrites, d.capacity.WritableBytes = h.failing, false, 0
+	d.reportCapacity(ctx, true)
+}
+
+func (d *Disk) reportCapacity(ctx *runtime.Context, urgent bool) {
+	ctx.Send(ctx.Runtime().Local(d.cfg.WorkerPath), &messages.DiskReport{
+		Capacity: d.capacity, Urgent: urgent,
+		Master: d.master.GetAddress(), EpochGeneration: d.epoch.Generation, EpochTerm: d.epoch.Term,
+	})
+}

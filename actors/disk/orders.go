@@ -1,0 +1,131 @@
+package disk
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// order is a command of a master that waits until its epoch is durable.
+type order struct {
+	from *actor.PID
+	m    messages.Headed
+}
+
+const maxOrders = 10_000
+
+// raised is the result of making a higher epoch durable.
+type raised struct {
+	epoch model.Epoch
+	err   error
+}
+
+func epochOf(order messages.Headed) model.Epoch {
+	return model.Epoch{Generation: order.GetHeader().GetEpochGeneration(), Term: order.GetHeader().GetEpochTerm()}
+}
+
+// onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
+// still refused after a restart.
+func (d *Disk) onOrder(ctx *runtime.Context, o order) {
+	epoch := epochOf(o.m)
+	switch {
+	case epoch.Less(d.epoch):
+		d.refuse(ctx, o,
+			model.Errorf(model.CodeStaleEpoch, "accept order",
+				"this worker has accepted epoch %v; %v is outdated", d.epoch, epoch))
+	case epoch == d.epoch && !d.raising:
+		d.execute(ctx, o)
+	case len(d.orders) >= maxOrders:
+		d.refuse(ctx, o,
+			model.Errorf(model.CodeOverloaded, "accept order", "%d commands of masters wait", len(d.orders)))
+	default:
+		d.orders = append(d.orders, o)
+		d.raise(ctx, epoch)
+	}
+}
+
+func (d *Disk) raise(ctx *runtime.Context, epoch model.Epoch) {
+	if d.raising {
+		return
+	}
+	d.raising = true
+	raise := d.cfg.RaiseEpoch
+	d.atDisk(ctx, func() any { return &raised{epoch: epoch, err: raise(epoch)} })
+}
+
+func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
+	d.raising = false
+	orders := d.orders
+	d.orders = nil
+	if m.err != nil {
+		ctx.Log().Error("a new master's epoch cannot be made durable, so its commands are not accepted yet",
+			"epoch", m.epoch.String(), "error", m.err)
+		for _, o := range orders {
+			d.refuse(ctx, o, m.err)
+		}
+		// The new master, whose order is the first, must learn that the disk is full. It would call the worker silent.
+		if len(orders) > 0 && d.capacity != nil && !d.capacity.AcceptsWrites {
+			d.master = actor.NewPID(orders[0].from.GetAddress(), d.cfg.CoordinatorPath)
+		}
+		return
+	}
+	if d.epoch.Less(m.epoch) {
+		d.epoch = m.epoch
+	}
+	for _, o := range orders {
+		d.onOrder(ctx, o) // checks again: an even higher epoch may have arrived meanwhile
+	}
+}
+
+func (d *Disk) execute(ctx *runtime.Context, o order) {
+	d.master = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath)
+	switch m := o.m.(type) {
+	case *messages.ReportVolumes:
+		d.reportVolumes(ctx, o.from, m)
+	case *messages.OpenVolume:
+		d.openVolume(ctx, o.from, m)
+	case *messages.FenceVolume:
+		d.fenceVolume(ctx, o.from, m)
+	case *messages.SettleVolume:
+		d.settleVolume(ctx, o.from, m)
+	case *messages.DropCopy:
+		d.dropCopy(ctx, o.from, m)
+	case *messages.VerifyCopy:
+		d.verifyCopy(ctx, o.from, m)
+	case *messages.ScrubCopies:
+		d.scrubCopies(ctx, o.from, m)
+	case *messages.CopyRecord:
+		d.copyRecord(ctx, o.from, m)
+	}
+}
+
+// refuse replies to an order with an error.
+func (d *Disk) refuse(ctx *runtime.Context, o order, err error) {
+	disk, e := d.cfg.ID, messages.FromError(err)
+	switch m := o.m.(type) {
+	case *messages.ReportVolumes:
+		ctx.Send(o.from, &messages.ReportVolumesReply{Header: messages.ReplyHeader(m.Header), Disk: disk, Error: e})
+	case *messages.OpenVolume:
+		ctx.Send(o.from, d.openReply(ctx, m, err))
+	case *messages.FenceVolume:
+		ctx.Send(o.from, &messages.FenceVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: disk, Error: e,
+		})
+	case *messages.SettleVolume:
+		d.settleReply(ctx, o.from, m.Header, &settled{req: m, err: err})
+	case *messages.DropCopy:
+		ctx.Send(o.from, &messages.DropCopyReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Disk: disk, Error: e,
+		})
+	case *messages.VerifyCopy:
+		d.verified(ctx, &verifyRequest{o.from, m}, err)
+	case *messages.ScrubCopies:
+		ctx.Send(o.from, &messages.ScrubCopiesReply{
+			Header: messages.ReplyHeader(m.Header), Job: m.Job, Disk: disk, Error: e,
+		})
+	case *messages.CopyRecord:
+		ctx.Send(o.from, &messages.CopyRecordReply{Header: messages.ReplyHeader(m.Header), Source: m.Source, Error: e})
+	}
+}

@@ -1,0 +1,344 @@
+package disk
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
+	"tiercel/messages"
+	"tiercel/store/volume"
+)
+
+// Limits of checking.
+const (
+	maxChecks           = 10_000   // suspect copies in the queue
+	checkBytesPerSecond = 64 << 20 // rate for a copy that failed a read's checksum
+	scrubAgain          = time.Hour
+	maxChecked          = 1_000_000
+	maxAnnounced        = 100 // damaged copies reported to the master in one round
+)
+
+// scrub verifies copies against their checksums, one at a time. Suspect copies go first, then the copies of a scrub
+// job, then the routine checks, least recently checked first.
+type scrub struct {
+	turns
+	checked  map[uint64]time.Time // last check of each volume since the actor started
+	first    uint64               // random first volume, so that frequent restarts skip no copy
+	due      []uint64
+	suspects []uint64
+	job      *scrubJob
+	now      *check
+}
+
+// check is the copy that is being read.
+type check struct {
+	volume uint64
+	by     checkedBy
+	job    *scrubJob      // byJob
+	req    *verifyRequest // byOrder
+	copy   *volume.Check
+	paid   uint64     // bytes of the step in progress
+	grant  scrubGrant // byJob
+
+	abandoned bool // its job was paused
+}
+
+type checkedBy uint8
+
+const (
+	bySuspicion checkedBy = iota
+	byJob
+	bySelf
+	byOrder // runs concurrently, under the node's background limit
+)
+
+// scrubJob is the progress of a scrub job on this worker.
+type scrubJob struct {
+	id, bytesPerSecond uint64
+	left               []uint64
+	total, done        uint64
+	checked, damaged   uint64
+	paused             bool
+	credit             int64  // bytes that the master has granted, less those read
+	master             string // address of the newest order
+}
+
+type checkOpened struct {
+	check *check
+	err   error
+}
+
+type checkStepped struct {
+	check *check
+	read  uint64
+	done  bool
+	err   error
+}
+
+type checkEnded struct {
+	check *check
+	cause string
+	err   error
+	gone  bool // it could not be opened
+}
+
+type checkDueNow struct{ check *check }
+
+// scrubbed reports whether a copy can be checked: it has durable records, and is neither broken nor being received. An
+// open copy is checked up to its watermark. A bad record there makes the master seal and repair the volume.
+func scrubbed(s *volume.State) bool {
+	return !s.Partial && !s.Broken && s.Watermark > volume.DataStart
+}
+
+// onCheckCopy queues a suspect copy ahead of all other kinds of checks.
+func (d *Disk) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
+	s := &d.scrub
+	if len(s.suspects) >= maxChecks || slices.Contains(s.suspects, m.Volume) ||
+		s.now != nil && s.now.by == bySuspicion && s.now.volume == m.Volume {
+		return
+	}
+	s.suspects = append(s.suspects, m.Volume)
+	d.continueScrub(ctx)
+}
+
+// checkSuspects queues the copies in which local reads found errors.
+func (d *Disk) checkSuspects(ctx *runtime.Context) {
+	for _, id := range d.cfg.Volumes.TakeSuspects() {
+		d.onCheckCopy(ctx, &messages.CheckCopy{Volume: uint64(id)})
+	}
+}
+
+// scrubCopies starts, pauses or continues a scrub job, and replies with its progress.
+func (d *Disk) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.ScrubCopies) {
+	s := &d.scrub
+	if s.job == nil || s.job.id != m.Job {
+		if s.job != nil {
+			s.job.paused = true
+		}
+		s.job = &scrubJob{id: m.Job}
+		states := d.cfg.Volumes.States()
+		for i := range states {
+			switch {
+			case scrubbed(&states[i]):
+				s.job.left = append(s.job.left, uint64(states[i].ID))
+				s.job.total += states[i].Watermark
+			case states[i].Broken: // there is nothing to read
+				s.job.checked++
+				s.job.damaged++
+			}
+		}
+	}
+	j := s.job
+	j.bytesPerSecond, j.paused, j.master = m.BytesPerSecond, m.Pause, to.GetAddress()
+	d.continueScrub(ctx)
+	running := s.now != nil && s.now.job == j
+	ctx.Send(to, &messages.ScrubCopiesReply{
+		Header: messages.ReplyHeader(m.Header), Job: j.id, Disk: d.cfg.ID,
+		TotalBytes: j.total, DoneBytes: j.done, Checked: j.checked, Damaged: j.damaged,
+		Finished: len(j.left) == 0 && !running,
+	})
+}
+
+// continueScrub begins the next check, if there is one and none is in progress.
+func (d *Disk) continueScrub(ctx *runtime.Context) {
+	s := &d.scrub
+	if s.now != nil {
+		return
+	}
+	c := &check{}
+	switch {
+	case len(s.suspects) > 0:
+		c.volume, s.suspects = s.suspects[0], s.suspects[1:]
+	case s.job != nil && len(s.job.left) > 0 && !s.job.paused:
+		c.by, c.job, c.volume, s.job.left = byJob, s.job, s.job.left[0], s.job.left[1:]
+	case len(s.due) > 0 && d.settings.GetScrubBytesPerSecond() > 0 && d.health.failing == "":
+		// During an outage of the disk, routine checks would mark one copy after another as damaged.
+		c.by, c.volume, s.due = bySelf, s.due[0], s.due[1:]
+	default:
+		return
+	}
+	s.now = c
+	d.openCheck(ctx, c)
+}
+
+// openCheck opens the copy that c checks.
+func (d *Disk) openCheck(ctx *runtime.Context, c *check) {
+	volumes := d.cfg.Volumes
+	ctx.OffloadTo(d.cfg.Device, func() any {
+		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))
+		c.copy = copy
+		return &checkOpened{check: c, err: err}
+	})
+}
+
+// planScrub queues the copies that are due for a routine check, least recently checked first. Ties are ordered by id,
+// starting at scrub.first and wrapping around.
+func (d *Disk) planScrub(ctx *runtime.Context, states []volume.State) {
+	s := &d.scrub
+	if d.settings.GetScrubBytesPerSecond() == 0 || len(s.due) > 0 || len(states) == 0 {
+		return
+	}
+	if s.first == 0 {
+		s.first = 1 + ctx.Rand()%uint64(states[len(states)-1].ID)
+	}
+	at, _ := slices.BinarySearchFunc(states, s.first, func(a volume.State, id uint64) int {
+		return cmp.Compare(uint64(a.ID), id)
+	})
+	before := ctx.Now().Add(-scrubAgain)
+	for i := range states {
+		state := &states[(at+i)%len(states)]
+		if scrubbed(state) && s.checked[uint64(state.ID)].Before(before) {
+			s.due = append(s.due, uint64(state.ID))
+		}
+	}
+	slices.SortStableFunc(s.due, func(a, b uint64) int { return s.checked[a].Compare(s.checked[b]) })
+}
+
+func (d *Disk) onCheckOpened(ctx *runtime.Context, m *checkOpened) {
+	if model.CodeOf(m.err) == model.CodeCorrupt { // its file is gone
+		d.onCheckEnded(ctx, &checkEnded{check: m.check, cause: m.err.Error()})
+		return
+	}
+	if m.err != nil { // it was dropped, or is not whole yet
+		d.onCheckEnded(ctx, &checkEnded{check: m.check, gone: true})
+		return
+	}
+	d.nextStep(ctx, m.check)
+}
+
+// scrubRate returns the rate limit of c in bytes per second.
+func (d *Disk) scrubRate(c *check) uint64 {
+	switch c.by {
+	case bySuspicion:
+		return checkBytesPerSecond
+	case byJob:
+		return c.job.bytesPerSecond
+	case byOrder:
+		return d.settings.GetNodeBackgroundBytesPerSecond()
+	}
+	return d.settings.GetScrubBytesPerSecond()
+}
+
+// turnsOf returns the rate limiter of c.
+func (d *Disk) turnsOf(c *check) *turns {
+	if c.by == byOrder {
+		return &d.verifies
+	}
+	return &d.scrub.turns
+}
+
+func (d *Disk) nextStep(ctx *runtime.Context, c *check) {
+	rate := d.scrubRate(c)
+	c.paid = min(pace.Piece(rate, d.sharedRate(c)), c.copy.TotalBytes())
+	if d.sharedRate(c) != 0 && c.job.credit < int64(c.paid) {
+		c.grant = scrubGrant{request: ctx.Rand() | 1}
+		d.requestScrubGrant(ctx, c)
+		return
+	}
+	if wait := d.turnsOf(c).take(ctx.Now(), rate, c.paid, d.load.foreground); wait > 0 {
+		ctx.After(wait, checkDueNow{c})
+		return
+	}
+	d.step(ctx, c)
+}
+
+func (d *Disk) step(ctx *runtime.Context, c *check) {
+	most := int(pace.Piece(d.scrubRate(c), d.sharedRate(c)))
+	ctx.OffloadTo(d.cfg.Device, func() any {
+		read, done, err := c.copy.Step(most)
+		return &checkStepped{check: c, read: read, done: done, err: err}
+	})
+}
+
+func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
+	c := m.check
+	if m.read > c.paid { // a step always finishes its last record; charge the excess
+		d.turnsOf(c).bucket.Take(ctx.Now(), m.read-c.paid)
+	}
+	if c.by == byJob {
+		c.job.done += m.read
+	}
+	if d.sharedRate(c) != 0 {
+		c.job.credit -= int64(m.read)
+	}
+	resting := c.by == byJob && c.job.paused && !m.done
+	if resting { // if the job resumes, it starts this copy again
+		c.job.done -= min(c.job.done, c.copy.ReadBytes())
+		c.job.left, c.abandoned = append([]uint64{c.volume}, c.job.left...), true
+	}
+	if !m.done && !resting {
+		d.nextStep(ctx, c)
+		return
+	}
+	d.noteDisk(ctx, c.volume, c.copy.ReadError())
+	failed := m.err
+	ctx.OffloadTo(d.cfg.Device, func() any {
+		cause, err := c.copy.Finish(resting || failed != nil)
+		if failed != nil {
+			err = failed
+		}
+		return &checkEnded{check: c, cause: cause, err: err}
+	})
+}
+
+func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
+	c, s := m.check, &d.scrub
+	if c.by == byOrder {
+		d.endVerify(ctx, m)
+	} else {
+		s.now = nil
+	}
+	if c.abandoned && m.err == nil {
+		d.continueScrub(ctx)
+		return
+	}
+	if s.checked == nil {
+		s.checked = make(map[uint64]time.Time)
+	}
+	s.checked[c.volume] = ctx.Now()
+	if len(s.checked) > maxChecked {
+		clear(s.checked) // most are of volumes that are gone
+	}
+	d.noteDisk(ctx, c.volume, m.err)
+	if c.by == byJob {
+		c.job.checked++
+	}
+	if m.err != nil {
+		ctx.Log().Warn("a copy could not be checked", "volume", c.volume, "error", m.err)
+	}
+	if m.cause != "" {
+		if c.by == byJob {
+			c.job.damaged++
+		}
+		ctx.Meters().FailedScrubs.Inc()
+		ctx.Log().Error("a copy is damaged; it is replaced from an intact copy, if one exists", "volume", c.volume,
+			"cause", m.cause)
+		if state, here := d.cfg.Volumes.State(model.VolumeID(c.volume)); here {
+			d.announceDamage(ctx, []volume.State{state})
+		}
+	}
+	d.continueScrub(ctx)
+}
+
+// announceDamage reports damaged copies to the master. Each capacity report repeats this until they are repaired.
+func (d *Disk) announceDamage(ctx *runtime.Context, states []volume.State) {
+	reported := 0
+	for i := range states {
+		s := &states[i]
+		if s.Damage == "" {
+			continue
+		}
+		if reported++; reported > maxAnnounced {
+			return // the rest is in the reports of volumes
+		}
+		ctx.Send(d.master, &messages.CopyDamaged{
+			Disk: d.cfg.ID, Volume: uint64(s.ID), Generation: s.Generation,
+			ReplicaGen: s.ReplicaGen, Cause: s.Damage,
+		})
+	}
+}

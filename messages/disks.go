@@ -1,0 +1,63 @@
+package messages
+
+import (
+	"slices"
+	"strings"
+)
+
+// NodeOf returns the node of a disk. The id of a disk is "<node>.<8 hex digits>", so that a disk can be addressed without
+// a lookup. The data directory has the id of the node itself.
+func NodeOf(disk string) string {
+	node, _, _ := strings.Cut(disk, ".")
+	return node
+}
+
+// ContentDisks returns the disks on which a worker keeps volumes, ascending by id. The data directory is one of them
+// unless MetadataOnly is set, even if Disks has no row for it.
+func (x *WorkerRow) ContentDisks(node string) []*DiskRow {
+	disks := x.GetDisks()
+	if x == nil || x.MetadataOnly || len(disks) > 0 && disks[0].Id == node {
+		return disks
+	}
+	return append([]*DiskRow{{Id: node, DiskType: x.DiskType}}, disks...)
+}
+
+// Disk returns the content disk with this id, or nil.
+func (x *WorkerRow) Disk(id string) *DiskRow {
+	disks := x.ContentDisks(NodeOf(id))
+	if i := slices.IndexFunc(disks, func(d *DiskRow) bool { return d.Id == id }); i >= 0 {
+		return disks[i]
+	}
+	return nil
+}
+
+// ForDisk returns the worker's row as it applies to one of its disks: with the disk's type, draining if either is, and
+// in the worse of their states. Disks has only that disk, and Host is never empty. The result must not be changed.
+func (x *WorkerRow) ForDisk(d *DiskRow) *WorkerRow {
+	row := &WorkerRow{
+		Address: x.Address, Dc: x.Dc, Rack: x.Rack, Host: x.HostID(d.Id), Name: x.Name, Hostname: x.Hostname,
+		Incarnation: x.Incarnation, Transitions: x.Transitions, RegisteredAt: x.RegisteredAt, ChangedAt: x.ChangedAt,
+		DcAsked: x.DcAsked, DiskType: d.DiskType, State: x.State, Draining: x.Draining || d.Draining,
+		Disks: []*DiskRow{d}, MetadataOnly: true,
+	}
+	switch d.State {
+	case DiskState_DISK_MISSING:
+		row.State = max(row.State, WorkerState_UNREACHABLE)
+	case DiskState_DISK_REPLACED:
+		row.State = max(row.State, WorkerState_DECOMMISSIONED)
+	case DiskState_DISK_REMOVED:
+		row.State = WorkerState_LEFT
+	case DiskState_DISK_HEALTHY, DiskState_DISK_FAILED: // a failed disk may still answer reads
+	}
+	return row
+}
+
+// DisksOf returns the content disks of the workers, and the result of ForDisk for each. If nodes is ascending, so is ids.
+func DisksOf(nodes []string, workers []*WorkerRow) (ids []string, rows []*WorkerRow) {
+	for i, node := range nodes {
+		for _, d := range workers[i].ContentDisks(node) {
+			ids, rows = append(ids, d.Id), append(rows, workers[i].ForDisk(d))
+		}
+	}
+	return ids, rows
+}
