@@ -15,7 +15,11 @@ import (
 // Config configures the worker.
 type Config struct {
 	Volumes         *volume.Store
-	ID              string
+	ID              string // that of the node for the data directory
+	Path            string
+	MetadataOnly    bool    // a data directory that takes no volumes
+	Attachment      uint64  // differs each time that the disk is opened
+	Budget          *Budget // shared by all disks of the node; nil: the disk has its own
 	Device          runtime.Device
 	FS              vfs.FS // of Device
 	CoordinatorPath string // on the master's node
@@ -26,7 +30,7 @@ type Config struct {
 	// ReserveBytes of the disk are kept free of new content, so that the log, snapshots, seals and deletes still
 	// succeed when users have filled the disk.
 	ReserveBytes uint64
-	// KeepBallast is that of the data directory. It is needed if there is a reserve.
+	// KeepBallast is that of the data directory. It is needed if that has a reserve.
 	KeepBallast func(size int64) int64
 	// CapacityBytes caps what is reported as total; 0: the file system's size.
 	CapacityBytes uint64
@@ -46,6 +50,9 @@ type Config struct {
 	// Epoch is the highest epoch accepted so far. RaiseEpoch makes a higher one durable.
 	Epoch      model.Epoch
 	RaiseEpoch func(model.Epoch) error
+	// RaiseNodeEpoch makes an epoch durable in the data directory, for a content disk that cannot store it. Epoch must
+	// be at least the highest one stored there.
+	RaiseNodeEpoch func(model.Epoch) error
 }
 
 // Disk is the actor.
@@ -103,6 +110,9 @@ func New(cfg Config) *Disk {
 		silentAt: make(map[string]time.Time),
 	}
 }
+
+// isDataDir reports whether the disk also holds the log and the catalog.
+func (d *Disk) isDataDir() bool { return messages.NodeOf(d.cfg.ID) == d.cfg.ID }
 
 // opening is an OpenVolume order in progress.
 type opening struct {

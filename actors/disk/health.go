@@ -154,7 +154,7 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 	keepBallast, ballast := d.cfg.KeepBallast, placement.Reserve{BaseBytes: d.cfg.ReserveBytes}.WantedBallast()
 	d.atDisk(ctx, func() any {
 		r := &capacityRead{probed: probe, disk: readDisk(busy), extra: extra}
-		if ballast > 0 {
+		if ballast > 0 && keepBallast != nil {
 			r.ballast, r.catalog = keepBallast(int64(ballast)), datadir.MeasureCatalog(fs)
 		}
 		r.total, r.free, r.err = fs.Usage()
@@ -163,6 +163,9 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 			r.probeErr = datadir.ProbeDisk(fs)
 		}
 		r.missing, r.gone = volumes.MissingFiles(filesPerCheck)
+		if err := fs.Attached(); errors.Is(err, vfs.ErrDetached) {
+			r.missing, r.gone = nil, err
+		}
 		return r
 	})
 }
@@ -177,7 +180,7 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	if m.err != nil {
 		ctx.Log().Error("the disk's capacity cannot be read; no new content is taken until it can", "error", m.err)
 	}
-	if m.gone != nil {
+	if m.gone != nil && d.isDataDir() {
 		ctx.Runtime().Halt(m.gone)
 		return
 	}
@@ -187,7 +190,9 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	d.reserve.update(d.cfg.ReserveBytes, m.catalog, m.ballast)
 	d.capacity = d.capacityReport(ctx, m, states)
 	if !m.extra {
-		d.reserve.trim(ctx, d.capacity)
+		if d.isDataDir() {
+			d.reserve.trim(ctx, d.capacity)
+		}
 		sync, probe := d.syncs.report()
 		d.syncMicros = uint64(sync.Microseconds())
 		if probe {
@@ -220,7 +225,10 @@ func (d *Disk) capacityReport(ctx *runtime.Context, m *capacityRead, states []vo
 	if m.err != nil {
 		failing = "the disk's capacity cannot be read: " + m.err.Error()
 	}
-	if failing != "" {
+	if m.gone != nil {
+		failing = m.gone.Error()
+	}
+	if failing != "" || d.cfg.MetadataOnly {
 		writable = 0
 	}
 	damaged := uint64(0)
@@ -234,8 +242,9 @@ func (d *Disk) capacityReport(ctx *runtime.Context, m *capacityRead, states []vo
 		DiskType: d.cfg.DiskType, AcceptsWrites: writable > 0, WritableBytes: writable, Volumes: uint64(len(states)),
 		IoLoad: d.load.whole, IoLoadKnown: true, Failing: failing, DamagedVolumes: damaged,
 		FileSystem: d.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
+		Path: d.cfg.Path, MetadataOnly: d.cfg.MetadataOnly, Attachment: d.cfg.Attachment, Missing: m.gone != nil,
 	}
-	if m.err == nil {
+	if m.err == nil && d.isDataDir() {
 		report.MetadataRoom = d.reserve.MetadataRoom(wholeFree, total, free)
 	}
 	if d.cfg.TokenFile != nil {

@@ -135,7 +135,7 @@ func (p *pipeline) follower(ctx *runtime.Context, s stream) *actor.PID {
 
 // onCopyClosed discards the batches for a copy that the peer has closed. The primary watches the copy itself.
 func (p *pipeline) onCopyClosed(ctx *runtime.Context, m *actor.Terminated) {
-	i := slices.IndexFunc(p.watched, func(s stream) bool { return p.diskPath+"/"+s.name() == m.Who.GetId() })
+	i := slices.IndexFunc(p.watched, func(s stream) bool { return p.follower(ctx, s).GetId() == m.Who.GetId() })
 	if i < 0 {
 		return
 	}

@@ -21,12 +21,34 @@ import (
 const (
 	dirMode  = 0o750
 	fileMode = 0o640
+
+	openDirectory = os.O_RDONLY | unix.O_DIRECTORY
 )
 
-// DirFS is the real file system below one root directory.
+// DirFS is the real file system below one root directory. It stays bound to the directory that it opened, so it never
+// writes into a bare mount point, or into another disk that is mounted at the same path.
 type DirFS struct {
 	root  string
+	dir   dirFile // all names are resolved from it
 	meter progressMeter
+}
+
+// OpenDirFS returns the file system below an existing directory. It creates nothing.
+func OpenDirFS(root string) (*DirFS, error) {
+	abs, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(abs, openDirectory, 0)
+	if err != nil {
+		return nil, err
+	}
+	d := &DirFS{root: abs}
+	if d.dir, err = d.file(f); err != nil {
+		return nil, err
+	}
+	d.meter.device = deviceUnder(abs)
+	return d, nil
 }
 
 // NewDirFS returns the file system below root, and creates root if it is missing. Errors are model.Error and name the
@@ -38,115 +60,149 @@ func NewDirFS(root string) (*DirFS, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"the data directory %q cannot be resolved: %w", root, err)
 	}
-	d := &DirFS{root: abs}
-	info, err := os.Stat(abs)
+	d, err := OpenDirFS(abs)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := mkdirAllSynced(abs); err != nil {
+		if err := makeRoot(abs); err != nil {
 			return nil, model.Errorf(model.CodeUnavailable, op,
 				"the data directory cannot be made; make it or choose another with --data-dir: %w", err)
 		}
+		return OpenDirFS(abs)
+	case errors.Is(err, syscall.ENOTDIR):
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"%s is not a directory; choose another with --data-dir", abs)
 	case err != nil:
 		return nil, model.Errorf(model.CodeUnavailable, op,
 			"the data directory cannot be used; check its permissions or choose another with --data-dir: %w", err)
-	case !info.IsDir():
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"%s is not a directory; choose another with --data-dir", abs)
 	}
-	d.meter.device = deviceUnder(abs)
 	return d, nil
 }
 
-func (d *DirFS) path(op, name string) (string, error) {
+// makeRoot creates a directory from its nearest existing ancestor.
+func makeRoot(abs string) error {
+	for name := ""; ; {
+		abs, name = filepath.Dir(abs), path.Join(filepath.Base(abs), name)
+		parent, err := OpenDirFS(abs)
+		if err == nil {
+			return errors.Join(parent.MkdirAll(name), parent.Close())
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+}
+
+// Close implements FS.
+func (d *DirFS) Close() error { return d.dir.Close() }
+
+// at makes a system call for a name. The call gets the descriptor of the root directory.
+func (d *DirFS) at(op, name string, call func(root int) error) error {
 	if !fs.ValidPath(name) {
-		return "", &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
+		return &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
 	}
-	return filepath.Join(d.root, filepath.FromSlash(name)), nil
+	if err := d.dir.control(call); err != nil {
+		return &fs.PathError{Op: op, Path: filepath.Join(d.root, name), Err: err}
+	}
+	return nil
 }
 
-// at calls do with the real path of a name.
-func (d *DirFS) at(op, name string, do func(path string) error) error {
-	p, err := d.path(op, name)
-	if err != nil {
+func (d *DirFS) openAt(name string, flag int) (f *os.File, _ error) {
+	err := d.at("open", name, func(root int) error {
+		fd, err := unix.Openat(root, name, flag|unix.O_CLOEXEC, fileMode)
+		if err == nil {
+			f = os.NewFile(uintptr(fd), filepath.Join(d.root, name))
+		}
 		return err
-	}
-	return do(p)
+	})
+	return f, err
 }
 
-func (d *DirFS) open(op, name string, flag int) (File, error) {
-	p, err := d.path(op, name)
+func (d *DirFS) open(name string, flag int) (File, error) {
+	f, err := d.openAt(name, flag)
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(p, flag, fileMode)
+	file, err := d.file(f)
 	if err != nil {
 		return nil, err
 	}
+	return file, nil
+}
+
+// file takes ownership of f.
+func (d *DirFS) file(f *os.File) (dirFile, error) {
 	opened, err := f.Stat()
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return dirFile{}, errors.Join(err, f.Close())
 	}
 	return dirFile{f, opened, &d.meter}, nil
 }
 
 // Create implements FS.
 func (d *DirFS) Create(name string) (File, error) {
-	return d.open("create", name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	if err := d.Attached(); err != nil {
+		return nil, err
+	}
+	return d.open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
 
 // Open implements FS.
-func (d *DirFS) Open(name string) (File, error) { return d.open("open", name, os.O_RDWR) }
+func (d *DirFS) Open(name string) (File, error) { return d.open(name, os.O_RDWR) }
 
 // OpenReadOnly implements FS.
-func (d *DirFS) OpenReadOnly(name string) (File, error) { return d.open("open", name, os.O_RDONLY) }
+func (d *DirFS) OpenReadOnly(name string) (File, error) { return d.open(name, os.O_RDONLY) }
 
 // Remove implements FS.
-func (d *DirFS) Remove(name string) error { return d.at("remove", name, os.Remove) }
+func (d *DirFS) Remove(name string) error {
+	return d.at("remove", name, func(root int) error {
+		err := unix.Unlinkat(root, name, 0)
+		if errors.Is(err, unix.EISDIR) || errors.Is(err, unix.EPERM) { // systems differ in the error for a directory
+			if dirErr := unix.Unlinkat(root, name, unix.AT_REMOVEDIR); !errors.Is(dirErr, unix.ENOTDIR) {
+				return dirErr
+			}
+		}
+		return err
+	})
+}
 
 // Rename implements FS.
 func (d *DirFS) Rename(oldname, newname string) error {
-	from, err := d.path("rename", oldname)
-	if err != nil {
-		return err
+	if !fs.ValidPath(newname) {
+		return &fs.PathError{Op: "rename", Path: newname, Err: fs.ErrInvalid}
 	}
-	return d.at("rename", newname, func(to string) error { return os.Rename(from, to) })
+	return d.at("rename", oldname, func(root int) error { return unix.Renameat(root, oldname, root, newname) })
 }
 
 // MkdirAll implements FS.
-func (d *DirFS) MkdirAll(name string) error { return d.at("mkdir", name, mkdirAllSynced) }
-
-// mkdirAllSynced makes a directory with its parents and syncs each parent that
-// got a new entry, so that the path survives a power loss.
-func mkdirAllSynced(p string) error {
-	err := os.Mkdir(p, dirMode)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err := mkdirAllSynced(filepath.Dir(p)); err != nil {
+func (d *DirFS) MkdirAll(name string) error {
+	mkdir := func(root int) error { return unix.Mkdirat(root, name, dirMode) }
+	err := d.at("mkdir", name, mkdir)
+	if parent := path.Dir(name); errors.Is(err, fs.ErrNotExist) && parent != "." {
+		if err := d.MkdirAll(parent); err != nil {
 			return err
 		}
-		err = os.Mkdir(p, dirMode)
+		err = d.at("mkdir", name, mkdir)
 	}
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		if info, statErr := os.Stat(p); statErr != nil {
-			return statErr
-		} else if !info.IsDir() {
-			return &fs.PathError{Op: "mkdir", Path: p, Err: syscall.ENOTDIR}
+		if info, err := d.Stat(name); err != nil || info.IsDir {
+			return err
 		}
-		return nil
+		return &fs.PathError{Op: "mkdir", Path: filepath.Join(d.root, name), Err: syscall.ENOTDIR}
 	case err != nil:
 		return err
 	}
-	return syncDirectory(filepath.Dir(p))
+	return d.SyncDir(path.Dir(name))
 }
 
 // List implements FS.
 func (d *DirFS) List(dir string) ([]string, error) {
-	p, err := d.path("list", dir)
+	f, err := d.openAt(dir, openDirectory)
 	if err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(p)
-	if err != nil {
+	entries, err := f.ReadDir(0)
+	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	names := make([]string, 0, len(entries))
@@ -163,25 +219,15 @@ func (d *DirFS) List(dir string) ([]string, error) {
 
 // Stat implements FS.
 func (d *DirFS) Stat(name string) (FileInfo, error) {
-	p, err := d.path("stat", name)
-	if err != nil {
-		return FileInfo{}, err
-	}
-	info, err := os.Stat(p)
-	if err != nil {
-		return FileInfo{}, err
-	}
-	return FileInfo{Size: info.Size(), IsDir: info.IsDir()}, nil
+	var st unix.Stat_t
+	err := d.at("stat", name, func(root int) error { return unix.Fstatat(root, name, &st, 0) })
+	return FileInfo{Size: st.Size, IsDir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, err
 }
 
 // SyncDir implements FS.
 func (d *DirFS) SyncDir(dir string) error {
 	defer d.meter.completed(&d.meter.progress.Wrote, time.Now())
-	return d.at("syncdir", dir, syncDirectory)
-}
-
-func syncDirectory(p string) error {
-	f, err := os.Open(p)
+	f, err := d.openAt(dir, openDirectory)
 	if err != nil {
 		return err
 	}
@@ -191,8 +237,8 @@ func syncDirectory(p string) error {
 // Usage implements FS. Free is what an unprivileged writer may still use.
 func (d *DirFS) Usage() (total, free int64, err error) {
 	var st unix.Statfs_t
-	if err := uninterrupted(func() error { return unix.Statfs(d.root, &st) }); err != nil {
-		return 0, 0, &fs.PathError{Op: "statfs", Path: d.root, Err: err}
+	if err := d.at("statfs", ".", func(root int) error { return unix.Fstatfs(root, &st) }); err != nil {
+		return 0, 0, err
 	}
 	block := int64(st.Bsize) //nolint:unconvert // it is another type on other systems
 	return int64(st.Blocks) * block, int64(st.Bavail) * block, nil
@@ -214,20 +260,19 @@ func LockHolder(fsys FS, name string) string {
 }
 
 // Lock implements FS with flock; a lock held elsewhere is syscall.EWOULDBLOCK. The root directory is locked, too, in
-// case the lock file is deleted while the process runs.
+// case the lock file is deleted while the process runs. On a read-only file system, only the root is locked.
 func (d *DirFS) Lock(name string) (io.Closer, error) {
-	p, err := d.path("lock", name)
-	if err != nil {
-		return nil, err
-	}
-	root, err := os.Open(d.root)
+	root, err := d.openAt(".", openDirectory)
 	if err != nil {
 		return nil, err
 	}
 	if err := flock(root); errors.Is(err, syscall.EWOULDBLOCK) { // some file systems cannot lock a directory
 		return nil, &fs.PathError{Op: "lock", Path: path.Base(name), Err: errors.Join(err, root.Close())}
 	}
-	f, err := os.OpenFile(p, os.O_RDWR|os.O_CREATE, fileMode)
+	f, err := d.openAt(name, os.O_RDWR|os.O_CREATE)
+	if errors.Is(err, syscall.EROFS) {
+		return root, nil
+	}
 	if err != nil {
 		return nil, errors.Join(err, root.Close())
 	}
@@ -259,76 +304,4 @@ func uninterrupted(call func() error) error {
 			return err
 		}
 	}
-}
-
-// dirFile is an open real file.
-type dirFile struct {
-	*os.File
-	opened fs.FileInfo // used only to identify the file
-	meter  *progressMeter
-}
-
-// ReadAt implements File.
-func (f dirFile) ReadAt(p []byte, offset int64) (int, error) {
-	defer f.meter.completedRead(len(p), time.Now())
-	return f.File.ReadAt(p, offset)
-}
-
-func (f dirFile) writePiece(p []byte, offset int64) (int, error) {
-	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
-	f.meter.bytes.Add(int64(len(p)))
-	return f.File.WriteAt(p, offset)
-}
-
-// WritebackFrom is the size from which a write starts writeback immediately, in pieces of writebackBytes.
-const WritebackFrom = 256 << 10
-
-const writebackBytes = 1 << 20
-
-// WriteAt implements File. The disk works on the first pieces of a large write while the rest is copied, so the next
-// Sync has less to do, and delays the syncs of other files less.
-func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
-	if len(p) < WritebackFrom {
-		return f.writePiece(p, offset)
-	}
-	conn, err := f.SyscallConn()
-	for err == nil && written < len(p) {
-		var n int
-		at := offset + int64(written)
-		n, err = f.writePiece(p[written:min(len(p), written+writebackBytes)], at)
-		if written += n; err == nil {
-			err = conn.Control(func(fd uintptr) { startWriteback(int(fd), at, int64(n)) })
-		}
-	}
-	return written, err
-}
-
-// Sync implements File with fdatasync, which flushes contents and size.
-func (f dirFile) Sync() error {
-	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
-	if err := f.control(fdatasync); err != nil {
-		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
-	}
-	return nil
-}
-
-// Size implements File.
-func (f dirFile) Size() (int64, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return info.Size(), nil
-}
-
-// Linked implements File.
-func (f dirFile) Linked() error {
-	named, err := os.Stat(f.Name())
-	switch {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(f.opened, named):
-		return &fs.PathError{Op: "check", Path: f.Name(), Err: ErrUnlinked}
-	case err != nil:
-		return err
-	}
-	return nil
 }

@@ -20,15 +20,21 @@ const (
 	directBytes = 1<<20 + directAlignment
 )
 
-var directBuffers = sync.Pool{New: func() any {
-	p := make([]byte, directBytes+directAlignment)
-	padding := -uintptr(unsafe.Pointer(&p[0])) % directAlignment //nolint:gosec // only the address is used
-	return (*[directBytes]byte)(p[padding:])
-}}
+// Small reads have their own buffers, so that the probes of idle disks keep no large ones alive.
+var smallBuffers, largeBuffers = alignedBuffers(2 * directAlignment), alignedBuffers(directBytes)
+
+func alignedBuffers(size int) *sync.Pool {
+	return &sync.Pool{New: func() any {
+		p := make([]byte, size+directAlignment)
+		padding := -uintptr(unsafe.Pointer(&p[0])) % directAlignment //nolint:gosec // only the address is used
+		p = p[padding:][:size]
+		return &p
+	}}
+}
 
 // OpenDirect implements FS with O_DIRECT.
 func (d *DirFS) OpenDirect(name string) (File, error) {
-	f, err := d.open("open", name, os.O_RDONLY)
+	f, err := d.open(name, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -51,12 +57,17 @@ func (f directFile) ReadAt(p []byte, offset int64) (read int, _ error) {
 	if offset < 0 {
 		return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: fs.ErrInvalid}
 	}
-	buffer := directBuffers.Get().(*[directBytes]byte)
-	defer directBuffers.Put(buffer)
+	pool := largeBuffers
+	if len(p) <= directAlignment {
+		pool = smallBuffers
+	}
+	pooled := pool.Get().(*[]byte)
+	defer pool.Put(pooled)
+	buffer := *pooled
 	for read < len(p) {
 		at := offset + int64(read)
 		skip := int(at % int64(f.alignment))
-		blocks := (min(skip+len(p)-read, directBytes) + f.alignment - 1) / f.alignment
+		blocks := (min(skip+len(p)-read, len(buffer)) + f.alignment - 1) / f.alignment
 		n, err := f.readBlocks(buffer[:blocks*f.alignment], at-int64(skip))
 		if err != nil {
 			return read, &fs.PathError{Op: "read", Path: f.Name(), Err: err}

@@ -52,3 +52,12 @@ func setDirect(fd int, on bool) error {
 	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
 	return err
 }
+
+// isMountRoot also recognises a bind mount within one file system. It returns false before Linux 5.8.
+func isMountRoot(dir string) bool {
+	var st unix.Statx_t
+	return unix.Statx(unix.AT_FDCWD, dir, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}
+
+// systemFailures are the errors for a corrupt file system, and those of the block layer, which direct reads pass on.
+var systemFailures = []error{unix.EUCLEAN, unix.ENOMEDIUM, unix.EREMOTEIO, unix.ENODATA, unix.ENOLINK, unix.EILSEQ}

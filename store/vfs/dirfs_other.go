@@ -17,3 +17,8 @@ func deviceUnder(string) func() deviceCounters { return nil }
 
 // setDirect fails: direct I/O is supported only on Linux.
 func setDirect(int, bool) error { return unix.ENOTSUP }
+
+// isMountRoot returns false, so only a change of the device reveals a mount point.
+func isMountRoot(string) bool { return false }
+
+var systemFailures []error

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -29,15 +30,33 @@ const (
 	FaultWrite    FaultOp = "write"
 	FaultSync     FaultOp = "sync"
 	FaultTruncate FaultOp = "truncate"
+
+	// FaultMutate matches all operations that a read-only file system rejects. Use it with syscall.EROFS.
+	FaultMutate FaultOp = "mutate"
+
+	faultOpenWritable FaultOp = "open for writing"
 )
+
+// matches reports whether a rule for o applies to an operation.
+func (o FaultOp) matches(op FaultOp) bool {
+	switch o {
+	case FaultMutate:
+		return !slices.Contains([]FaultOp{FaultOpen, FaultList, FaultStat, FaultUsage, FaultLock, FaultRead}, op)
+	case FaultOpen:
+		return op == FaultOpen || op == faultOpenWritable
+	default:
+		return o == FaultAny || o == op
+	}
+}
 
 // FaultRule is one line of a fault script: the operations it matches, how many of them pass first, how many then fail,
 // and how. If several rules match, the first one that is due applies.
 type FaultRule struct {
 	Op    FaultOp
-	Match string // glob over the whole name, or over the base name if it has no slash; empty: any
-	After int    // matching operations that pass first
-	Times int    // then this many fail; 0: all
+	Match string  // glob over the whole name, or over the base name if it has no slash; empty: any
+	After int     // matching operations that pass first
+	Times int     // then this many fail; 0: all
+	Share float64 // the rule matches only this random share of the operations; 0: all
 
 	// Set one of these. The default is Err with EIO.
 	Err        error // returned instead of the operation; a sync also loses the unsynced writes
@@ -99,7 +118,7 @@ func (f *FaultFS) fault(op FaultOp, name string) *FaultRule {
 	defer f.mu.Unlock()
 	for i := range f.rules {
 		r := &f.rules[i]
-		if r.Op != FaultAny && r.Op != op || !matchName(r.Match, name) {
+		if !r.Op.matches(op) || !matchName(r.Match, name) || r.Share > 0 && f.random.Float64() >= r.Share {
 			continue
 		}
 		if r.seen++; r.seen <= r.After || r.Times > 0 && r.done >= r.Times {
@@ -168,7 +187,9 @@ func (f *FaultFS) Create(name string) (File, error) {
 }
 
 // Open implements FS.
-func (f *FaultFS) Open(name string) (File, error) { return f.wrap(FaultOpen, name, f.inner.Open) }
+func (f *FaultFS) Open(name string) (File, error) {
+	return f.wrap(faultOpenWritable, name, f.inner.Open)
+}
 
 // OpenReadOnly implements FS.
 func (f *FaultFS) OpenReadOnly(name string) (File, error) {
@@ -243,6 +264,15 @@ func (f *FaultFS) Lock(name string) (io.Closer, error) {
 	}
 	return f.inner.Lock(name)
 }
+
+// Attached implements FS. No rule applies to it.
+func (f *FaultFS) Attached() error { return f.inner.Attached() }
+
+// Mount implements FS. No rule applies to it.
+func (f *FaultFS) Mount() (Mount, error) { return f.inner.Mount() }
+
+// Close implements FS. No rule applies to it.
+func (f *FaultFS) Close() error { return f.inner.Close() }
 
 // faultFile is an open file of a FaultFS.
 type faultFile struct {

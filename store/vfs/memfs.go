@@ -31,6 +31,8 @@ type MemFS struct {
 	locks    map[string]bool
 	used     int64
 	capacity int64 // 0: unlimited
+	mount    Mount
+	detached bool
 
 	transferred int64 // bytes read and written
 
@@ -155,6 +157,9 @@ func (m *MemFS) Create(name string) (File, error) {
 }
 
 func (m *MemFS) create(name string) (*memInode, error) {
+	if m.detached {
+		return nil, ErrDetached
+	}
 	dir, dirName, base, err := m.lookup(name)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ func (m *MemFS) Copy() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := NewMemFS(m.random.Uint64())
-	next.capacity, next.mutations = m.capacity, m.mutations
+	next.capacity, next.mutations, next.mount = m.capacity, m.mutations, m.mount
 	m.endProcess(next)
 	return next
 }

@@ -38,7 +38,7 @@ func (m *MemFS) Crash(random *rand.Rand, powerLoss bool) *MemFS {
 	}
 	m.crashed = true
 	next := NewMemFS(random.Uint64())
-	next.capacity, next.mutations = m.capacity, m.mutations
+	next.capacity, next.mutations, next.mount = m.capacity, m.mutations, m.mount
 	if powerLoss {
 		m.losePower(random, next)
 	} else {

@@ -230,7 +230,7 @@ func (f *memFile) Size() (size int64, err error) {
 // Linked implements File.
 func (f *memFile) Linked() error {
 	return f.do("check", false, func() error {
-		if inode, _ := f.fs.find(f.name); inode != f.inode {
+		if inode, _ := f.fs.find(f.name); inode != f.inode || f.fs.detached {
 			return ErrUnlinked
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 // simulated one in which a crash drops or tears what was not synced, directory
 // entries included (MemFS), and a wrapper that fails by script (FaultFS).
 //
-// Names are slash-separated and relative to the root of the data directory.
+// Names are slash-separated and relative to the root directory.
 // Errors are *PathError-like and wrap fs.ErrNotExist, fs.ErrExist and
 // syscall.ENOSPC where they apply, so that errors.Is works on all three.
 type FS interface {
@@ -40,6 +40,13 @@ type FS interface {
 	Usage() (total, free int64, err error)
 	// Lock takes an exclusive lock that dies with the process.
 	Lock(name string) (io.Closer, error)
+	// Attached returns ErrDetached if the path of the root directory no longer leads to it. Existing files stay usable
+	// then, but Create and File.Linked fail, because a restart would not find what is written.
+	Attached() error
+	// Mount describes the mount that contains the root directory. It fails like Attached.
+	Mount() (Mount, error)
+	// Close releases the root directory. Files and locks must be closed separately.
+	Close() error
 }
 
 // FileInfo is the result of Stat.
@@ -69,10 +76,14 @@ type File interface {
 var ErrUnlinked = errors.New(
 	"the file was deleted or replaced while it was in use, or its directory was moved or unmounted")
 
+var failures = append([]error{
+	syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE, syscall.ENOTCONN, syscall.ETIMEDOUT,
+	syscall.EBADMSG, ErrDetached,
+}, systemFailures...)
+
 // IsDiskFailure reports whether err indicates a broken disk, as opposed to a full disk, corrupt content or a missing
 // file.
 func IsDiskFailure(err error) bool {
-	failures := []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE}
 	return slices.ContainsFunc(failures, func(failure error) bool { return errors.Is(err, failure) })
 }
 
