@@ -43,6 +43,8 @@ const (
 
 	// maxOffloads limits how many offloaded functions run concurrently. Further ones wait.
 	maxOffloads = 256
+	// maxDeviceOffloads is the same for each other disk. Every call that hangs keeps a thread, and Go allows 10,000.
+	maxDeviceOffloads = 64
 
 	// DefaultStopTimeout bounds Stop when Config does not.
 	DefaultStopTimeout = 10 * time.Second
