@@ -169,6 +169,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		bytes[t] += len(o.body)
 		o.volume, o.replicas, o.scheme = grant.Volume, grant.Members, model.Scheme(grant.Erasure)
 		o.appends++
+		o.setPrimary(t.primary)
 		g.to(ctx, o, appending)
 		item := &messages.AppendItem{
 			Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
@@ -192,7 +193,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 // target is a volume that content goes to.
 type target struct {
 	volume, generation uint64
-	primary            string
+	primary            string // a disk
 }
 
 // appendTo sends content to a volume's primary and watches it, so that the writes are retried immediately if it dies.
@@ -255,8 +256,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 		}
 		if item.Error != nil {
 			err := item.Error.Err("append")
-			if code := model.CodeOf(err); code == model.CodeInternal || code == model.CodeCorrupt {
-				// This volume's disk failed; another one may take it.
+			if blamesDisk(err, o.appends) {
 				err = model.Errorf(model.CodeVolumeSealed, "append", "%w", err)
 			}
 			retry = g.refused(ctx, o, err) || retry
@@ -277,6 +277,14 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 	if retry {
 		g.retryLater(ctx)
 	}
+}
+
+// blamesDisk reports whether another disk may take a write whose append has failed. One full queue may be that of a
+// hung disk, but several mean overload.
+func blamesDisk(err error, appends int) bool {
+	code := model.CodeOf(err)
+	return code == model.CodeInternal || code == model.CodeCorrupt || code == model.CodeUnavailable ||
+		code == model.CodeOverloaded && appends <= 2
 }
 
 // commit proposes ops that are at the head of their lanes, in one message. An op

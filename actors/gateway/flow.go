@@ -13,6 +13,7 @@ import (
 // writes, because they go to different volumes.
 type flow struct {
 	bytes      int
+	primaries  map[string]int   // the number of writes in flight, by the disk that was granted
 	progressAt time.Time        // when a write in flight last advanced
 	batch      uint64           // of the write that entered last; the rest of that batch follows it
 	waiting    map[string][]*op // by tenant, the oldest first; no entry is empty
@@ -49,12 +50,42 @@ func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
 
 // admit adds o to the content in flight, and reports whether there was room.
 func (f *flow) admit(ctx *runtime.Context, o *op) bool {
-	if f.bytes >= flowBytes.Get(ctx) && !f.continuesBatch(o) {
+	if f.full(flowBytes.Get(ctx)) && !f.continuesBatch(o) {
 		return false
 	}
 	f.bytes += len(o.body)
 	f.batch, o.flow, o.waitsIn = o.batch, f, nil
 	return true
+}
+
+// full reports whether the flow has reached its limit. The limit grows by half for each further disk of a node that
+// is being written, so that all of them can be busy.
+func (f *flow) full(limit int) bool {
+	if f.bytes < limit {
+		return false
+	}
+	nodes := make(map[string]bool)
+	for disk := range f.primaries {
+		nodes[messages.NodeOf(disk)] = true
+	}
+	return f.bytes >= limit+(len(f.primaries)-len(nodes))*limit/2
+}
+
+// setPrimary records the disk to which a write in flight goes, or none.
+func (o *op) setPrimary(disk string) {
+	f := o.flow
+	if f.primaries[o.primary] > 1 {
+		f.primaries[o.primary]--
+	} else {
+		delete(f.primaries, o.primary)
+	}
+	if o.primary = disk; disk == "" {
+		return
+	}
+	if f.primaries == nil {
+		f.primaries = make(map[string]int)
+	}
+	f.primaries[disk]++
 }
 
 func (f *flow) continuesBatch(o *op) bool { return o.batch != 0 && o.batch == f.batch }
@@ -63,6 +94,7 @@ func (f *flow) continuesBatch(o *op) bool { return o.batch != 0 && o.batch == f.
 func (o *op) leaveFlow() {
 	if o.flow != nil {
 		o.flow.bytes -= len(o.body)
+		o.setPrimary("")
 		o.flow = nil
 	}
 }

@@ -55,9 +55,10 @@ type op struct {
 	delayedAt  time.Time // of the master's first Progress since the last append
 	transfer   *transfer // while appending
 
-	large   bool  // it belongs to a large file or batch
-	flow    *flow // in which it counts as in flight, or nil
-	waitsIn *flow // in which it waits for room, or nil
+	large   bool   // it belongs to a large file or batch
+	flow    *flow  // in which it counts as in flight, or nil
+	primary string // the disk for which it counts in flow, or empty
+	waitsIn *flow  // in which it waits for room, or nil
 
 	upload   *upload
 	opening  bool // opens the upload: reserves quota and has no content

@@ -31,8 +31,8 @@ func (n *siteNode) startEdge(h *host, stepTimeout time.Duration) {
 	n.config = edge.Config{
 		Asker: tap, Env: n.coroutines, Node: string(h.name),
 		Gateway: n.Local(gatewayPath), Catalog: n.Local(messages.CatalogPath),
-		Disk:    func(id string) *actor.PID { return runtime.DiskActor(n, id) },
-		Volumes: h.data.Volumes, StepTimeout: stepTimeout, Shrink: s.both.shrink,
+		Disk:  func(id string) *actor.PID { return runtime.DiskActor(n, id) },
+		Disks: &h.data.Disks, StepTimeout: stepTimeout, Shrink: s.both.shrink,
 		BodyCredit: 32 << 20 << (n.Random() % 3),
 		Ready:      func() (bool, string) { return h.ready, h.reason },
 		Keys:       n.openKeyring(h), Salts: randomReader{s.random},

@@ -30,7 +30,7 @@ func (c *forgetfulCluster) replayLostPeriod() *edge.Client {
 	require.NoError(c.t, err)
 	c.t.Cleanup(co.release)
 	replayer := &recovery.Replayer{FS: co.FS(), Log: co.Log(), Cluster: edge.New(edge.Config{
-		Asker: co, Gateway: co.Local(gatewayPath), Volumes: c.master.data.Volumes, Node: string(c.master.name),
+		Asker: co, Gateway: co.Local(gatewayPath), Disks: &c.master.data.Disks, Node: string(c.master.name),
 		Disk:       func(id string) *actor.PID { return runtime.DiskActor(co, id) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Env: co,
 	})}

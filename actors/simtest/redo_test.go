@@ -63,7 +63,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 	q.host = h
 	in := q.inside()
 	return edge.New(edge.Config{
-		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
+		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Disks: &h.data.Disks, Node: string(h.name),
 		Disk:       func(id string) *actor.PID { return runtime.DiskActor(in.rt, id) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
 		Env: inline{probe: in},

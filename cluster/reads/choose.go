@@ -52,13 +52,14 @@ const (
 	Excluded          // it is not asked
 )
 
-// Holder is what a node knows about another node that has a copy.
+// Holder is what a node knows about a disk that has a copy.
 type Holder struct {
 	Estimate
 	Distance Distance
 	Standing Standing
 	Spare    bool          // it has parity, which costs decoding, so it is asked only if the others are slow and full
 	InFlight int64         // cost of the unanswered requests
+	Siblings int64         // the same for the other disks of its node
 	Quiet    time.Duration // for how long it has had requests in flight and answered none
 	Skipped  int           // requests that went to other holders since its last one
 }
@@ -69,6 +70,12 @@ func (h Holder) pace(cost int64) time.Duration { return max(h.timeFor(cost), h.Q
 // Expected returns the latency of a request that is sent now.
 func (h Holder) Expected(cost int64) time.Duration {
 	return max(h.Base, h.timeFor(h.InFlight+cost), 2*h.Quiet)
+}
+
+// hasRoom reports whether a request fits into the windows of the disk and of its node's link. An idle disk always has
+// room, so that a hung disk cannot block the others.
+func (h Holder) hasRoom(cost int64) bool {
+	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || h.InFlight+h.Siblings+cost <= MaxWindow)
 }
 
 // onTrial reports whether the holder's first sample is in flight. It gets no second request until then.
@@ -111,7 +118,7 @@ func Choose(holders []Holder, cost int64) int {
 	}
 	best := -1
 	for i, h := range holders {
-		if !eligible(h) || h.Expected(cost) > 2*lowest+2*time.Millisecond || h.InFlight+cost > h.Window() {
+		if !eligible(h) || h.Expected(cost) > 2*lowest+2*time.Millisecond || !h.hasRoom(cost) {
 			continue
 		}
 		if best < 0 || h.before(holders[best]) {
@@ -125,7 +132,8 @@ func (h Holder) before(other Holder) bool {
 	if h.Spare != other.Spare {
 		return other.Spare
 	}
-	return cmp.Or(cmp.Compare(h.InFlight, other.InFlight), other.Skipped-h.Skipped) < 0
+	return cmp.Or(cmp.Compare(h.InFlight, other.InFlight), cmp.Compare(h.Siblings, other.Siblings),
+		other.Skipped-h.Skipped) < 0
 }
 
 // outpaced reports whether a farther holder is so much faster than h that it is worth the detour.
@@ -174,7 +182,7 @@ func Hedge(r Request, others []Holder, budget Budget) int {
 		if h.Distance > r.Distance {
 			delay += h.Distance.detour()
 		}
-		if h.Standing == Good && delay < lowest && h.InFlight <= h.Window() {
+		if h.Standing == Good && delay < lowest && h.hasRoom(0) {
 			best, lowest = i, delay
 		}
 	}

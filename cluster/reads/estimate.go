@@ -86,3 +86,10 @@ func (b Budget) Spend(cost int64) Budget { return max(b-Budget(cost), -MaxWindow
 
 // Covers reports whether the budget has room for a request.
 func (b Budget) Covers(cost int64) bool { return int64(b) >= cost }
+
+// DiskBound reports whether a read of so many bytes was too slow for the page cache, and took longer than the pause in
+// which the client consumed the previous one.
+func DiskBound(bytes int64, took, pause time.Duration) bool {
+	const cachedBytesPerSecond = 512 << 20
+	return took > max(pause, 3*time.Millisecond, time.Duration(bytes)*time.Second/cachedBytesPerSecond)
+}

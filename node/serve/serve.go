@@ -225,10 +225,10 @@ func (s *serving) startNode(ctx context.Context) error {
 		return err
 	}
 	s.client = edge.New(edge.Config{
-		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Volumes: s.data.Volumes,
+		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Disks: &s.data.Disks,
 		Node: string(id.NodeID), Disk: func(id string) *actor.PID { return runtime.DiskActor(s.node, id) },
 		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
-		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath), DiskProgress: s.node.DiskProgress,
+		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath),
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},

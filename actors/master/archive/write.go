@@ -40,7 +40,7 @@ func (a *Archive) appendFile(
 	}
 	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.AppendRecordsReply) {
 		for _, done := range m.Items {
-			lacks := func(node string) bool { return !slices.Contains(done.DurableOn, node) }
+			lacks := func(disk string) bool { return !slices.Contains(done.DurableOn, disk) }
 			switch {
 			case done.Error != nil:
 				a.fail(ctx, t, done.Error.Message)

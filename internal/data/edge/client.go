@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +18,6 @@ import (
 	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/env"
 	"tiercel/messages"
-	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -35,14 +35,12 @@ type Config struct {
 	History     *actor.PID
 	Root        func(model.NodeID) *actor.PID // the root actor of a node
 	PeerGateway func(model.NodeID) *actor.PID // the gateway of a node
-	Volumes     *volume.Store
-	Node        string                     // id of this node
-	Disk        func(id string) *actor.PID // the actor of a disk of any node
-	BodyCredit  int64                      // maximum bytes of bodies held in memory
-	StepTimeout time.Duration              // of one step: a part, a commit, a lookup
+	Disks       *volume.Disks                 // the open disks of this node; nil: none
+	Node        string                        // id of this node
+	Disk        func(id string) *actor.PID    // the actor of a disk of any node
+	BodyCredit  int64                         // maximum bytes of bodies held in memory
+	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
 	Ready       func() (ok bool, reason string)
-	// DiskProgress says when the disk under Volumes last completed work. It may be nil.
-	DiskProgress func() vfs.Progress
 	// Outside reports whether the node belongs to no cluster yet. It may be nil.
 	Outside func() bool
 	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.
@@ -71,7 +69,7 @@ type Client struct {
 	holders  holders
 	fetcher  *fetch.Fetcher
 	licensed licensed
-	local    localReads
+	local    sync.Map // of *localDisk, by id
 	rules    ruleCache
 	pins     atomic.Uint64 // id of the newest
 
@@ -80,11 +78,11 @@ type Client struct {
 
 // New makes a client.
 func New(cfg Config) *Client {
-	cfg.Env = env.OrLive(cfg.Env)
+	cfg.Env, cfg.Disks = env.OrLive(cfg.Env), cmp.Or(cfg.Disks, &volume.Disks{})
 	cfg.Reads.Env, cfg.Reads.Waits = cfg.Env, cfg.Waits
 	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
 	c.credit.shrink = cfg.Shrink
-	c.fetcher = fetch.New(cfg.Reads, c.askWorker)
+	c.fetcher = fetch.New(cfg.Reads, c.askDisk)
 	return c
 }
 

@@ -17,7 +17,7 @@ func TestStatDirectly_CountsLikeAReplyOfTheGateway(t *testing.T) {
 	c.cfg.StatDirectly = func(*messages.Stat) *messages.StatReply { return direct }
 	stat := func(ctx context.Context) error { _, err := c.Stat(ctx, "t", "/a", false); return err }
 	require.NoError(t, stat(t.Context()))
-	require.Equal(t, []string{"n-2"}, memberNodes(c.holders.of(7)))
+	require.Equal(t, []string{"n-2"}, memberDisks(c.holders.of(7)))
 
 	direct.Away = []string{"n-2"}
 	require.NoError(t, stat(t.Context()))

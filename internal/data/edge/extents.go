@@ -10,7 +10,7 @@ import (
 )
 
 // OpenExtents returns a reader of the verified bytes [from, to) of a file with these extents. It reads ahead where the
-// content is on other nodes; on this node's disk, the kernel does. A read fills its buffer unless an extent ends, and
+// content is on other nodes; on this node, the kernel and warm do. A read fills its buffer unless an extent ends, and
 // fails like ReadExtent. Close cancels the read-ahead.
 func (c *Client) OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser {
 	if slices.ContainsFunc(extents, func(e *messages.Extent) bool { return e.Encoding != nil }) {
@@ -53,6 +53,7 @@ type rangeReader struct {
 	end       uint64
 	remote    *fetch.Reader // nil until there is something to prefetch
 	begun     bool          // it has delivered bytes
+	warming   warming
 }
 
 // seek sets where the first read begins.
@@ -72,10 +73,12 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 		r.prefetch()
 	}
 	read := extentRead{extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote, begun: r.begun}
+	began := r.client.cfg.Env.Now()
 	if _, err := r.client.readExtent(r.ctx, read, p[:0]); err != nil {
 		return 0, err
 	}
 	r.at.skip(n)
+	r.warm(n, began)
 	r.begun = true
 	if r.remote != nil {
 		r.remote.Advance(r.ctx, r.at.offset)
@@ -89,7 +92,8 @@ func (r *rangeReader) prefetch() {
 	}
 	for r.ahead.span(r.end) > 0 && r.ahead.offset-r.at.offset < fetch.MaxAheadBytes {
 		e, from, n := r.ahead.rest[0], r.ahead.within, r.ahead.span(r.end)
-		if row := r.client.holders.of(e.Volume); !r.client.isLocal(row) && !isLost(row, e) {
+		row := r.client.holders.of(e.Volume)
+		if len(row.GetMembers()) > 0 && r.client.workingDisk(row) == nil && !isLost(row, e) {
 			if r.remote == nil {
 				r.remote = r.client.fetcher.Sequential(r.extents[0], r.at.offset, r.end)
 			}
@@ -105,6 +109,7 @@ func (r *rangeReader) prefetch() {
 
 // Close implements io.Closer.
 func (r *rangeReader) Close() error {
+	r.warming.closed.Store(true)
 	if r.remote != nil {
 		r.remote.Close()
 		r.remote = nil

@@ -2,7 +2,6 @@ package edge
 
 import (
 	"math/bits"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,8 +20,8 @@ type holders struct {
 
 	mu        sync.Mutex
 	rows      map[uint64]*messages.VolumeRow
-	away      map[string]bool // nodes that were unreachable or gone in the newest reply about them
-	locations map[string]*messages.NodeLocation
+	away      map[string]bool                   // disks that were unreachable or gone in the newest reply about them
+	locations map[string]*messages.NodeLocation // by node
 }
 
 // volumesReply is a reply of the catalog that describes volumes. It may be a nil pointer.
@@ -46,11 +45,11 @@ func (h *holders) learn(reply volumesReply) {
 			delete(h.away, m.Disk)
 		}
 	}
-	for _, node := range reply.GetAway() {
-		h.away[node] = true
+	for _, disk := range reply.GetAway() {
+		h.away[disk] = true
 	}
 	for _, l := range reply.GetLocations() {
-		h.locations[l.Node] = l
+		h.locations[messages.NodeOf(l.Node)] = l
 	}
 }
 
@@ -60,10 +59,10 @@ func (h *holders) forget(volume uint64) {
 	delete(h.rows, volume)
 }
 
-func (h *holders) isAway(node string) bool {
+func (h *holders) isAway(disk string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.away[node]
+	return h.away[disk]
 }
 
 // of returns the row of a volume, or nil.
@@ -84,10 +83,10 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, m := range row.Members {
-		holder := fetch.Holder{Node: m.Disk, Fragment: m.Fragment,
-			Distance: reads.Between(c.cfg.Location, h.locations[m.Disk])}
+		holder := fetch.Holder{Disk: m.Disk, Fragment: m.Fragment,
+			Distance: reads.Between(c.cfg.Location, h.locations[messages.NodeOf(m.Disk)])}
 		switch {
-		case m.Disk == c.cfg.Node && !src.Scheme.Coded():
+		case c.isLocal(row, m):
 			continue
 		case h.away[m.Disk]:
 			holder.Standing = reads.Away
@@ -102,10 +101,19 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 	return src
 }
 
-// isLocal reports whether a read tries this node's disk: the node has a full copy, or no member is known.
-func (c *Client) isLocal(row *messages.VolumeRow) bool {
-	return len(row.GetMembers()) == 0 || !row.Scheme().Coded() &&
-		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Disk == c.cfg.Node })
+// isLocal reports whether a member is a full copy on this node, which is read without a message.
+func (c *Client) isLocal(row *messages.VolumeRow, m *messages.VolumeMember) bool {
+	return messages.NodeOf(m.Disk) == c.cfg.Node && !row.Scheme().Coded()
+}
+
+// workingDisk returns a disk of this node that has a full copy of a volume and whose newest read succeeded, or nil.
+func (c *Client) workingDisk(row *messages.VolumeRow) *localDisk {
+	for _, m := range row.GetMembers() {
+		if d := c.localDisk(m.Disk); d != nil && c.isLocal(row, m) && !d.failed.Load() {
+			return d
+		}
+	}
+	return nil
 }
 
 // isLost reports whether the catalog says that no copy of an extent exists.
@@ -114,9 +122,9 @@ func isLost(row *messages.VolumeRow, e *messages.Extent) bool {
 		storage.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: row.Lost}, e) == storage.ExtentLost
 }
 
-func memberNodes(row *messages.VolumeRow) (nodes []string) {
+func memberDisks(row *messages.VolumeRow) (disks []string) {
 	for _, m := range row.GetMembers() {
-		nodes = append(nodes, m.Disk)
+		disks = append(disks, m.Disk)
 	}
-	return nodes
+	return disks
 }

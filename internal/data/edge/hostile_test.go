@@ -74,7 +74,7 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 	}
 	return edge.New(edge.Config{
 		Node: string(rt.Node()), Disk: func(id string) *actor.PID { return runtime.DiskActor(rt, id) },
-		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 0,
+		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Disks: &data.Disks, BodyCredit: 0,
 		StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" }, StatDirectly: data.Lookups.Stat,
 	}), rt
 }

@@ -9,18 +9,23 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
+	"tiercel/store/volume"
 )
 
 const (
-	// localTimeout is how long a read of this node's disk may see no progress if other members have the content, too.
+	// localTimeout is how long a read of a local disk may see no progress if other members have the content, too.
 	localTimeout = time.Second
 	// localPause is how long after its last answer a disk counts as working, and how often a hanging one is tried
 	// again.
 	localPause = time.Second
+	// onlyCopyTimeout replaces localTimeout for the only copy. A sleeping hard disk can spin up within it.
+	onlyCopyTimeout = 15 * time.Second
+	// maxAbandoned is the number of abandoned reads at which a disk gets no further ones. Each blocks a thread.
+	maxAbandoned = 64
 )
 
-// localReads tracks whether this node's disk answers reads. A system call that hangs cannot be interrupted, so its
-// reader falls back to other replicas, and later readers skip the local disk.
+// localReads tracks whether a disk of this node answers reads. A system call that hangs cannot be interrupted, so its
+// reader falls back to other replicas, and later readers skip the disk.
 type localReads struct {
 	slots [64]atomic.Int64 // when a read began, in unix nanoseconds; 0: free
 	next  atomic.Uint32
@@ -46,13 +51,13 @@ func (l *localReads) end(slot int, now time.Time) {
 
 // hangs reports whether a read has stalled for too long and no other read was answered lately. Once in each localPause
 // it returns false, so that one read tries the disk.
-func (l *localReads) hangs(now time.Time, disk vfs.Progress) bool {
+func (l *localReads) hangs(now time.Time, disk vfs.Progress, timeout time.Duration) bool {
 	at := now.UnixNano()
 	if at-l.ended.Load() < int64(localPause) {
 		return false
 	}
 	for i := range l.slots {
-		if began := l.slots[i].Load(); began != 0 && disk.ReadStall(time.Unix(0, began), now) > localTimeout {
+		if began := l.slots[i].Load(); began != 0 && disk.ReadStall(time.Unix(0, began), now) > timeout {
 			tried := l.tried.Load()
 			return at-tried < int64(localPause) || !l.tried.CompareAndSwap(tried, at)
 		}
@@ -60,38 +65,54 @@ func (l *localReads) hangs(now time.Time, disk vfs.Progress) bool {
 	return false
 }
 
-// diskRead is a read of this node's disk that its caller may abandon. It therefore has its own buffer.
+// diskRead is a read of a local disk that its caller may abandon. It therefore has its own buffer.
 type diskRead struct {
 	body []byte
 	err  error
 	done chan struct{} // receives when body and err are set
+	over atomic.Bool   // it has ended or was abandoned
 }
 
 // diskReads holds completed reads for reuse. The garbage collector frees abandoned ones.
 var diskReads = sync.Pool{New: func() any { return &diskRead{done: make(chan struct{}, 1)} }}
 
-// readHere reads from this node's copy. If other members have the content, too, it gives up on a stalled disk.
-func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, others bool) ([]byte, error) {
-	if !others {
-		return c.readBody(e, from, to, dst)
+// localDisk is an attached disk, and what its readers have seen of it.
+type localDisk struct {
+	*volume.Disk
+	reads              localReads
+	pending, abandoned atomic.Int32 // reads in progress; those of them without a reader
+	failed             atomic.Bool  // its newest read failed
+}
+
+// localDisk returns nil unless the disk is attached to this node. A disk that is attached again has no history.
+func (c *Client) localDisk(id string) *localDisk {
+	disk := c.cfg.Disks.Get(id)
+	if disk == nil {
+		return nil
 	}
-	silent := func() error {
-		return model.Errorf(model.CodeUnavailable, "read", "the disk of %s does not answer", c.cfg.Node)
+	if known, ok := c.local.Load(id); ok && known.(*localDisk).Disk == disk {
+		return known.(*localDisk)
 	}
-	began := c.cfg.Env.Now()
-	if c.local.hangs(began, c.diskProgress()) {
-		return dst, silent()
+	d := &localDisk{Disk: disk}
+	c.local.Store(id, d)
+	return d
+}
+
+// readHere reads from a disk of this node. It gives up on a stalled disk, sooner if other members have the content.
+func (c *Client) readHere(id string, read extentRead, dst []byte, others bool) ([]byte, error) {
+	d, timeout := c.localDisk(id), localTimeout
+	switch {
+	case d == nil:
+		return dst, model.Errorf(model.CodeUnavailable, "read", "disk %s is missing or has failed", id)
+	case !others && id == c.cfg.Node: // saves a copy; a node whose data directory hangs cannot serve anyway
+		return d.readBody(read.extent, read.from, read.to, dst)
+	case !others:
+		timeout = onlyCopyTimeout
 	}
-	slot, r := c.local.begin(began), diskReads.Get().(*diskRead)
-	c.cfg.Env.Go(func() {
-		r.body, r.err = c.readBody(e, from, to, r.body[:0])
-		c.local.end(slot, c.cfg.Env.Now())
-		r.done <- struct{}{}
-	})
-	for !c.cfg.Env.WaitFor(context.Background(), localTimeout/10, r.done) {
-		if c.diskProgress().ReadStall(began, c.cfg.Env.Now()) >= localTimeout {
-			return dst, silent()
-		}
+	r := c.awaitRead(d, read, timeout)
+	d.failed.Store(r == nil || r.err != nil)
+	if r == nil {
+		return dst, model.Errorf(model.CodeUnavailable, "read", "disk %s does not answer", id)
 	}
 	defer diskReads.Put(r)
 	if r.err != nil {
@@ -100,13 +121,33 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 	return append(dst, r.body...), nil
 }
 
-func (c *Client) readBody(e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
-	return c.cfg.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, from, to, dst)
+// awaitRead reads on another goroutine. It returns nil if the disk makes no progress within the timeout.
+func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration) *diskRead {
+	began := c.cfg.Env.Now()
+	if d.abandoned.Load() >= maxAbandoned || d.reads.hangs(began, d.Progress(), timeout) {
+		return nil
+	}
+	slot, r := d.reads.begin(began), diskReads.Get().(*diskRead)
+	r.over.Store(false)
+	d.pending.Add(1)
+	c.cfg.Env.Go(func() {
+		r.body, r.err = d.readBody(read.extent, read.from, read.to, r.body[:0])
+		d.reads.end(slot, c.cfg.Env.Now())
+		d.pending.Add(-1)
+		if r.over.Swap(true) {
+			d.abandoned.Add(-1)
+		}
+		r.done <- struct{}{}
+	})
+	for !c.cfg.Env.WaitFor(context.Background(), localTimeout/10, r.done) {
+		if d.Progress().ReadStall(began, c.cfg.Env.Now()) >= timeout && !r.over.Swap(true) {
+			d.abandoned.Add(1)
+			return nil
+		}
+	}
+	return r
 }
 
-func (c *Client) diskProgress() vfs.Progress {
-	if c.cfg.DiskProgress == nil {
-		return vfs.Progress{}
-	}
-	return c.cfg.DiskProgress()
+func (d *localDisk) readBody(e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
+	return d.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, from, to, dst)
 }

@@ -12,7 +12,7 @@ import (
 func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	var l localReads
 	now := time.Now()
-	hangs := func(at time.Time) bool { return l.hangs(at, vfs.Progress{}) }
+	hangs := func(at time.Time) bool { return l.hangs(at, vfs.Progress{}, localTimeout) }
 	after := func(d time.Duration) time.Time { return now.Add(d) }
 	assert.False(t, hangs(now), "nothing was read yet")
 	stuck := l.begin(now)
@@ -23,7 +23,7 @@ func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	l.begin(late)
 	assert.True(t, hangs(late.Add(time.Millisecond)), "and the others are not")
 	assert.True(t, hangs(late.Add(localPause/2)))
-	assert.False(t, l.hangs(late.Add(localPause/2), vfs.Progress{Wrote: late}), "the disk is busy with writes")
+	assert.False(t, l.hangs(late.Add(localPause/2), vfs.Progress{Wrote: late}, localTimeout), "it is busy with writes")
 	assert.False(t, hangs(late.Add(localPause)), "now and then one is tried again")
 
 	other := l.begin(late)

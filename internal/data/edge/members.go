@@ -69,7 +69,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 		if !read.retry {
 			failedAt = c.cfg.Env.Now()
 		}
-		tried, timedOut := memberNodes(row), errors.Is(err, context.DeadlineExceeded)
+		tried, timedOut := memberDisks(row), errors.Is(err, context.DeadlineExceeded)
 		if !read.retry || timedOut { // after a long wait, the row is old again
 			r, askErr := c.describeVolume(ctx, e.Volume)
 			switch {
@@ -83,10 +83,10 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 				row, silent = r.Volumes[0], r.Silent
 			}
 		}
-		unchanged := slices.Equal(tried, memberNodes(row)) && !isLost(row, e)
+		unchanged := slices.Equal(tried, memberDisks(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
 		if read.retry && !resumes || unchanged && !c.worthRetry(err, row, silent) {
-			return dst, stranded(err, row, silent)
+			return dst, stranded(err, row, slices.Concat(silent, c.missingDisks(row, timedOut)))
 		}
 	}
 }
@@ -95,26 +95,32 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 // are away, or for the only copy if the master does not hear from its worker either.
 func (c *Client) worthRetry(err error, row *messages.VolumeRow, silent []string) bool {
 	return model.CodeOf(err) != model.CodeCorrupt && row.Tolerates(func(m *messages.VolumeMember) bool {
-		return (m.Disk != c.cfg.Node || row.Scheme().Coded()) && !c.holders.isAway(m.Disk) &&
-			(len(row.Members) > 1 || !slices.Contains(silent, m.Disk))
+		return !c.isLocal(row, m) && !c.holders.isAway(m.Disk) &&
+			(len(row.Members) > 1 || !isAmong(silent, m.Disk))
 	}) >= 0
 }
 
-// readCopies reads from this node's copy if it has one, then from the other members.
+// readCopies reads from this node's copies, then from the other members.
 func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read extentRead, dst []byte) ([]byte, error) {
 	e, copies := read.extent, len(row.GetMembers())
 	if isLost(row, e) {
 		return dst, model.Errorf(model.CodeCorrupt, "read",
 			"a piece of the file was lost with the only disk that held it; delete the file or store it again")
 	}
+	if copies == 0 { // no member is known; the caller looks them up unless the data directory has the volume
+		return c.readHere(c.cfg.Node, read, dst, false)
+	}
 	failed := fetch.Failures{}
-	if c.isLocal(row) {
-		out, err := c.readHere(e, read.from, read.to, dst, copies > 1)
+	for _, m := range row.Members {
+		if !c.isLocal(row, m) {
+			continue
+		}
+		out, err := c.readHere(m.Disk, read, dst, copies > 1)
 		code := model.CodeOf(err)
-		if err == nil || code == model.CodeInvalidArgument || copies == 0 || copies == 1 && code != model.CodeCorrupt {
+		if err == nil || code == model.CodeInvalidArgument || copies == 1 && code != model.CodeCorrupt {
 			return out, err
 		}
-		failed[c.cfg.Node] = err
+		failed[m.Disk] = err
 	}
 	if src := c.source(row, e); len(src.Holders) > 0 {
 		src.Retry, src.Direct = read.retry, src.Direct || read.direct
@@ -128,7 +134,7 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 		}
 		maps.Copy(failed, others)
 	}
-	return dst, unreadable(e, memberNodes(row), failed)
+	return dst, unreadable(e, memberDisks(row), failed)
 }
 
 // owningAsker is an Asker that hands over the memory of replies, as live.Edge does.
@@ -136,36 +142,36 @@ type owningAsker interface {
 	AskOwned(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, runtime.Payload, error)
 }
 
-// askWorker reads from the worker of a node. It implements fetch.Send.
-func (c *Client) askWorker(ctx context.Context, node string, msg *messages.ReadExtent) (_ fetch.Reply, err error) {
+// askDisk reads from a disk of any node. It implements fetch.Send.
+func (c *Client) askDisk(ctx context.Context, disk string, msg *messages.ReadExtent) (_ fetch.Reply, err error) {
 	var answer proto.Message
 	var memory runtime.Payload
-	worker := c.cfg.Disk(node)
+	to := c.cfg.Disk(disk)
 	if asker, ok := c.cfg.Asker.(owningAsker); ok {
-		answer, memory, err = asker.AskOwned(ctx, worker, msg)
+		answer, memory, err = asker.AskOwned(ctx, to, msg)
 	} else {
-		answer, err = c.cfg.Asker.Ask(ctx, worker, msg)
+		answer, err = c.cfg.Asker.Ask(ctx, to, msg)
 	}
 	switch r, ok := answer.(*messages.ReadExtentReply); {
 	case err != nil:
 	case !ok:
-		err = model.Errorf(model.CodeInternal, "read", "%s answered with a %T", node, answer)
+		err = model.Errorf(model.CodeInternal, "read", "%s answered with a %T", disk, answer)
 	case r.Error != nil:
 		err = r.Error.Err("read")
 	case uint64(len(r.Body)) != msg.To-msg.From:
-		err = model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body), msg.To-msg.From)
+		err = model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", disk, len(r.Body), msg.To-msg.From)
 	default:
 		return fetch.Reply{ReadExtentReply: r, Memory: memory}, nil
 	}
 	return fetch.Reply{}, err
 }
 
-// ReadAside reads from any copy of a volume that a node still has, including copies in quarantine. It changes m.
+// ReadAside reads from any copy of a volume that a disk still has, including copies in quarantine. It changes m.
 func (c *Client) ReadAside(
-	ctx context.Context, node string, m *messages.ReadExtent,
+	ctx context.Context, disk string, m *messages.ReadExtent,
 ) (*messages.ReadExtentReply, error) {
 	m.Header, m.Aside = &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, true
-	r, err := c.askWorker(ctx, node, m)
+	r, err := c.askDisk(ctx, disk, m)
 	return r.ReadExtentReply, err
 }
 
@@ -174,16 +180,16 @@ func (c *Client) ReadAside(
 func unreadable(e *messages.Extent, members []string, failed fetch.Failures) error {
 	var damaged, behind, away []string
 	var all []error
-	for _, node := range members {
-		err := failed[node]
-		all = append(all, fmt.Errorf("%s: %w", node, err))
+	for _, disk := range members {
+		err := failed[disk]
+		all = append(all, fmt.Errorf("%s: %w", disk, err))
 		switch {
 		case model.CodeOf(err) == model.CodeCorrupt:
-			damaged = append(damaged, node)
+			damaged = append(damaged, disk)
 		case model.ReasonOf(err) == model.ReasonBehind:
-			behind = append(behind, node)
+			behind = append(behind, disk)
 		default:
-			away = append(away, node)
+			away = append(away, disk)
 		}
 	}
 	var said *model.Error
@@ -195,8 +201,8 @@ func unreadable(e *messages.Extent, members []string, failed fetch.Failures) err
 	case len(away) > 0:
 		said = model.Errorf(model.CodeUnavailable, "read",
 			"a piece of the file is on %s, which cannot be reached now (volume %d); "+
-				"it can be read again when that worker is back",
-			strings.Join(away, " or "), e.Volume).With("workers", strings.Join(away, ","))
+				"it can be read again when that disk is back",
+			strings.Join(away, " or "), e.Volume).With("workers", workersOf(away))
 	default:
 		said = model.Errorf(model.CodeUnavailable, "read",
 			"no copy of a piece of the file is whole at the moment (volume %d): %s behind", e.Volume,

@@ -72,7 +72,7 @@ func TestExtents_ChecksEveryPageOfAManifest(t *testing.T) {
 				return
 			}
 			assert.Equal(t, extents, got)
-			assert.Equal(t, []string{"b"}, memberNodes(r.holders.of(2)))
+			assert.Equal(t, []string{"b"}, memberDisks(r.holders.of(2)))
 		})
 	}
 }

@@ -113,7 +113,7 @@ func startOn(
 	n = &node{data: data}
 	n.Client = edge.New(edge.Config{
 		Node: string(rt.Node()), Disk: func(id string) *actor.PID { return runtime.DiskActor(rt, id) },
-		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes,
+		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(messages.GatewayPath), Disks: &data.Disks,
 		BodyCredit: credit, StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
 		Keys: edge.FixedKeys{"": defaultKey},
 	})

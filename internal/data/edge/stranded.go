@@ -22,17 +22,20 @@ func (c *Client) describeVolume(ctx context.Context, volume uint64) (*messages.D
 func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	var down []string
 	for _, m := range row.GetMembers() {
-		if slices.Contains(silent, m.Disk) {
+		if isAmong(silent, m.Disk) {
 			down = append(down, m.Disk)
 		}
 	}
 	readable := row.Tolerates(func(m *messages.VolumeMember) bool {
-		return replication.Filled(m) && !m.Damaged && !slices.Contains(silent, m.Disk)
+		return replication.Filled(m) && !m.Damaged && !isAmong(silent, m.Disk)
 	}) >= 0
 	if readable || len(down) == 0 || model.CodeOf(err) != model.CodeUnavailable {
 		return err
 	}
 	remedy := "start that worker"
+	if !slices.Contains(silent, messages.NodeOf(down[0])) {
+		remedy = "mount that disk"
+	}
 	if model.Tier(row.Tier) == model.TierRebuildable {
 		remedy += ", store the file again, or delete it with 'tiercel replication drop'"
 	}
@@ -42,5 +45,29 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 			strings.Join(down, ", "))
 	}
 	return model.Errorf(model.CodeUnavailable, "read", "this tier %d file needs %s", row.Tier, needs).
-		With("workers", strings.Join(down, ",")).With(model.DetailReason, model.ReasonStranded)
+		With("workers", workersOf(down)).With(model.DetailReason, model.ReasonStranded)
+}
+
+// missingDisks returns the members, other than data directories, that the log has as away. After a timeout it returns
+// none, because their worker may have just returned.
+func (c *Client) missingDisks(row *messages.VolumeRow, timedOut bool) []string {
+	return slices.DeleteFunc(memberDisks(row), func(disk string) bool {
+		return timedOut || disk == messages.NodeOf(disk) || !c.holders.isAway(disk)
+	})
+}
+
+// isAmong reports whether ids has a disk or its node.
+func isAmong(ids []string, disk string) bool {
+	return slices.Contains(ids, disk) || slices.Contains(ids, messages.NodeOf(disk))
+}
+
+// workersOf returns the nodes of some disks, separated by commas.
+func workersOf(disks []string) string {
+	var nodes []string
+	for _, disk := range disks {
+		if node := messages.NodeOf(disk); !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return strings.Join(nodes, ",")
 }

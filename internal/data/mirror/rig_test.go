@@ -99,7 +99,7 @@ func startNode(t *testing.T, index kv.Stored) *edge.Client {
 	require.Eventually(t, ready.Load, time.Hour, time.Second)
 	return edge.New(edge.Config{
 		Node: string(node.Node()), Asker: node.Edge(), Gateway: node.Local(messages.GatewayPath),
-		Catalog: actors.Catalog(node), Volumes: data.Volumes, BodyCredit: 256 << 20, StepTimeout: time.Minute,
+		Catalog: actors.Catalog(node), Disks: &data.Disks, BodyCredit: 256 << 20, StepTimeout: time.Minute,
 		Ready: func() (bool, string) { return true, "" },
 	})
 }

@@ -168,7 +168,7 @@ func startNode(t *testing.T) *node {
 	})
 	return &node{may: may, Client: edge.New(edge.Config{
 		Node:  string(rt.Node()),
-		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 256 << 20,
+		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Disks: &data.Disks, BodyCredit: 256 << 20,
 		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
 	})}
 }

@@ -126,8 +126,8 @@ func (c *cluster) newRun() *run {
 	// Without Node and StatDirectly, lookups and reads of content are calls, too.
 	r.edge = edge.New(edge.Config{
 		Asker: r.faults, Gateway: c.node.Local(messages.GatewayPath), Catalog: actors.Catalog(c.node),
-		Disk:    func(id string) *actor.PID { return runtime.DiskActor(c.node, id) },
-		Volumes: c.data.Volumes, BodyCredit: 256 << 20, StepTimeout: timeout,
+		Disk:  func(id string) *actor.PID { return runtime.DiskActor(c.node, id) },
+		Disks: &c.data.Disks, BodyCredit: 256 << 20, StepTimeout: timeout,
 		Ready: func() (bool, string) { return true, "" },
 	})
 	m := mirror.New(env.Live{}, mirror.Settings{

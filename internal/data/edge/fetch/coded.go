@@ -32,7 +32,7 @@ func (s *Source) newRead(from, to uint64) *erasure.Read {
 	}
 	holders := make([]erasure.Holder, len(s.Holders))
 	for i, h := range s.Holders {
-		holders[i] = erasure.Holder{Node: h.Node, Fragment: int(h.Fragment)}
+		holders[i] = erasure.Holder{Node: h.Disk, Fragment: int(h.Fragment)}
 	}
 	return erasure.NewRead(s.Scheme, s.Extent.BodyBytes, holders, from, to)
 }
@@ -41,7 +41,7 @@ func (s *Source) newRead(from, to uint64) *erasure.Read {
 // false if the piece must wait for room in a window.
 func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
 	for i, h := range p.src.Holders {
-		if err := p.failed[h.Node]; err != nil && !p.read.Asked(i) {
+		if err := p.failed[h.Disk]; err != nil && !p.read.Asked(i) {
 			p.read.Deliver(i, erasure.Piece{}, err)
 		}
 	}

@@ -19,11 +19,11 @@ type Config struct {
 	Waits          pace.Waits
 }
 
-// Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
+// Send asks a disk and returns exactly the requested bytes. It returns deadline_exceeded if the request
 // makes no progress for the budget in its header.
-type Send func(ctx context.Context, node string, msg *messages.ReadExtent) (Reply, error)
+type Send func(ctx context.Context, disk string, msg *messages.ReadExtent) (Reply, error)
 
-// Reply is the answer of a worker.
+// Reply is the answer of a disk.
 type Reply struct {
 	*messages.ReadExtentReply
 	Memory runtime.Payload // has the body, and now belongs to the Fetcher; may be nil
@@ -89,7 +89,7 @@ func (f *Fetcher) unlock() {
 	}
 	for _, a := range starting {
 		f.cfg.Env.Go(func() {
-			reply, err := f.send(a.ctx, a.holder.Node, a.request())
+			reply, err := f.send(a.ctx, a.holder.Disk, a.request())
 			f.mu.Lock()
 			defer f.unlock()
 			a.piece.lane.onReply(a, reply, err)

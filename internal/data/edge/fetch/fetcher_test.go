@@ -74,7 +74,7 @@ func (r *rig) reply(ctx context.Context, node string, m *messages.ReadExtent) (R
 }
 
 func source(offset, bytes uint64, node string) *Source {
-	return &Source{Extent: &messages.Extent{Offset: offset, BodyBytes: bytes}, Holders: []Holder{{Node: node}}}
+	return &Source{Extent: &messages.Extent{Offset: offset, BodyBytes: bytes}, Holders: []Holder{{Disk: node}}}
 }
 
 func (r *rig) read(src *Source) error {

@@ -20,8 +20,9 @@ const maxPeers = 16384
 // uses the newest measurements.
 type lane struct {
 	fetcher  *Fetcher
-	largest  int64 // bytes of a request
-	peers    map[string]*peer
+	largest  int64            // bytes of a request
+	peers    map[string]*peer // by disk
+	links    map[string]*link // by node
 	budget   reads.Budget
 	queue    []*piece  // by turn; bounded by the readers' buffers and Config.ReadAheadBytes
 	turn     int64     // the highest that was sent
@@ -32,8 +33,16 @@ type lane struct {
 	blocked map[uint64]bool // scratch space of dispatch: volumes whose holders have no room
 }
 
+// link is what the disks of one node have in common.
+type link struct {
+	inFlight int64
+	replied  time.Time
+	silent   bool // a request timed out, and no disk has delivered since it was sent
+}
+
 // peer is what a lane has measured of a holder.
 type peer struct {
+	link     *link
 	estimate reads.Estimate
 	inFlight int64
 	skipped  int
@@ -80,20 +89,25 @@ func (a *attempt) lose(now time.Time) *attempt {
 func newLane(f *Fetcher, largest int64) lane {
 	return lane{
 		fetcher: f, largest: largest, budget: reads.NewBudget(largest), peers: map[string]*peer{},
-		blocked: map[uint64]bool{},
+		links: map[string]*link{}, blocked: map[uint64]bool{},
 	}
 }
 
 func (l *lane) now() time.Time { return l.fetcher.cfg.Env.Now() }
 
-func (l *lane) peer(node string) *peer {
-	p := l.peers[node]
+func (l *lane) peer(disk string) *peer {
+	p := l.peers[disk]
 	if p == nil {
 		if len(l.peers) >= maxPeers {
-			maps.DeleteFunc(l.peers, func(_ string, p *peer) bool { return p.inFlight == 0 })
+			maps.DeleteFunc(l.peers, func(_ string, p *peer) bool { return p.link.inFlight == 0 })
+			maps.DeleteFunc(l.links, func(_ string, k *link) bool { return k.inFlight == 0 })
 		}
-		p = &peer{}
-		l.peers[node] = p
+		node := messages.NodeOf(disk)
+		if l.links[node] == nil {
+			l.links[node] = &link{}
+		}
+		p = &peer{link: l.links[node]}
+		l.peers[disk] = p
 	}
 	return p
 }
@@ -112,21 +126,22 @@ func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 	mayProbe := (len(p.attempts) == 0 || p.read != nil) && l.budget.Covers(p.requestCost())
 	l.views = l.views[:0]
 	for i, h := range p.src.Holders {
-		peer := l.peer(h.Node)
+		peer := l.peer(h.Disk)
 		v := reads.Holder{
 			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
 			Skipped: peer.skipped, Spare: int(h.Fragment) >= p.src.Scheme.Data(),
+			Siblings: peer.link.inFlight - peer.inFlight,
 		}
 		if peer.inFlight > 0 {
 			v.Quiet = now.Sub(peer.active)
 		}
 		switch {
-		case p.failed[h.Node] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer, p.read != nil &&
+		case p.failed[h.Disk] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer, p.read != nil &&
 			p.read.Asked(i):
 			v.Standing = reads.Excluded
 		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
 			v.Estimate = reads.Estimate{}
-		case peer.failed:
+		case peer.failed, peer.link.silent:
 			v.Standing = max(v.Standing, reads.Doubtful)
 		}
 		l.views = append(l.views, v)
@@ -203,13 +218,14 @@ func (l *lane) start(p *piece, index int, view reads.Holder, now time.Time) {
 		p.read.Ask(index)
 	}
 	for _, other := range p.src.Holders {
-		l.peer(other.Node).skipped++
+		l.peer(other.Disk).skipped++
 	}
-	peer := l.peer(h.Node)
+	peer := l.peer(h.Disk)
 	if peer.inFlight == 0 {
 		peer.active, peer.stuck = now, false
 	}
 	peer.inFlight += p.requestCost()
+	peer.link.inFlight += p.requestCost()
 	peer.skipped, peer.estimate = 0, view.Estimate // a probe discards the old estimate
 	a := &attempt{
 		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, index: index,
@@ -229,6 +245,7 @@ func (l *lane) end(a *attempt) {
 	a.entry, l.changed = nil, true
 	a.piece.attempts = slices.DeleteFunc(a.piece.attempts, func(other *attempt) bool { return other == a })
 	a.peer.inFlight -= a.piece.requestCost()
+	a.peer.link.inFlight -= a.piece.requestCost()
 	if a.peer.inFlight == 0 {
 		a.peer.active = l.now()
 	}
@@ -248,6 +265,7 @@ func (l *lane) onContent(a *attempt, r Reply) {
 	p, peer, now := a.piece, a.peer, l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
 	peer.active, peer.failed, peer.stuck = now, false, false
+	peer.link.replied, peer.link.silent = now, false
 	l.budget = l.budget.Earn(p.requestCost(), l.largest)
 	l.fetcher.stats.Fetched[a.holder.Distance] += p.requestBytes()
 	if p.read != nil {
@@ -267,6 +285,7 @@ func (l *lane) onFailure(a *attempt, err error) {
 	p := a.piece
 	a.peer.failed = true
 	if model.CodeOf(err) == model.CodeDeadlineExceeded {
+		a.peer.link.silent = !a.peer.link.replied.After(a.sent)
 		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.requestCost())
 		l.budget = l.budget.Spend(p.requestCost())
 		l.fetcher.stats.Retried += p.requestBytes()
@@ -290,11 +309,11 @@ func (l *lane) onFailure(a *attempt, err error) {
 // exclude records that the holder of an attempt cannot deliver the piece, unless the piece allows it more time.
 func (p *piece) exclude(a *attempt, err error) {
 	for _, h := range p.src.Holders {
-		if h.Node == a.holder.Node && p.src.timeout(h) <= a.src.timeout(a.holder) {
+		if h.Disk == a.holder.Disk && p.src.timeout(h) <= a.src.timeout(a.holder) {
 			if p.failed == nil {
 				p.failed = Failures{}
 			}
-			p.failed[h.Node] = err
+			p.failed[h.Disk] = err
 		}
 	}
 }

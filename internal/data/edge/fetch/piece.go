@@ -98,7 +98,7 @@ func (p *piece) appendTo(dst []byte, from, to uint64) []byte {
 // otherwise hedges would measure the idle ones.
 func (p *piece) chained() bool {
 	return p.after != nil && p.after.body == nil && p.after.err == nil &&
-		slices.ContainsFunc(p.src.Holders, func(h Holder) bool { return p.lane.peer(h.Node).estimate.Measured() })
+		slices.ContainsFunc(p.src.Holders, func(h Holder) bool { return p.lane.peer(h.Disk).estimate.Measured() })
 }
 
 func (p *piece) unchain() {

@@ -17,10 +17,10 @@ const (
 	RetryTimeout = 5 * time.Second
 )
 
-// Source is an extent and the other nodes that hold it. It must not change once it has been used.
+// Source is an extent and the disks of other nodes that hold it. It must not change once it has been used.
 type Source struct {
 	Extent  *messages.Extent
-	Holders []Holder // at least one. Of a coded record, this node may be among them
+	Holders []Holder // at least one. Of a coded record, local disks may be among them
 	Scheme  model.Scheme
 	// The generation of the cluster and the log index that created the volume. They distinguish volumes that have the
 	// same id before and after a restore.
@@ -30,9 +30,9 @@ type Source struct {
 	Direct bool // the bytes must come from a holder, not from the cache or from another reader's fetch
 }
 
-// Holder is a node with a copy, as the catalog describes it.
+// Holder is a disk with a copy, as the catalog describes it.
 type Holder struct {
-	Node     string
+	Disk     string
 	Fragment uint32
 	Distance reads.Distance
 	Standing reads.Standing
@@ -61,7 +61,7 @@ func (s *Source) record() record {
 	return record{s.Generation, s.CreatedAt, e.Volume, e.Generation, e.Offset, e.RecordBytes, e.HeaderCrc32C}
 }
 
-// Failures is the error of a read that no holder could serve. It has the error of each, by node. Readers share it.
+// Failures is the error of a read that no holder could serve. It has the error of each, by disk. Readers share it.
 type Failures map[string]error
 
 // Error implements error.
