@@ -9,7 +9,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Node is one simulated machine: an identity, a disk and a clock that outlive
+// Node is one simulated machine: an identity, disks and a clock that outlive
 // the processes (incarnations) that run on it.
 type Node struct {
 	world       *World
@@ -17,7 +17,6 @@ type Node struct {
 	address     string       // a change applies from the next start
 	client      bool         // always knows the address of every node
 	identity    model.NodeID // the id its process claims; differs from id on a copied disk
-	fs          *vfs.MemFS   // the disk of the running or the next process
 	incarnation uint64
 	boot        func(rt runtime.Runtime) error
 	proc        *process // nil while the node is down
@@ -30,10 +29,8 @@ type Node struct {
 	pausedUntil time.Duration
 	parked      []*event // due while paused, in order
 
-	diskHangsUntil time.Duration
-	diskBandwidth  int64 // bytes per second; 0: unlimited
-	diskSlowUntil  time.Duration
-	diskDelay      time.Duration // of each operation until then
+	disks  []*Disk // the first has the data directory
+	mounts map[string]*mountPoint
 
 	clock    time.Duration // the node's time since epoch, at clockSet
 	clockSet time.Duration
@@ -53,8 +50,8 @@ func (n *Node) Runtime() runtime.Runtime { return n.latest }
 // Counters returns the counters of the running process, or of the last one.
 func (n *Node) Counters() *runtime.Counters { return n.latest.Counters() }
 
-// FS returns the disk of the running process, or of the next one if the node is down.
-func (n *Node) FS() *vfs.MemFS { return n.fs }
+// FS returns the data directory of the running process, or of the next one if the node is down.
+func (n *Node) FS() *vfs.MemFS { return n.DataDisk().FS() }
 
 // Incarnation returns the incarnation of the running process, or of the last one.
 func (n *Node) Incarnation() uint64 { return n.incarnation }
@@ -88,22 +85,9 @@ func (n *Node) Crash(powerLoss bool) {
 	}
 }
 
-// CrashAfter crashes the node in the middle of the n-th mutating disk operation
-// from now, see vfs.MemFS.CrashAfter. It holds for the running process only.
+// CrashAfter is Disk.CrashAfter for the data directory.
 func (n *Node) CrashAfter(operations int, powerLoss bool) {
-	p := n.proc
-	if p == nil {
-		return
-	}
-	n.fs.CrashAfter(operations, func() {
-		if p.dead {
-			return
-		}
-		n.down(powerLoss)
-		if n.world.running == p {
-			panic(runtime.Unwind{Node: n.id}) // abort the code that was writing
-		}
-	})
+	n.DataDisk().CrashAfter(operations, powerLoss)
 }
 
 // Restart boots a crashed node with what its disk kept, as the next incarnation.
@@ -120,7 +104,8 @@ func (n *Node) ReplaceDisk(fs *vfs.MemFS, incarnation uint64) {
 	if n.proc != nil {
 		panic("the disk of a running node cannot be replaced")
 	}
-	n.fs, n.incarnation = fs, incarnation
+	n.DataDisk().load(fs)
+	n.incarnation = incarnation
 	n.world.record(n.latest, "", "disk replaced", "", nil)
 }
 
@@ -173,30 +158,17 @@ func (n *Node) resume() {
 // Other messages overtake it. nil ends the fault.
 func (n *Node) DelayMessages(delay func(message string) time.Duration) { n.messageDelay = delay }
 
-// HangDisk blocks all new disk operations until d from now, like a bus reset or a frozen file system. They then
-// complete without errors.
-func (n *Node) HangDisk(d time.Duration) {
-	n.diskHangsUntil = max(n.diskHangsUntil, n.world.now+d)
-	n.world.record(n.proc, "", "disk hangs", "", nil)
-}
+// HangDisk is Disk.Hang for the data directory.
+func (n *Node) HangDisk(d time.Duration) { n.DataDisk().Hang(d) }
 
-// SlowDisk adds delay to every disk operation for the next d, like a failing or overloaded disk.
-func (n *Node) SlowDisk(delay, d time.Duration) {
-	n.diskDelay, n.diskSlowUntil = delay, n.world.now+d
-	n.world.record(n.proc, "", "disk is slow", "", nil)
-}
+// SlowDisk is Disk.Slow for the data directory.
+func (n *Node) SlowDisk(delay, d time.Duration) { n.DataDisk().Slow(delay, d) }
 
-// diskWaits is how long an operation that begins now waits for the disk.
-func (n *Node) diskWaits() time.Duration {
-	wait := max(0, n.diskHangsUntil-n.world.now)
-	if n.world.now < n.diskSlowUntil {
-		wait += n.diskDelay
-	}
-	return wait
-}
+// SetDiskBandwidth is Disk.SetBandwidth for the data directory.
+func (n *Node) SetDiskBandwidth(bytesPerSecond int64) { n.DataDisk().SetBandwidth(bytesPerSecond) }
 
-// DiskHangs reports whether the disk currently hangs.
-func (n *Node) DiskHangs() bool { return n.world.now < n.diskHangsUntil }
+// DiskHangs is Disk.Hangs for the data directory.
+func (n *Node) DiskHangs() bool { return n.DataDisk().Hangs() }
 
 // SetClockRate lets the node's clock run rate times as fast as the world's. Timers that are already pending keep their
 // due time.
@@ -235,7 +207,9 @@ func (n *Node) down(powerLoss bool) {
 	p.dead = true
 	n.proc = nil
 	n.pausedUntil, n.parked = 0, nil
-	n.diskHangsUntil = 0
-	n.fs = n.fs.Crash(w.random, powerLoss)
+	n.DataDisk().hangsUntil = 0
+	for _, d := range n.disks {
+		d.load(d.FS().Crash(w.random, powerLoss))
+	}
 	w.nodeLost(n)
 }

@@ -24,8 +24,8 @@ type process struct {
 	node         *Node
 	incarnation  uint64
 	dead         bool
-	fs           *vfs.MemFS
-	faults       *vfs.FaultFS // wraps fs; may be nil
+	data         *diskUse                   // the disk of the data directory
+	wrapMount    func(*Disk, vfs.FS) vfs.FS // may be nil
 	log          *slog.Logger
 	system       *actor.ActorSystem
 	root         *runtime.Root
@@ -33,16 +33,13 @@ type process struct {
 	incarnations map[model.NodeID]uint64  // highest incarnation
 	watches      map[string][]watch       // by address
 	stalledUntil map[string]time.Duration // by path
-
-	diskBusyUntil time.Duration // world time at which the newest disk operation ends
-	diskBytes     int64         // transferred or queued
 }
 
 var _ runtime.Host = (*process)(nil)
 
 func newProcess(n *Node) *process {
 	p := &process{
-		world: n.world, node: n, incarnation: n.incarnation, fs: n.fs,
+		world: n.world, node: n, incarnation: n.incarnation, data: n.DataDisk().use,
 		log:          n.world.options.Log.With(slog.String("node", string(n.id))),
 		incarnations: make(map[model.NodeID]uint64),
 		watches:      make(map[string][]watch),
@@ -66,12 +63,10 @@ func (p *process) Now() time.Time { return epoch.Add(p.node.elapsed()) }
 func (p *process) WallClock() time.Time { return p.Now().Add(p.node.wrongBy) }
 
 // FS implements runtime.Runtime.
-func (p *process) FS() vfs.FS {
-	if p.faults != nil {
-		return p.faults
-	}
-	return p.fs
-}
+func (p *process) FS() vfs.FS { return p.data.faults }
+
+// DiskProgress implements runtime.Runtime.
+func (p *process) DiskProgress() vfs.Progress { return p.progressOf(p.data) }
 
 // Log implements runtime.Runtime.
 func (p *process) Log() *slog.Logger { return p.log }
@@ -150,16 +145,9 @@ func (p *process) StartTimer(d time.Duration, fire func()) (cancel func()) {
 	return func() { p.world.cancel(e) }
 }
 
-// Offload implements runtime.Host. The work runs in one instant, with a delay before it and another before its result
-// arrives. A crash can thus happen before it, after it, or (with Node.CrashAfter) during it.
+// Offload implements runtime.Host.
 func (p *process) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
-	p.push(p.world.draw(p.world.options.Disk)+p.node.diskWaits(), func() {
-		before := p.fs.Transferred()
-		result, failure := runtime.RunWork(work)
-		p.world.record(p, "", "offload", "", nil)
-		queued := p.queueAtDisk(p.fs.Transferred() - before)
-		p.push(p.world.draw(p.world.options.Disk)+queued, func() { done(result, failure) })
-	})
+	p.offloadTo(p.data, work, done)
 }
 
 // Admit implements runtime.Host.

@@ -66,14 +66,15 @@ func (w *World) Tap(see func(from, to model.NodeID, message string, bytes int)) 
 // at every Restart, on the world's goroutine. An error of boot crashes the node,
 // see Node.Halted. A name that is taken panics.
 func (w *World) AddNode(id model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error) *Node {
-	return w.addNode(&Node{id: id, identity: id, fs: fs, incarnation: incarnation, boot: boot})
+	return w.addNode(fs, &Node{id: id, identity: id, incarnation: incarnation, boot: boot})
 }
 
-func (w *World) addNode(n *Node) *Node {
+func (w *World) addNode(fs *vfs.MemFS, n *Node) *Node {
 	if w.byID[n.id] != nil {
 		panic("sim: the node " + string(n.id) + " already exists")
 	}
-	n.world, n.rate = w, 1
+	n.world, n.rate, n.mounts = w, 1, make(map[string]*mountPoint)
+	n.NewDisk(fs)
 	w.nodes = append(w.nodes, n)
 	w.byID[n.id] = n
 	if n.address == "" {
@@ -89,22 +90,22 @@ func (w *World) addNode(n *Node) *Node {
 func (w *World) AddCopy(
 	address, of model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error,
 ) *Node {
-	return w.addNode(&Node{id: address, identity: of, fs: fs, incarnation: incarnation, boot: boot})
+	return w.addNode(fs, &Node{id: address, identity: of, incarnation: incarnation, boot: boot})
 }
 
 // AddNodeAt is AddNode for a node whose address is not its id.
 func (w *World) AddNodeAt(
 	address string, id model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error,
 ) *Node {
-	return w.addNode(&Node{id: id, identity: id, address: address, fs: fs, incarnation: incarnation, boot: boot})
+	return w.addNode(fs, &Node{id: id, identity: id, address: address, incarnation: incarnation, boot: boot})
 }
 
 // Client adds a node with an empty disk and no actors. A test spawns its own actors on that node's Runtime. It always
 // knows the address of every node.
 func (w *World) Client(name string) *Node {
 	id := model.NodeID(name)
-	return w.addNode(&Node{
-		id: id, identity: id, client: true, fs: vfs.NewMemFS(w.random.Uint64()), incarnation: 1,
+	return w.addNode(vfs.NewMemFS(w.random.Uint64()), &Node{
+		id: id, identity: id, client: true, incarnation: 1,
 		boot: func(runtime.Runtime) error { return nil },
 	})
 }
