@@ -73,6 +73,8 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/jobs/{id}": "RWA", "GET /api/v1/storage/cluster/replication": "RWA",
 	"GET /api/v1/storage/cluster/config": "RWA",
 
+	"POST /api/v1/storage/cluster/workers/{id}/disks": "A", "DELETE /api/v1/storage/cluster/disks/{id}": "A",
+	"POST /api/v1/storage/cluster/disks/{id}/drain": "A", "DELETE /api/v1/storage/cluster/disks/{id}/drain": "A",
 	"DELETE /api/v1/storage/cluster/workers/{id}": "A", "POST /api/v1/storage/cluster/workers/{id}/drain": "A",
 	"DELETE /api/v1/storage/cluster/workers/{id}/drain": "A", "POST /api/v1/storage/cluster/master/promote": "A",
 	"POST /api/v1/storage/cluster/hosts/{id}/drain": "A", "DELETE /api/v1/storage/cluster/hosts/{id}/drain": "A",

@@ -51,11 +51,27 @@ func (c *Client) Worker(ctx context.Context, id string) (api.Worker, error) {
 // RemoveWorker permanently removes a worker from the cluster. It fails with conflict if the worker holds the only
 // copy of any data, unless force is set, in which case that data is lost.
 func (c *Client) RemoveWorker(ctx context.Context, id string, force bool) error {
-	o := order{op: "remove " + id, method: http.MethodDelete, path: below("/cluster/workers", id)}
+	return c.removeFrom(ctx, "/cluster/workers", id, force)
+}
+
+func (c *Client) removeFrom(ctx context.Context, collection, id string, force bool) error {
+	o := order{op: "remove " + id, method: http.MethodDelete, path: below(collection, id)}
 	if force {
 		o.query = url.Values{"force": {"true"}}
 	}
 	return c.do(ctx, o)
+}
+
+// AddDisk makes a running worker use a directory of its host as a disk, now and after restarts.
+func (c *Client) AddDisk(ctx context.Context, worker string, disk api.DiskRequest) (api.AddedDisk, error) {
+	return doJSON[api.AddedDisk](ctx, c, order{
+		op: "add a disk", method: http.MethodPost, path: below("/cluster/workers", worker, "disks"), body: disk,
+	})
+}
+
+// RemoveDisk is RemoveWorker for one disk, which is given by its id or as WORKER:PATH.
+func (c *Client) RemoveDisk(ctx context.Context, disk string, force bool) error {
+	return c.removeFrom(ctx, "/cluster/disks", disk, force)
 }
 
 // Master returns the master and the candidates to follow it.

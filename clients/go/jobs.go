@@ -63,7 +63,8 @@ func (c *Client) RotateSealingKey(ctx context.Context) (api.SealingRotation, err
 	})
 }
 
-// Drain starts to empty a worker, or with dryRun returns what would move.
+// Drain starts to empty a worker, or with dryRun returns what would move. In place of a worker, Drain and CancelDrain
+// take a disk, by its id or as WORKER:PATH.
 func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started, error) {
 	o := order{op: "drain " + worker, method: http.MethodPost, path: below("/cluster/workers", worker, "drain")}
 	if dryRun {

@@ -10,10 +10,10 @@ import (
 )
 
 var (
-	// ID matches a node id in a text.
-	ID       = regexp.MustCompile(`\bn-[0-9a-f]{16}\b`)
+	// ID matches the id of a node or a disk in a text.
+	ID       = regexp.MustCompile(`\bn-[0-9a-f]{16}(\.[0-9a-f]{8})?\b`)
 	syntax   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
-	reserved = regexp.MustCompile(`^(n-[0-9a-f]{16}|[0-9a-f]{32})$`) // a node id, or a machine id
+	reserved = regexp.MustCompile(`^(n-[0-9a-f]{16}(\.[0-9a-f]{8})?|[0-9a-f]{32})$`) // such an id, or a machine id
 )
 
 // maxListed limits the names in an error message.
@@ -22,9 +22,9 @@ const maxListed = 16
 // Valid reports whether a node can have this name.
 func Valid(name string) bool { return syntax.MatchString(name) && !reserved.MatchString(name) }
 
-// Table has the names of a cluster's nodes. It is immutable, and its zero value is empty.
+// Table has the names of a cluster's nodes and disks. It is immutable, and its zero value is empty.
 type Table struct {
-	names map[string]string   // by id; the id itself for a node without a valid name
+	names map[string]string   // by id; the id itself if there is no valid name
 	ids   map[string][]string // by the words that select them
 }
 
@@ -55,8 +55,25 @@ func Of(nodes []string, rows []*messages.WorkerRow) Table {
 		t.names[id] = words[slices.IndexFunc(words, func(word string) bool {
 			return word == id || slices.Equal(t.ids[word], []string{id})
 		})]
+		t.nameDisks(id, rows[i].Disks)
 	}
 	return t
+}
+
+// nameDisks names each disk WORKER:PATH, unless that could also mean another disk, such as its replacement.
+func (t Table) nameDisks(node string, disks []*messages.DiskRow) {
+	for _, d := range disks {
+		shared := slices.ContainsFunc(disks, func(other *messages.DiskRow) bool {
+			return other != d && other.Path == d.Path && other.State != messages.DiskState_DISK_REMOVED
+		})
+		switch {
+		case d.Id == node: // the data directory has the name of its node
+		case shared || d.Path == "":
+			t.names[d.Id] = d.Id
+		default:
+			t.names[d.Id] = t.names[node] + ":" + d.Path
+		}
+	}
 }
 
 // wordsFor returns the words that may select a node, the most readable first. The last one is its id.
@@ -69,7 +86,7 @@ func wordsFor(id string, row *messages.WorkerRow) []string {
 	return []string{id}
 }
 
-// Name returns the name of a node, or "" if the table does not have it.
+// Name returns the name of a node or a disk, or "" if the table does not have it.
 func (t Table) Name(id string) string { return t.names[id] }
 
 // Resolve returns the id of the node that a word selects. It returns an unknown word unchanged, and an error if several

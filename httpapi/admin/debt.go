@@ -82,14 +82,24 @@ func ShowReplication(c *request.Call) error {
 				Open: int64(t.Open), Sealed: int64(t.Sealed), Retiring: int64(t.Retiring),
 				Degraded: int64(t.Degraded), Stranded: int64(t.Stranded), Lost: int64(t.Lost),
 			},
-			Followers: []api.Follower{},
-		}
-		for _, f := range t.Followers {
-			a.Followers = append(a.Followers, api.Follower{
-				WorkerID: f.Disk, LagBytes: int64(f.LagBytes), LagMs: f.LagMs,
-			})
+			Followers: followersOf(t.Followers),
 		}
 		out.Tiers = append(out.Tiers, a)
 	}
 	return c.AnswerValue(out)
+}
+
+// followersOf sums the lag of each worker's disks.
+func followersOf(lags []*messages.FollowerLag) []api.Follower {
+	followers, index := []api.Follower{}, map[string]int{}
+	for _, lag := range lags {
+		node := messages.NodeOf(lag.Disk)
+		if _, listed := index[node]; !listed {
+			index[node] = len(followers)
+			followers = append(followers, api.Follower{WorkerID: node})
+		}
+		f := &followers[index[node]]
+		f.LagBytes, f.LagMs = f.LagBytes+int64(lag.LagBytes), max(f.LagMs, lag.LagMs)
+	}
+	return followers
 }

@@ -31,7 +31,7 @@ func ListEvents(c *request.Call) error {
 		e := api.Event{
 			ID: row.Id, At: render.Timestamp(row.AtUnixMs), Kind: d.Kind, Severity: d.Severity, Text: d.Text,
 			Cause:    d.Cause,
-			WorkerID: row.Worker, WritesWaitedMs: int64(row.Election.GetLeaderlessMs()),
+			WorkerID: messages.NodeOf(row.Worker), WritesWaitedMs: int64(row.Election.GetLeaderlessMs()),
 		}
 		if row.JobKind != messages.JobKind_JOB_KIND_UNSPECIFIED {
 			e.JobID = strconv.FormatUint(row.Number, 10)

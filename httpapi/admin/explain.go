@@ -124,11 +124,14 @@ func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 		Weights: api.PlacementTerms{
 			FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency,
 		},
-		Workers: []api.ScoredWorker{}, Choice: append([]string{}, r.Chosen...), OpenVolumes: []api.PlacedVolume{},
+		Workers: []api.ScoredWorker{}, Choice: []string{}, OpenVolumes: []api.PlacedVolume{},
+	}
+	for _, disk := range r.Chosen {
+		a.Choice = append(a.Choice, messages.NodeOf(disk))
 	}
 	for _, w := range r.Disks {
 		j := api.ScoredWorker{
-			WorkerID: w.Disk, Terms: api.PlacementTerms{
+			WorkerID: messages.NodeOf(w.Disk), DiskID: w.Disk, Terms: api.PlacementTerms{
 				FreeCapacity: w.Free, DiskType: w.DiskType, IOLoad: w.Load, Latency: w.Latency,
 			}, Score: w.Score, Detail: w.Detail,
 			OpenVolumes: int(w.Open), Chosen: w.Chosen > 0,
@@ -153,7 +156,9 @@ func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
 	}
 	for i, m := range v.Members {
-		a := api.VolumeMember{WorkerID: m.Disk, Primary: i == 0, Verified: m.Verified, Cause: m.Cause}
+		a := api.VolumeMember{
+			WorkerID: messages.NodeOf(m.Disk), DiskID: m.Disk, Primary: i == 0, Verified: m.Verified, Cause: m.Cause,
+		}
 		if m.Job != 0 {
 			a.JobID = new(strconv.FormatUint(m.Job, 10))
 		}
@@ -193,8 +198,8 @@ func whereIs(
 		a.VolumeIDs = append(a.VolumeIDs, v.Id)
 		a.Volumes = append(a.Volumes, newPlacedVolume(v))
 		for _, m := range v.Members {
-			if !slices.Contains(a.Members, m.Disk) {
-				a.Members = append(a.Members, m.Disk)
+			if node := messages.NodeOf(m.Disk); !slices.Contains(a.Members, node) {
+				a.Members = append(a.Members, node)
 			}
 		}
 	}

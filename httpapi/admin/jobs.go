@@ -22,8 +22,8 @@ func newJob(j *messages.JobInfo) api.Job {
 	a := api.Job{
 		JobID: strconv.FormatUint(row.GetId(), 10), Kind: strings.ToLower(row.GetKind().String()),
 		State:   strings.ToLower(row.GetState().String()),
-		Subject: row.GetSubject(), Tier: int(row.GetTier()), Cause: row.GetCause(), EtaSeconds: known(j.EtaSeconds),
-		BytesPerSecond: j.BytesPerSecond,
+		Subject: messages.NodeOf(row.GetSubject()), Tier: int(row.GetTier()), Cause: row.GetCause(),
+		EtaSeconds: known(j.EtaSeconds), BytesPerSecond: j.BytesPerSecond,
 		Progress: api.Progress{
 			DoneBytes: int64(row.GetDoneBytes()), TotalBytes: int64(row.GetTotalBytes()),
 			DoneItems: int64(row.GetDoneItems()), TotalItems: int64(row.GetTotalItems()),
@@ -34,6 +34,9 @@ func newJob(j *messages.JobInfo) api.Job {
 		EndedAt:   render.OptionalTimestamp(row.GetEndedUnixMs()),
 	}
 	a.Progress.Percent = percent(row)
+	if row.GetOneDisk() {
+		a.DiskID = row.Subject
+	}
 	if row.GetBytesPerSecond() > 0 {
 		a.Limit = new(int64(row.BytesPerSecond))
 	}
@@ -63,7 +66,10 @@ func percent(row *messages.JobRow) float64 {
 func newMoves(moves []*messages.PlannedMove) []api.Move {
 	out := make([]api.Move, 0, len(moves))
 	for _, m := range moves {
-		out = append(out, api.Move{VolumeID: m.Volume, From: m.From, To: m.To, Bytes: int64(m.Bytes), Why: m.Why})
+		out = append(out, api.Move{
+			VolumeID: m.Volume, From: messages.NodeOf(m.From), To: messages.NodeOf(m.To), Bytes: int64(m.Bytes),
+			Why: m.Why, FromDiskID: m.From, ToDiskID: m.To,
+		})
 	}
 	return out
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -92,8 +93,13 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 		if counts := status.VolumeTotals.GetByWorker(); i < len(counts) {
 			info.VolumeCount = counts[i]
 		}
+		for _, d := range info.Row.ContentDisks(node) {
+			count := status.VolumeTotals.GetByDisk()[d.Id]
+			info.Disks = append(info.Disks, &messages.DiskInfo{Row: d, VolumeCount: count})
+		}
+		onNode := func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == node }
 		for _, v := range status.Volumes {
-			if v.MemberOn(node) != nil {
+			if slices.ContainsFunc(v.Members, onNode) {
 				info.Volumes = append(info.Volumes, v)
 			}
 		}

@@ -58,23 +58,34 @@ func ListRebalances(c *request.Call) error {
 
 // StartDrain answers POST /cluster/workers/{id}/drain?dry_run=: 202 with the job, and
 // a dry run 200 with the plan.
-func StartDrain(c *request.Call) error {
-	id, err := workerID(c)
+func StartDrain(c *request.Call) error { return startDrain(c, workerOrDisk) }
+
+// StartDiskDrain answers POST /cluster/disks/{id}/drain like StartDrain.
+func StartDiskDrain(c *request.Call) error { return startDrain(c, oneDisk) }
+
+// CancelDrain answers DELETE /cluster/workers/{id}/drain: 200 with the job as it is then, or 204 when there is no
+// record of a job.
+func CancelDrain(c *request.Call) error { return cancelDrain(c, workerOrDisk) }
+
+// CancelDiskDrain answers DELETE /cluster/disks/{id}/drain like CancelDrain.
+func CancelDiskDrain(c *request.Call) error { return cancelDrain(c, oneDisk) }
+
+func startDrain(c *request.Call, find selector) error {
+	node, disk, err := find(c)
 	if err != nil {
 		return err
 	}
 	dryRun, err := parse.HasFlag(c.Query, "dry_run")
-	return startJob(c, &messages.DrainWorker{Node: id, DryRun: dryRun}, dryRun, err)
+	return startJob(c, &messages.DrainWorker{Node: node, Disk: disk, DryRun: dryRun}, dryRun, err)
 }
 
-// CancelDrain answers DELETE /cluster/workers/{id}/drain: 200 with the job as it is then, or 204 when there is no
-// record of a job.
-func CancelDrain(c *request.Call) error {
-	id, err := workerID(c)
+func cancelDrain(c *request.Call, find selector) error {
+	node, disk, err := find(c)
 	if err != nil {
 		return err
 	}
-	reply, err := request.Operate[*messages.StartJobReply](c, &messages.DrainWorker{Node: id, Cancel: true})
+	order := &messages.DrainWorker{Node: node, Disk: disk, Cancel: true}
+	reply, err := request.Operate[*messages.StartJobReply](c, order)
 	if err != nil {
 		return err
 	}

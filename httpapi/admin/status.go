@@ -70,6 +70,9 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	if len(r.Capacity) > 0 {
 		a.Capacity = CapacityOf(r.Capacity)
 	}
+	if len(r.Workers) > 0 && a.State != "no_master" {
+		a.Disks = CountDisks(r)
+	}
 	a.Files = filesOf(r)
 	if !r.Unchecked && len(r.VolumeTotals.GetByScheme()) > 0 { // without a master, the states of workers are outdated
 		a.Encoding = new(EncodingOf(r))

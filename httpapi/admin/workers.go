@@ -29,7 +29,7 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 		DC: row.GetDc(), Rack: row.GetRack(), Volumes: int(w.VolumeCount), Role: w.Role,
 		Host:     cmp.Or(w.HostName, row.GetHostname(), row.GetHost()),
 		Draining: w.Draining || row.GetDraining(), Version: row.GetVersion(),
-		WorkerReport: newWorkerReport(w.Capacity),
+		WorkerReport: newWorkerReport(w.Capacity), Disks: DisksOf(w),
 	}
 	if url := row.GetHttp(); url != "" {
 		a.HTTPAddress = &url
@@ -63,11 +63,11 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 			TotalBytes: int64(max(v.CommittedEnd, v.SealedEnd)),
 		}
 		for i, m := range v.Members {
-			if m.Disk == w.Node {
-				out.Primary, out.Verified = i == 0, m.Verified
+			if messages.NodeOf(m.Disk) == w.Node {
+				out.DiskID, out.Primary, out.Verified = m.Disk, i == 0, m.Verified
+				a.VolumeList = append(a.VolumeList, out)
 			}
 		}
-		a.VolumeList = append(a.VolumeList, out)
 	}
 	for _, t := range row.GetTransitions() {
 		a.Transitions = append(a.Transitions, api.WorkerTransition{
@@ -159,13 +159,18 @@ func RemoveWorker(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	return remove(c, id, "")
+}
+
+// remove removes a worker, or only its disk if one is given.
+func remove(c *request.Call, node, disk string) error {
 	force := c.Params["force"]
 	if force != "" && force != "true" && force != "false" {
-		return model.Errorf(model.CodeInvalidArgument, "remove worker",
+		return model.Errorf(model.CodeInvalidArgument, "remove",
 			"force must be true or false, not %q", parse.Clip(force))
 	}
-	_, err = request.Operate[*messages.RemoveNodeReply](c,
-		&messages.RemoveNode{Node: id, Forced: force == "true"})
+	_, err := request.Operate[*messages.RemoveNodeReply](c,
+		&messages.RemoveNode{Node: node, Disk: disk, Forced: force == "true"})
 	return c.AnswerEmpty(err)
 }
 

@@ -50,12 +50,13 @@ type ReceiptTier struct {
 	Placement string `json:"placement,omitempty"`
 }
 
-// Replica is one worker's copy of a file.
+// Replica is one disk's copy of a file, or of a part of it.
 type Replica struct {
 	WorkerID string `json:"worker_id"`
+	DiskID   string `json:"disk_id"`
 	Durable  bool   `json:"durable"` // synced to its disk
 	InSync   bool   `json:"in_sync"` // complete
-	// Fragments is true if the worker has fragments of coded records, and no full copy.
+	// Fragments is true if the disk has fragments of coded records, and no full copy.
 	Fragments bool `json:"fragments,omitempty"`
 }
 

@@ -20,6 +20,8 @@ type Job struct {
 	State          string       `json:"state"`   // running, paused, done, cancelled, failed
 	Subject        string       `json:"subject"` // worker that it is about; empty: the cluster
 	SubjectName    string       `json:"subject_name,omitempty" names:"Subject"`
+	DiskID         string       `json:"disk_id,omitempty"` // present if it is about one disk of that worker
+	DiskName       string       `json:"disk_name,omitempty" names:"DiskID"`
 	Tier           int          `json:"tier,omitempty"` // whose copies are adapted; absent for other kinds
 	Cause          string       `json:"cause" names:""`
 	Progress       Progress     `json:"progress"`
@@ -54,7 +56,7 @@ type Quarantine struct {
 	Since    *Timestamp `json:"since"` // null: not known
 }
 
-// Move is a copy of a volume that goes from one worker to another.
+// Move is a copy of a volume that goes from one disk to another. From and To are their workers.
 type Move struct {
 	VolumeID uint64 `json:"volume_id"`
 	From     string `json:"from"` // empty: a copy is made that was missing
@@ -63,6 +65,11 @@ type Move struct {
 	ToName   string `json:"to_name,omitempty" names:"To"`
 	Bytes    int64  `json:"bytes"`
 	Why      string `json:"why" names:""`
+
+	FromDiskID   string `json:"from_disk_id,omitempty"`
+	ToDiskID     string `json:"to_disk_id,omitempty"`
+	FromDiskName string `json:"from_disk_name,omitempty" names:"FromDiskID"`
+	ToDiskName   string `json:"to_disk_name,omitempty" names:"ToDiskID"`
 }
 
 // Plan is what a job would do: the answer to a dry run, and to a request for a job that
@@ -86,6 +93,6 @@ type RebalanceRequest struct {
 
 // JobRequest starts a job that takes nothing but a limit.
 type JobRequest struct {
-	// Limit caps the job's bandwidth; that of a scrub on each worker. The cluster's own limit always applies.
+	// Limit caps the job's bandwidth; that of a scrub on each disk. The cluster's own limit always applies.
 	Limit int64 `json:"bandwidth_limit_bytes_per_second,omitempty"`
 }

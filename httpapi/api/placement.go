@@ -21,7 +21,7 @@ type Explanation struct {
 	Fallback string        `json:"fallback,omitempty"` // why it would get replicas although the rule has a scheme
 }
 
-// PlacementTerms are the terms of a worker's score, each 0 to 1, 1 being best; or their
+// PlacementTerms are the terms of a disk's score, each 0 to 1, 1 being best; or their
 // weights, which sum to 1.
 type PlacementTerms struct {
 	FreeCapacity float64 `json:"free_capacity"`
@@ -30,10 +30,12 @@ type PlacementTerms struct {
 	Latency      float64 `json:"latency"`
 }
 
-// ScoredWorker is a worker as a place for new content.
+// ScoredWorker is one disk of a worker as a place for new content.
 type ScoredWorker struct {
 	WorkerID    string         `json:"worker_id"`
 	WorkerName  string         `json:"worker_name,omitempty" names:"WorkerID"`
+	DiskID      string         `json:"disk_id"`
+	DiskName    string         `json:"disk_name,omitempty" names:"DiskID"`
 	Terms       PlacementTerms `json:"terms"`
 	Score       float64        `json:"score"`   // weighted sum of the terms
 	Refusal     *string        `json:"refusal"` // name of the filter that keeps it out; null: none does
@@ -54,10 +56,12 @@ type PlacedVolume struct {
 	Erasure  string         `json:"erasure,omitempty"` // empty: the members are full copies
 }
 
-// VolumeMember is a worker with a copy of a volume.
+// VolumeMember is a disk with a copy of a volume.
 type VolumeMember struct {
 	WorkerID   string  `json:"worker_id"`
 	WorkerName string  `json:"worker_name,omitempty" names:"WorkerID"`
+	DiskID     string  `json:"disk_id"`
+	DiskName   string  `json:"disk_name,omitempty" names:"DiskID"`
 	Primary    bool    `json:"primary"`
 	Verified   bool    `json:"verified"`       // the copy is complete and intact
 	JobID      *string `json:"job_id"`         // that brings the copy here; null: none does

@@ -24,7 +24,8 @@ type ClusterStatus struct {
 	Warnings  []Warning `json:"warnings"` // the most severe first
 	Unknown   []string  `json:"unknown"`
 
-	Encryption *KeyAccount `json:"encryption,omitempty"` // absent: not known
+	Disks      *StatusDisks `json:"disks,omitempty"`      // absent: there is no master
+	Encryption *KeyAccount  `json:"encryption,omitempty"` // absent: not known
 }
 
 // StatusMaster is the node that leads the cluster.

@@ -36,6 +36,7 @@ type Worker struct {
 	CandidateRank *int     `json:"candidate_rank"`
 	Draining      bool     `json:"draining"`
 	Version       string   `json:"version"` // of its program
+	Disks         []Disk   `json:"disks"`   // by path; the sizes above are their sums
 
 	// Only in the answer about one worker:
 
@@ -48,6 +49,7 @@ type Worker struct {
 // WorkerVolume is a volume of which a worker has a copy.
 type WorkerVolume struct {
 	VolumeID   uint64 `json:"volume_id"`
+	DiskID     string `json:"disk_id"`
 	Tier       int    `json:"tier"`
 	State      string `json:"state"`    // open, sealed, retiring
 	Primary    bool   `json:"primary"`  // the worker takes the writes of the volume

@@ -60,10 +60,11 @@ func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span pars
 	for _, v := range volumes {
 		for _, m := range v.Members {
 			if !v.Scheme().Coded() && (m.Verified || v.State == messages.VolumeState_OPEN) {
-				holders[v.Id] = append(holders[v.Id], m.Disk)
+				holders[v.Id] = append(holders[v.Id], messages.NodeOf(m.Disk))
 			}
 		}
 		slices.Sort(holders[v.Id])
+		holders[v.Id] = slices.Compact(holders[v.Id]) // a copy may be moving between two disks of a node
 	}
 	var end int64
 	for _, e := range extents {

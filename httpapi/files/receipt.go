@@ -29,7 +29,8 @@ type Receipt struct {
 	placement string
 
 	extents       []*messages.Extent // all; empty: not known
-	away          []string           // workers that are silent, unreachable or gone
+	away          []string           // disks that cannot be read
+	silent        []string           // workers that do not report
 	erasureWanted model.Scheme       // as in api.FileEncoding
 }
 
@@ -48,9 +49,9 @@ func (r *Receipt) copiesWanted() uint32 {
 	return cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 }
 
-// replica is what one worker holds of a file. durable and inSync must hold in each of that worker's volumes.
+// replica is what one disk holds of a file. durable and inSync must hold in each of that disk's volumes.
 type replica struct {
-	worker          string
+	disk            string
 	durable, inSync bool
 	fragments       bool // it has some records only as fragments
 }
@@ -93,7 +94,7 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 
 func addReplica(copies []replica, more replica) []replica {
 	for i := range copies {
-		if r := &copies[i]; r.worker == more.worker {
+		if r := &copies[i]; r.disk == more.disk {
 			r.durable, r.inSync = r.durable && more.durable, r.inSync && more.inSync
 			r.fragments = r.fragments || more.fragments
 			return copies
@@ -146,7 +147,9 @@ func (r *Receipt) Append(dst []byte) []byte {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, `{"worker_id":`...)
-		dst = render.AppendJSONString(dst, c.worker)
+		dst = render.AppendJSONString(dst, messages.NodeOf(c.disk))
+		dst = append(dst, `,"disk_id":`...)
+		dst = render.AppendJSONString(dst, c.disk)
 		dst = append(dst, `,"durable":`...)
 		dst = strconv.AppendBool(dst, c.durable)
 		dst = append(dst, `,"in_sync":`...)

@@ -18,7 +18,7 @@ func CurrentReceipt(c *request.Call, ctx context.Context, path string, stat *mes
 	r := Receipt{
 		path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
 		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm},
-		away: slices.Concat(stat.Away, stat.Silent),
+		away: stat.Away, silent: stat.Silent,
 	}
 	r.extents, _ = c.Env.Gateway.Extents(ctx, c.Tenant(), path, stat.Row)
 	converting := func(v *messages.VolumeRow) bool { return len(v.ConvertBytes) > 0 }
@@ -67,7 +67,8 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	for _, v := range r.volumes {
 		a.Erasure = cmp.Or(a.Erasure, v.Scheme().String())
 		a.SurvivesLosses = min(a.SurvivesLosses, max(-1, v.Tolerates(func(m *messages.VolumeMember) bool {
-			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Disk)
+			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Disk) &&
+				!slices.Contains(r.silent, messages.NodeOf(m.Disk))
 		})))
 	}
 	volumes := r.volumesByID()

@@ -29,7 +29,7 @@ func (s *Env) LearnNames(r *messages.ClusterStatusReply) names.Table {
 	return t
 }
 
-// named replaces the node ids in a text with names. It reads the cluster's workers at most once for each request.
+// named replaces the node and disk ids in a text with names. It reads the workers at most once for each request.
 func (c *Call) named(text string) string {
 	return names.ID.ReplaceAllStringFunc(text, func(id string) string {
 		known := c.Env.names.Load()
