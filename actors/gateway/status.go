@@ -100,11 +100,12 @@ func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 		}
 	}
 	warn(warning.DiskFailing, failing,
-		"accepts no new data; if it does not recover, replace it: drain and remove the worker")
+		"accepts no new data; if it does not recover, replace it: mount an empty file system in its place or, "+
+			"if it is a data directory, drain and remove the worker")
 	warn(warning.DiskSlow, slow,
-		"is much slower than the others; new data goes to other workers as long as there are enough of them. "+
+		"is much slower than the others; new data goes to other disks as long as there are enough of them. "+
 			"Look for errors of the disk and for other load on it; it is used again when it is fast again. "+
-			"If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'")
+			"If it stays slow, drain it ('tiercel drain') and replace it")
 	warn(warning.DiskFull, full,
 		"is full up to its reserve or disk.read_only_used_share, and accepts almost no new data "+
 			"(reads and deletes still work); delete files, or add capacity or a worker")
@@ -112,13 +113,17 @@ func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 	return degraded || len(failing)+len(slow) > 0
 }
 
-// allFull reports whether the disk of every worker is named as full.
+// allFull reports whether every content disk is named as full.
 func allFull(s *messages.ClusterStatusReply) bool {
 	full := 0
 	for _, c := range s.Capacity {
 		full += len(c.FullDisks)
 	}
-	return full > 0 && full == license.CountWorkers(s.Workers)
+	if full == 0 {
+		return false
+	}
+	_, disks := messages.DisksOf(s.WorkerNodes, s.Workers)
+	return full == license.CountWorkers(disks)
 }
 
 // markSilent records since when the master has not heard from the workers that the status names as silent.

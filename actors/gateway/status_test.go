@@ -36,7 +36,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	assert.Equal(t, "degraded", s.State)
 	assert.Equal(t, []string{
 		"the disk of n-3 (it hangs) accepts no new data; if it does not recover, replace it: " +
-			"drain and remove the worker",
+			"mount an empty file system in its place or, if it is a data directory, drain and remove the worker",
 	}, warning.Texts(s.Warnings))
 
 	g := &Gateway{

@@ -2,43 +2,43 @@ package capacity
 
 import "math/bits"
 
-// Worker is what one worker reports of its disk, in bytes.
-type Worker struct {
-	// FileSystem identifies the file system under the worker's data. Workers that name the
-	// same one share its space. Empty: not known, the worker counts by itself.
+// Disk has the reported sizes of one disk, in bytes.
+type Disk struct {
+	// FileSystem identifies the file system under the disk's directory. Disks that name the
+	// same one share its space. Empty: not known, the disk counts by itself.
 	FileSystem string
-	// Total and Free are what the worker may use and what it can still write.
+	// Total and Free are what the disk may use and what it can still write.
 	Total, Free uint64
 	// FileSystemTotal and FileSystemFree are the same for the whole file system, without the
-	// limit that an operator gave this worker.
+	// limit that an operator gave this disk.
 	FileSystemTotal, FileSystemFree uint64
 }
 
-// Part is what a worker adds to the cluster's capacity, in bytes.
+// Part is what a disk adds to the cluster's capacity, in bytes.
 type Part struct{ Total, Free uint64 }
 
-// Parts returns the part of each worker, in the order given. The parts of the workers on one
+// Parts returns the part of each disk, in the order given. The parts of the disks on one
 // file system add up to no more than it has; each gets its share of that in proportion to
 // what it reported.
-func Parts(workers []Worker) []Part {
+func Parts(disks []Disk) []Part {
 	shared := make(map[string]*fileSystem)
-	for _, w := range workers {
-		if w.FileSystem == "" {
+	for _, d := range disks {
+		if d.FileSystem == "" {
 			continue
 		}
-		f := shared[w.FileSystem]
+		f := shared[d.FileSystem]
 		if f == nil {
 			f = new(fileSystem)
-			shared[w.FileSystem] = f
+			shared[d.FileSystem] = f
 		}
-		f.total.add(w.Total, w.FileSystemTotal)
-		f.free.add(w.Free, w.FileSystemFree)
+		f.total.add(d.Total, d.FileSystemTotal)
+		f.free.add(d.Free, d.FileSystemFree)
 	}
-	out := make([]Part, len(workers))
-	for i, w := range workers {
-		out[i] = Part{Total: w.Total, Free: w.Free}
-		if f := shared[w.FileSystem]; f != nil {
-			out[i] = Part{Total: f.total.take(w.Total), Free: f.free.take(w.Free)}
+	out := make([]Part, len(disks))
+	for i, d := range disks {
+		out[i] = Part{Total: d.Total, Free: d.Free}
+		if f := shared[d.FileSystem]; f != nil {
+			out[i] = Part{Total: f.total.take(d.Total), Free: f.free.take(d.Free)}
 		}
 	}
 	return out
@@ -46,10 +46,10 @@ func Parts(workers []Worker) []Part {
 
 type fileSystem struct{ total, free pool }
 
-// pool divides the space of a file system among workers whose reports may add up to more.
+// pool divides the space of a file system among disks whose reports may add up to more.
 type pool struct {
 	has       uint64 // of the whole file system
-	requested uint64 // by all workers together
+	requested uint64 // by all disks together
 	taken     uint64 // part of asked that take has handled
 }
 
@@ -58,7 +58,7 @@ func (p *pool) add(asked, has uint64) {
 	p.has = max(p.has, has)
 }
 
-// take returns the share for the next worker. All shares add up to has exactly, or to asked if that is less.
+// take returns the share for the next disk. All shares add up to has exactly, or to asked if that is less.
 func (p *pool) take(asked uint64) uint64 {
 	before := p.share(p.taken)
 	p.taken += asked

@@ -154,35 +154,35 @@ type Request struct {
 // checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
 // the same input gives the same choice.
 func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Evaluation) {
-	byNode, judged := evaluate(req, disks, by)
-	d := domainsOf(req.Existing, byNode)
-	members = choose(req, nil, judged, byNode, d)
+	byID, judged := evaluate(req, disks, by)
+	d := domainsOf(req.Existing, byID)
+	members = choose(req, nil, judged, byID, d)
 	for _, slow := range []Refusal{SlowDisk, SlowLink} {
 		if len(members) < req.Copies {
 			lift(judged, slow) // a slow copy is better than none
-			members = choose(req, members, judged, byNode, d)
+			members = choose(req, members, judged, byID, d)
 		}
-		if cut := cutFollowers(members, byNode); cut > 0 { // and better than one that the primary cannot reach
-			lifted, used := slices.Clone(judged), domainsOf(req.Existing, byNode)
+		if cut := cutFollowers(members, byID); cut > 0 { // and better than one that the primary cannot reach
+			lifted, used := slices.Clone(judged), domainsOf(req.Existing, byID)
 			lift(lifted, SlowDisk)
 			lift(lifted, slow)
-			if others := choose(req, nil, lifted, byNode, used); cutFollowers(others, byNode) < cut {
+			if others := choose(req, nil, lifted, byID, used); cutFollowers(others, byID) < cut {
 				members, judged, d = others, lifted, used
 			}
 		}
 	}
 	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
 		lift(judged, InMaintenance)
-		members = choose(req, members, judged, byNode, d)
+		members = choose(req, members, judged, byID, d)
 	}
-	return members, mark(judged, members, byNode, d,
+	return members, mark(judged, members, byID, d,
 		"another rack or datacenter comes first, and among similar scores the worker with fewer open volumes")
 }
 
 // cutFollowers returns how many members the first one cannot reach.
-func cutFollowers(members []string, byNode map[string]*Disk) (n int) {
+func cutFollowers(members []string, byID map[string]*Disk) (n int) {
 	for _, disk := range members {
-		if slices.Contains(byNode[disk].CutFrom, members[0]) {
+		if byID[disk].IsCutFrom(members[0]) {
 			n++
 		}
 	}
@@ -201,21 +201,21 @@ func lift(judged []Evaluation, refusal Refusal) {
 // Explain judges every worker for a write that goes to an open volume on members. Volumes
 // stay where they are for small differences, so others may score higher.
 func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluation {
-	byNode, judged := evaluate(req, disks, by)
-	d := domainsOf(members, byNode)
-	return mark(judged, members, byNode, d,
+	byID, judged := evaluate(req, disks, by)
+	d := domainsOf(members, byID)
+	return mark(judged, members, byID, d,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
 // evaluate lists the workers with their scores, the best first, and applies refuse to each.
-func evaluate(req Request, disks []Disk, by Ranking) (byNode map[string]*Disk, judged []Evaluation) {
-	byNode = make(map[string]*Disk, len(disks))
+func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, judged []Evaluation) {
+	byID = make(map[string]*Disk, len(disks))
 	for i := range disks {
 		d := &disks[i]
 		if d.State == messages.WorkerState_LEFT {
 			continue // not even listed as refused
 		}
-		byNode[d.ID] = d
+		byID[d.ID] = d
 		s := by[req.Tier][d.ID] // nil for a worker that has not reported, which is refused
 		j := Evaluation{
 			ID: d.ID, Open: d.Open, Score: s.GetScore() - d.Planned*s.GetCostPerByte(),
@@ -231,12 +231,12 @@ func evaluate(req Request, disks []Disk, by Ranking) (byNode map[string]*Disk, j
 		judged = append(judged, j)
 	}
 	slices.SortFunc(judged, order)
-	return byNode, judged
+	return byID, judged
 }
 
 // mark records which workers were chosen, which share a host with them, and why higher scores were passed over.
 func mark(
-	judged []Evaluation, members []string, byNode map[string]*Disk, d *domains, passedOver string,
+	judged []Evaluation, members []string, byID map[string]*Disk, d *domains, passedOver string,
 ) []Evaluation {
 	lowest := math.Inf(1)
 	for _, j := range judged {
@@ -249,8 +249,8 @@ func mark(
 		switch {
 		case slices.Contains(members, j.ID):
 			j.Chosen, j.Refusal, j.Detail = slices.Index(members, j.ID)+1, "", ""
-		case j.Refusal == "" && d.sameHost(byNode[j.ID]):
-			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byNode[j.ID].Host
+		case j.Refusal == "" && d.sameHost(byID[j.ID]):
+			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byID[j.ID].Host
 		case j.Refusal == "" && j.Score > lowest:
 			j.Detail = passedOver
 		}
@@ -279,13 +279,13 @@ func rank(j Evaluation) int {
 // choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
 // a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
 // Avoiding a cut comes before all of these. It returns nothing if req.First cannot be chosen.
-func choose(req Request, members []string, judged []Evaluation, byNode map[string]*Disk, d *domains) []string {
+func choose(req Request, members []string, judged []Evaluation, byID map[string]*Disk, d *domains) []string {
 	for len(members) < req.Copies {
 		var best, next *Evaluation // judged has the highest scores first
 		level := 0
 		for i := range judged {
 			j := &judged[i]
-			w := byNode[j.ID]
+			w := byID[j.ID]
 			if j.Refusal != "" || slices.Contains(members, j.ID) || d.sameHost(w) ||
 				len(members) == 0 && req.First != "" && j.ID != req.First {
 				continue
@@ -301,7 +301,7 @@ func choose(req Request, members []string, judged []Evaluation, byNode map[strin
 			break
 		}
 		members = append(members, next.ID)
-		d.use(byNode[next.ID])
+		d.use(byID[next.ID])
 	}
 	return members
 }
@@ -314,10 +314,10 @@ func newDomains() *domains {
 }
 
 // domainsOf returns the failure domains that the known workers among nodes use.
-func domainsOf(disks []string, byNode map[string]*Disk) *domains {
+func domainsOf(disks []string, byID map[string]*Disk) *domains {
 	d := newDomains()
 	for _, disk := range disks {
-		if w := byNode[disk]; w != nil {
+		if w := byID[disk]; w != nil {
 			d.use(w)
 		}
 	}
@@ -340,7 +340,7 @@ func Spread(disks []*Disk) (hosts, dcs, racks int) {
 // Machine identifies the host of a worker. A worker without a host label counts as a separate host.
 func (d *Disk) Machine() string {
 	if d.Host == "" {
-		return "\x00" + d.ID
+		return "\x00" + messages.NodeOf(d.ID)
 	}
 	return d.Host
 }

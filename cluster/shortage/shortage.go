@@ -1,7 +1,6 @@
 package shortage
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -42,7 +41,7 @@ func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.Worker
 	})
 }
 
-// present counts the workers that stay, and the hosts that they are on.
+// present counts the workers that stay, and the hosts on which they have a disk that stays.
 func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 	on := make(map[string]bool)
 	for i, row := range rows {
@@ -50,9 +49,16 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 			continue
 		}
 		stay++
-		on[cmp.Or(row.Host, "\x00"+nodes[i])] = true // an unlabeled worker counts as a separate host
+		// A worker that has no disk yet is about to report some.
+		if disks := row.ContentDisks(nodes[i]); len(disks) == 0 || slices.ContainsFunc(disks, stays) {
+			on[row.HostID(nodes[i])] = true
+		}
 	}
 	return len(on), stay
+}
+
+func stays(d *messages.DiskRow) bool {
+	return !d.Draining && d.State < messages.DiskState_DISK_REPLACED
 }
 
 func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) []*messages.Warning {

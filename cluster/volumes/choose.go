@@ -17,7 +17,7 @@ func (p *planner) minCopies(t Class) int {
 	if p.in.Single[t.Tier] {
 		return 1
 	}
-	return tier.MinCopies(p.in.Tiers, t.Tier, p.present)
+	return tier.MinCopies(p.in.Tiers, t.Tier, p.in.Workers)
 }
 
 func (p *planner) wanted(t Class) int {
@@ -75,8 +75,12 @@ func (p *planner) best(t Class) (members []string, judged []placement.Evaluation
 	}
 	if least := p.minCopies(t); len(members) < least {
 		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
-			t.Tier.Name(), least, len(members), p.present, placement.Refusals(judged))
-		if slices.ContainsFunc(judged, func(j placement.Evaluation) bool { return j.Refusal == placement.SameHost }) {
+			t.Tier.Name(), least, len(members), p.in.Workers, placement.Refusals(judged))
+		sharesHost := func(j placement.Evaluation) bool {
+			sameNode := func(disk string) bool { return messages.NodeOf(disk) == messages.NodeOf(j.ID) }
+			return j.Refusal == placement.SameHost && !slices.ContainsFunc(members, sameNode)
+		}
+		if slices.ContainsFunc(judged, sharesHost) {
 			why += "; add a worker on another host or, for a local test, restart each node with its own --host"
 		}
 		return nil, judged, why

@@ -141,7 +141,7 @@ func (p *planner) fill(t Class, plan *tierPlan) {
 		leads[o.replicas[0]] = true
 	}
 	for _, lead := range plan.leaders {
-		if !leads[lead] && n < maxOpen(p.present) && p.create(t, lead, plan.best) {
+		if !leads[lead] && n < maxOpen(p.in.Workers) && p.create(t, lead, plan.best) {
 			n++
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"tiercel/cluster/placement"
-	"tiercel/messages"
 )
 
 const (
@@ -24,7 +23,7 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	}
 	for _, entry := range p.in.Entries[t] {
 		r := Route{t, entry}
-		served := p.routeTo(r, p.primariesFor(p.byID[entry], plan), byPrimary, plan)
+		served := p.routeTo(r, p.primariesFor(p.byNode[entry], plan), byPrimary, plan)
 		if !served && t.Scheme.Coded() { // any coded volume is better than replicas
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
@@ -97,7 +96,7 @@ func (p *planner) serveFromOrdinary(r Route) {
 // primariesFor returns the best-scoring workers that are nearest to an entry node: on its host, else in its
 // datacenter, else anywhere.
 func (p *planner) primariesFor(entry *Disk, plan *tierPlan) []string {
-	if plan == nil || entry == nil || !entry.Reached || entry.State >= messages.WorkerState_UNREACHABLE {
+	if plan == nil || entry == nil {
 		return nil
 	}
 	var byDistance [3][]string

@@ -99,7 +99,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 			continue
 		}
 		disks = append(disks, &d.Disk)
-		if slices.Contains(d.CutFrom, members[0]) {
+		if d.IsCutFrom(members[0]) {
 			at.cut++
 		}
 		if d.Maintenance {

@@ -73,7 +73,7 @@ type Usable struct {
 	Routes []Route
 }
 
-// Worker is a node that may hold volumes.
+// Disk is a disk that may hold volumes.
 type Disk struct {
 	placement.Disk
 	// Reports has the copies that it reported in this round. Reached is false if it did not answer.
@@ -84,6 +84,8 @@ type Disk struct {
 type Input struct {
 	Rows  []*messages.VolumeRow // the open ones
 	Disks []Disk
+	// Workers counts the nodes that have not left, including those without a disk.
+	Workers int
 	// Fresh are the volumes whose creation, or whose present generation, this master
 	// logged and for which the workers have not been asked to open a file yet.
 	Fresh map[uint64]bool
@@ -122,13 +124,13 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
 		in: in, byID: make(map[string]*Disk, len(in.Disks)), load: make(map[string]int),
 		open: pendingOf(in.Pending), short: Short{}, reach: make(map[Class]reach),
-		large: pendingOf(in.PendingLarge),
+		large: pendingOf(in.PendingLarge), byNode: make(map[string]*Disk),
 	}
 	for i := range in.Disks {
 		d := &in.Disks[i]
 		p.byID[d.ID] = d
-		if d.State != messages.WorkerState_LEFT && d.State != messages.WorkerState_DECOMMISSIONED {
-			p.present++
+		if d.Reached && d.State < messages.WorkerState_UNREACHABLE {
+			p.byNode[messages.NodeOf(d.ID)] = d
 		}
 	}
 	for _, row := range in.Rows {
@@ -164,8 +166,8 @@ func pendingOf(pending map[Class][][]string) map[Class][]*open {
 type planner struct {
 	in      Input
 	byID    map[string]*Disk
-	present int               // workers that have not left
-	load    map[string]int    // open volumes that stay, by node
+	byNode  map[string]*Disk  // any disk of each node that is online
+	load    map[string]int    // open volumes that stay, by disk
 	open    map[Class][]*open // the ordinary volumes
 	large   map[Class][]*open // those for large writes
 	usable  []Usable

@@ -1,6 +1,10 @@
 package workers
 
 import (
+	"cmp"
+	"slices"
+	"time"
+
 	"tiercel/cluster/capacity"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -8,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// MaxNamed limits the workers listed in each warning of a capacity report.
+// MaxNamed limits the workers or disks listed in each warning of a capacity report.
 const MaxNamed = 16
 
 // Capacity sums what the workers reported of their disks, by disk type and by whether they
@@ -22,10 +26,10 @@ func (v *View) Capacity() []*messages.CapacityReport {
 	}
 	sums := make(map[kind]*messages.CapacityReport)
 	var out []*messages.CapacityReport
-	nodes, parts := v.parts()
-	for i, node := range nodes {
-		r := v.Space[node].Report
-		k := kind{r.DiskType, r.AcceptsWrites}
+	disks, parts := v.parts()
+	for i, disk := range disks {
+		r := v.Space[disk].Report
+		k := kind{cmp.Or(r.DiskType, v.DiskRow(disk).DiskType), r.AcceptsWrites}
 		sum := sums[k]
 		if sum == nil {
 			sum = &messages.CapacityReport{DiskType: k.diskType, AcceptsWrites: k.accepts}
@@ -37,12 +41,26 @@ func (v *View) Capacity() []*messages.CapacityReport {
 		sum.WritableBytes += v.roomOf(parts[i], r, model.TierCritical)
 		sum.UsedBytes += r.UsedBytes
 		sum.Volumes += r.Volumes
-		v.nameDisk(sum, node, r)
+		if r.Failing == "" {
+			sum.OldestCheckSeconds = max(sum.OldestCheckSeconds, r.OldestCheckSeconds)
+		}
+		v.nameDisk(sum, disk, r)
+	}
+	for i, node := range v.Nodes {
+		s := v.Space[node]
+		_, counted := slices.BinarySearch(disks, node)
+		if s == nil || v.Rows[i].State >= messages.WorkerState_DECOMMISSIONED || counted {
+			continue
+		}
+		if len(out) == 0 { // no disk takes content, and the warnings say why
+			out = append(out, &messages.CapacityReport{})
+		}
+		v.nameDisk(out[0], node, s.Report)
 	}
 	return out
 }
 
-// roomOf returns how much of a worker's part of the free space a tier may use.
+// roomOf returns how much of a disk's part of the free space a tier may use.
 func (v *View) roomOf(part capacity.Part, r *messages.CapacityReport, t model.Tier) uint64 {
 	room := placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t)
 	if room <= 0 {
@@ -51,42 +69,67 @@ func (v *View) roomOf(part capacity.Part, r *messages.CapacityReport, t model.Ti
 	return uint64(float64(room) * (float64(part.Free) / float64(r.WritableBytes)))
 }
 
-// parts returns the workers that count, and what each adds to the whole.
-func (v *View) parts() (nodes []string, parts []capacity.Part) {
-	var workers []capacity.Worker
-	for i, node := range v.Nodes {
-		s, row := v.Space[node], v.Rows[i]
+// parts returns the disks that count, and what each adds to the whole.
+func (v *View) parts() (disks []string, parts []capacity.Part) {
+	var sizes []capacity.Disk
+	for i, disk := range v.Disks {
+		s, row := v.Space[disk], v.DiskRows[i]
 		if s == nil || row.State >= messages.WorkerState_DECOMMISSIONED {
 			continue
 		}
-		w := capacity.Worker{
+		w := capacity.Disk{
 			FileSystem: s.Report.FileSystem, Total: s.Report.TotalBytes, Free: s.Report.WritableBytes,
 			FileSystemTotal: s.Report.FileSystemTotalBytes, FileSystemFree: s.Report.FileSystemWritableBytes,
 		}
 		if row.State == messages.WorkerState_UNREACHABLE || row.Draining {
 			w.Free = 0
 		}
-		nodes, workers = append(nodes, node), append(workers, w)
+		disks, sizes = append(disks, disk), append(sizes, w)
 	}
-	return nodes, capacity.Parts(workers)
+	return disks, capacity.Parts(sizes)
 }
 
-// nameDisk adds a worker to the warnings of its sum.
-func (v *View) nameDisk(sum *messages.CapacityReport, node string, r *messages.CapacityReport) {
-	warning.AddTo(sum, warning.OnNode(node, r.Warnings))
-	full := placement.ShortOfSpace(r)
-	if full && len(sum.FullDisks) < MaxNamed {
-		sum.FullDisks = append(sum.FullDisks, node)
+// nameDisk adds a disk to the warnings of a sum.
+func (v *View) nameDisk(sum *messages.CapacityReport, disk string, r *messages.CapacityReport) {
+	warning.AddTo(sum, warning.OnNode(messages.NodeOf(disk), r.Warnings))
+	add := func(list *[]string, detail string) {
+		if len(*list) < MaxNamed {
+			*list = append(*list, disk+detail)
+		}
 	}
-	if warn := v.Cluster.GetSettings().GetWarnUsedShare(); warn > 0 && !full && r.TotalBytes > 0 &&
-		len(sum.BeyondWarning) < MaxNamed &&
-		1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn {
-		sum.BeyondWarning = append(sum.BeyondWarning, node)
+	switch warn := v.Cluster.GetSettings().GetWarnUsedShare(); {
+	case !r.MetadataOnly && placement.ShortOfSpace(r):
+		add(&sum.FullDisks, "")
+	case warn > 0 && r.TotalBytes > 0 && 1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn:
+		add(&sum.BeyondWarning, "")
 	}
-	if slow := v.Scores[node].GetSlow(); slow != "" && len(sum.SlowDisks) < MaxNamed {
-		sum.SlowDisks = append(sum.SlowDisks, node+" ("+slow+")")
+	if slow := v.Scores[disk].GetSlow(); slow != "" {
+		add(&sum.SlowDisks, " ("+slow+")")
 	}
-	if r.Failing != "" && len(sum.FailingDisks) < MaxNamed {
-		sum.FailingDisks = append(sum.FailingDisks, node+" ("+r.Failing+")")
+	if r.Missing {
+		add(&sum.FailingDisks, " (missing: "+r.Failing+")")
+	} else if r.Failing != "" {
+		add(&sum.FailingDisks, " ("+r.Failing+")")
 	}
+}
+
+// ScrubWarnings returns a warning if working disks have copies that were not checked within the scrub period.
+func (v *View) ScrubWarnings(now time.Time) []*messages.Warning {
+	settings := v.Cluster.GetSettings()
+	period := settings.GetScrubPeriodSeconds()
+	if period == 0 || settings.GetScrubBytesPerSecond() == 0 {
+		return nil
+	}
+	var late []string
+	for disk, s := range v.reported() {
+		if s.Report.OldestCheckSeconds > period && s.Report.Failing == "" && s.Present(now) {
+			late = append(late, disk)
+		}
+	}
+	if len(late) == 0 {
+		return nil
+	}
+	return []*messages.Warning{warning.ScrubOverdue.Newf("the disk of %s has copies that were not checked within "+
+		"scrub_period_seconds (%d), so damage may go unnoticed; reduce its load, or extend the period",
+		warning.NamedOf(late[:min(len(late), MaxNamed)], len(late)), period)}
 }

@@ -13,19 +13,19 @@ import (
 	"tiercel/messages"
 )
 
-// Failing reports whether the disk of a worker takes nothing new because of errors.
-func (v *View) Failing(node string) bool {
-	return v.Space[node] != nil && v.Space[node].Report.Failing != ""
+// Failing reports whether a disk takes nothing new because of errors, or because it is missing.
+func (v *View) Failing(disk string) bool {
+	return v.Space[disk] != nil && v.Space[disk].Report.Failing != ""
 }
 
-// Free returns the writable bytes of all workers. known is false until each has reported, and while all disks are
+// Free returns the writable bytes of all disks. known is false until each was reported, and while all disks are
 // failing, because those report no writable bytes however empty they are.
 func (v *View) Free() (bytes uint64, known bool) {
-	for i, node := range v.Nodes {
-		if v.Space[node] == nil && v.Rows[i].State < messages.WorkerState_DECOMMISSIONED {
+	for i, disk := range v.Disks {
+		if v.Space[disk] == nil && v.DiskRows[i].State < messages.WorkerState_DECOMMISSIONED {
 			return 0, false
 		}
-		known = known || v.Space[node] != nil && v.Space[node].Report.Failing == ""
+		known = known || v.Space[disk] != nil && !v.Failing(disk)
 	}
 	_, parts := v.parts()
 	for _, p := range parts {
@@ -34,21 +34,22 @@ func (v *View) Free() (bytes uint64, known bool) {
 	return bytes, known && len(parts) > 0
 }
 
-// AllFull reports whether every worker that has reported is out of space.
-func (v *View) AllFull() bool {
-	for _, s := range v.Space {
+// AllFull reports whether every reported disk is out of space.
+func (v *View) AllFull() (full bool) {
+	for _, s := range v.reported() {
 		if s.Report.AcceptsWrites || s.Report.Failing != "" {
 			return false
 		}
+		full = true
 	}
-	return len(v.Space) > 0
+	return full
 }
 
 // FullUpTo names the limits that the full disks have reached.
 func (v *View) FullUpTo() string {
 	share, bounds := v.Cluster.GetSettings().GetReadOnlyUsedShare(), []string(nil)
-	for _, node := range v.Nodes {
-		if s := v.Space[node]; s != nil && !s.Report.AcceptsWrites && s.Report.Failing == "" {
+	for _, s := range v.reported() {
+		if !s.Report.AcceptsWrites && s.Report.Failing == "" {
 			if to := placement.FullUpTo(s.Report.TotalBytes, s.Report.FreeBytes, share); !slices.Contains(bounds, to) {
 				bounds = append(bounds, to)
 			}
@@ -60,14 +61,14 @@ func (v *View) FullUpTo() string {
 	return strings.Join(bounds, " or ")
 }
 
-// AllFailing returns a failing worker and its disk error if no worker takes new content, else "".
+// AllFailing returns a failing disk and its error if no disk takes new content, else "".
 func (v *View) AllFailing() (how string) {
-	for _, node := range v.Nodes {
-		switch s := v.Space[node]; {
+	for _, disk := range v.Disks {
+		switch s := v.Space[disk]; {
 		case s != nil && s.Report.AcceptsWrites:
 			return ""
-		case how == "" && v.Failing(node):
-			how = node + ": " + s.Report.Failing
+		case how == "" && v.Failing(disk):
+			how = disk + ": " + s.Report.Failing
 		}
 	}
 	return how
@@ -75,14 +76,14 @@ func (v *View) AllFailing() (how string) {
 
 // OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there.
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
-	n := 0
-	for _, s := range v.Space {
+	nodes := make(map[string]bool)
+	for disk, s := range v.reported() {
 		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
 			int64(s.Granted+placement.Plenty(r.TotalBytes)) {
-			n++
+			nodes[messages.NodeOf(disk)] = true
 		}
 	}
-	return n >= tier.MinCopies(nil, t, len(v.Nodes))
+	return len(nodes) >= tier.MinCopies(nil, t, len(v.Nodes))
 }
 
 // JobFits reports whether the disks together have room for a job to store a file in a tier.
@@ -92,10 +93,14 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
 	}
 	var room int64
-	for _, s := range v.Space { // a sum: the order does not matter
-		room += min(each, max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
+	byNode := make(map[string]int64) // a node takes at most one member
+	for disk, s := range v.reported() {
+		node := messages.NodeOf(disk)
+		more := min(each-byNode[node], max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
+		byNode[node] += more
+		room += more
 	}
-	return room >= each*int64(min(members, len(v.Space)))
+	return room >= each*int64(min(members, len(byNode)))
 }
 
 // MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers
@@ -110,13 +115,31 @@ func (v *View) MetadataRoom(logMembers []uint64, now time.Time) int64 {
 		} else if s != nil || v.Rows[i].State != messages.WorkerState_HEALTHY { // else its first report is due
 			continue
 		}
-		archive = append(archive, room.ArchiveBytes)
+		archive = append(archive, v.archiveRoom(node, v.Rows[i], room.ArchiveBytes))
 		if slices.Contains(logMembers, v.Rows[i].RaftId) {
 			log = append(log, room.LogBytes)
 		}
 	}
 	copies := tier.MinCopies(v.Cluster.GetTiers(), model.TierCritical, len(v.Nodes))
 	return min(nthLargest(log, len(logMembers)/2+1), nthLargest(archive, max(copies, 1)))
+}
+
+// archiveRoom returns the most that the archive may take on one working content disk of a worker, or else fallback.
+func (v *View) archiveRoom(node string, row *messages.WorkerRow, fallback int64) int64 {
+	var rooms []int64
+	for _, d := range row.ContentDisks(node) {
+		switch s := v.Space[d.Id]; {
+		case s == nil || s.Report.Failing != "":
+		case s.Report.MetadataRoom == nil:
+			return math.MaxInt64
+		default:
+			rooms = append(rooms, s.Report.MetadataRoom.ArchiveBytes)
+		}
+	}
+	if len(rooms) == 0 {
+		return fallback
+	}
+	return slices.Max(rooms)
 }
 
 // nthLargest counts from 1. It returns the smallest if there are fewer rooms, and no limit if there is none.

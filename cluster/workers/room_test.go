@@ -16,7 +16,7 @@ func TestView_SaysUpToWhatTheDisksAreFull(t *testing.T) {
 	}
 	v := &workers.View{
 		Cluster: &messages.ClusterRow{Settings: &messages.Settings{ReadOnlyUsedShare: 0.5}},
-		Nodes:   []string{"a", "b", "c"}, Space: map[string]*placement.Space{"a": full(40), "b": full(30)},
+		Disks:   []string{"a", "b", "c"}, Space: map[string]*placement.Space{"a": full(40), "b": full(30)},
 	}
 	assert.Equal(t, "up to disk.read_only_used_share (0.5)", v.FullUpTo())
 	v.Space["c"] = full(60)
@@ -38,7 +38,7 @@ func TestCapacity_FreeBytesAreWhatEveryTierMayWrite(t *testing.T) {
 		}
 		v := &workers.View{
 			Cluster: &messages.ClusterRow{Settings: &messages.Settings{FullUsedShare: 0.9}},
-			Nodes:   []string{"a", "b"}, Rows: []*messages.WorkerRow{{}, {}},
+			Disks:   []string{"a", "b"}, DiskRows: []*messages.WorkerRow{{}, {}},
 			Space: map[string]*placement.Space{"a": {Report: report}, "b": {Report: report}},
 		}
 		sum := v.Capacity()[0]
@@ -50,7 +50,7 @@ func TestCapacity_FreeBytesAreWhatEveryTierMayWrite(t *testing.T) {
 func TestFree_IsUnknownWhileAllDisksFail(t *testing.T) {
 	for failing, want := range map[string]bool{"": true, "the disk does not answer": false} {
 		v := &workers.View{
-			Nodes: []string{"a"}, Rows: []*messages.WorkerRow{{}},
+			Disks: []string{"a"}, DiskRows: []*messages.WorkerRow{{}},
 			Space: map[string]*placement.Space{"a": {Report: &messages.CapacityReport{Failing: failing}}},
 		}
 		_, known := v.Free()

@@ -22,9 +22,9 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 	if c.Cluster.GetTerm() != c.cfg.Term || c.Cluster.GetMaster() != string(ctx.Runtime().Node()) {
 		ready, reason = false, "the master's start is not in the log yet"
 	}
-	full := c.AllFull()
+	full, opening := c.AllFull(), c.opening && ctx.Now().Sub(c.since) < disksTimeout
 	for _, tier := range model.Tiers {
-		if ready && !full && len(c.usable[tier]) == 0 && c.short[tier] == "" {
+		if ready && !full && len(c.usable[tier]) == 0 && (c.short[tier] == "" || opening) {
 			ready, reason = c.ready, "no volume of the "+tier.Name()+" tier is open yet"
 		}
 	}
@@ -69,7 +69,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 // silentFor is how long a worker may miss its capacity reports, which are due every second, before it counts as silent.
 const silentFor = 5 * time.Second
 
-// silent returns how many workers have not reported their disk for silentFor, and the names of the first ones. It shows
+// silent returns how many workers have not reported for silentFor, and the names of the first ones. It shows
 // a worker that is gone before its missed heartbeats change its state. Workers in maintenance come last.
 func (c *Coordinator) silent(now time.Time) (named []string, count uint32) {
 	if now.Sub(c.since) < silentFor {
@@ -164,6 +164,7 @@ func (c *Coordinator) capacity(ctx *runtime.Context) []*messages.CapacityReport 
 		warning.AddTo(sums[0], warning.ClockWrong.Each(c.wrongClocks...))
 		warning.AddTo(sums[0], c.unreported(ctx))
 		warning.AddTo(sums[0], c.TokenFileWarnings())
+		warning.AddTo(sums[0], c.ScrubWarnings(ctx.Now()))
 	}
 	return sums
 }

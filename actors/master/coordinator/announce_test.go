@@ -84,7 +84,7 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 		{Disk: "m", DiskType: "hdd", TotalBytes: 10, UsedBytes: 10, Failing: "it hangs"},
 		{Disk: "stranger", DiskType: "hdd", TotalBytes: 1000},
 	} {
-		host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), c)
+		host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.WorkerReport{DataDir: c})
 	}
 	r.World.Run(2 * r.cfg.MasterInterval)
 	m := (*other)[len(*other)-1]
@@ -100,8 +100,8 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	assert.Equal(t, []string{"m (it hangs)"}, m.Capacity[0].FailingDisks)
 	assert.Empty(t, m.Capacity[1].FailingDisks)
 
-	host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.CapacityReport{
-		Disk: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50,
+	host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.WorkerReport{
+		DataDir: &messages.CapacityReport{Disk: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50},
 	})
 	r.World.Run(2 * r.cfg.MasterInterval)
 	m = (*other)[len(*other)-1]
@@ -122,7 +122,7 @@ func TestCoordinator_CapacityCountsADiskOnceAndTheDeadNever(t *testing.T) {
 			if node == "w-1" || node == "w-2" {
 				c.FileSystem, c.DiskType = "shared", node
 			}
-			host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), c)
+			host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.WorkerReport{DataDir: c})
 		}
 		r.World.Run(2*r.cfg.MasterInterval + r.cfg.ReconcileTick)
 		for _, c := range (*other)[len(*other)-1].Capacity {

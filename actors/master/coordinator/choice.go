@@ -57,7 +57,7 @@ func (c *Coordinator) choose(
 }
 
 // avoid returns the volumes that a write should not go to after it has failed on some. If one of those is still open
-// here, its primary does not answer, so the other volumes of the same primary are avoided, too.
+// here, its primary does not answer, so the other volumes with a primary on that node are avoided, too.
 func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 	if len(troubled) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 			continue
 		}
 		for _, o := range open {
-			if c.grants[o.Volume].replicas[0] == c.grants[bad.Volume].replicas[0] {
+			if c.grants[o.Volume].primaryNode() == c.grants[bad.Volume].primaryNode() {
 				out = append(out, o.Volume)
 			}
 		}

@@ -28,6 +28,7 @@ type proposal struct {
 	joins  bool                                            // it composes a file
 	rules  string                                          // the tenant whose encoding rules it changes
 	worker string                                          // that it registers
+	disks  bool                                            // it changes the disks of a worker
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
 	then   func(*runtime.Context, *messages.CommitOutcome) // of a command of the master, instead of to
@@ -71,6 +72,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
 			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil, rules: cmd.GetSetEncoding().GetTenant(),
+			disks: cmd.GetChangeDisks() != nil,
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)
@@ -174,6 +176,9 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		c.applyQuotaOutcome(p, o)
 		if p.worker != "" && !o.Dropped && o.Result.GetCode() == "" && !slices.Contains(c.Nodes, p.worker) {
 			c.joined[p.worker] = now
+		}
+		if p.disks && !o.Dropped && o.Result.GetCode() == "" {
+			c.volumes.Reconcile(ctx)
 		}
 		if p.frees && o.Result.GetCode() == "" && !o.Result.GetCreated() {
 			c.freedAt = max(c.freedAt, o.Index)

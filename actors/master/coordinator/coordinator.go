@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -81,6 +80,10 @@ type Coordinator struct {
 	raised    uint32                   // cluster version that this master has logged; Cluster shows it a round later
 	freedAt   uint64                   // log index of the newest command of a client that may have left dead space
 
+	reports  map[string]*messages.WorkerReport // the newest, by node
+	opening  bool                              // a worker has disks that the newest round could not use yet
+	diskless map[string]time.Time              // since when such a worker has had no disk in the log
+
 	// wrongClocks are warnings about the clocks of nodes.
 	wrongClocks []string
 
@@ -107,6 +110,7 @@ func New(cfg Config) *Coordinator {
 		routes: make(map[rules.Route][]uint64), unrouted: make(map[rules.Route]time.Time),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
 		network: network.NewMap(), encodings: ruleVersions{}, joined: make(map[string]time.Time),
+		reports: make(map[string]*messages.WorkerReport),
 	}
 	keeper := volumes.Config{Term: cfg.Term, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick}
 	c.volumes = volumes.New(keeper, c.View, c)
@@ -129,7 +133,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case *messages.CommandsApplied:
 		c.deliver(ctx, m.Outcomes)
 	case *messages.WorkerReport:
-		c.onCapacity(ctx, m.DataDir)
+		c.onWorkerReport(ctx, m)
 	case *messages.NetworkReport:
 		c.network.Report(m, ctx.Now())
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
@@ -177,28 +181,4 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 	ctx.After(c.cfg.MasterInterval, announceDue{})
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.StandbyMatch{})
 	c.volumes.Reconcile(ctx)
-}
-
-// onCapacity stores the report of a worker's disk and passes it on. Bytes that were granted and have not arrived
-// count against this report, and no longer after it: by then they have arrived, or the write was given up.
-func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
-	c.network.Heard(m.Disk, ctx.Now())
-	old := c.Space[m.Disk]
-	c.Space[m.Disk] = &placement.Space{Report: m, At: ctx.Now()}
-	ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
-	for _, open := range c.usable {
-		for i := range open {
-			if open[i].Outstanding != 0 && slices.Contains(c.grants[open[i].Volume].replicas, m.Disk) {
-				c.Space[m.Disk].Granted += uint64(open[i].Outstanding)
-				open[i].Outstanding = 0
-			}
-		}
-	}
-	if old == nil && (!c.ready || len(c.short) > 0) || old != nil && old.Report.AcceptsWrites != m.AcceptsWrites {
-		c.volumes.Reconcile(ctx)
-	} else if old == nil && !c.newcomers {
-		c.newcomers = true
-		ctx.After(newcomersPause, newcomersDue{})
-	}
-	c.updateReady(ctx)
 }

@@ -21,6 +21,8 @@ type grant struct {
 	headroom           bool // as in rules.Usable
 }
 
+func (g grant) primaryNode() string { return messages.NodeOf(g.replicas[0]) }
+
 // grant chooses a volume for a write, or returns why there is none.
 func (c *Coordinator) grant(
 	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
@@ -38,7 +40,8 @@ func (c *Coordinator) grant(
 		g.Error = messages.FromError(c.noRoom(c.withPins(
 			"the disks of the voters or of tier 1 have no room for more metadata; delete files or add space"),
 			c.freeing(item, now)))
-	case ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
+	case ok && c.awaitDisks(now, tier, open[i].Volume),
+		ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))
 	case item.Erasure != 0 && c.requestRoute(ctx, item, model.Scheme(item.Erasure)),
@@ -56,6 +59,8 @@ func (c *Coordinator) grant(
 		gr := c.grants[open[i].Volume]
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
 		g.Erasure = uint32(gr.scheme)
+	case c.opening && !full:
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin", "a worker is still opening its disks"))
 	case full && item.ForJob:
 		g.Error = messages.FromError(c.noRoomForJob())
 	case full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
@@ -137,6 +142,7 @@ func (c *Coordinator) Withdraw(volume uint64) {
 
 // RoundEnded rechecks after each round whether this master can serve.
 func (c *Coordinator) RoundEnded(ctx *runtime.Context) {
+	c.findOpening(ctx)
 	maps.DeleteFunc(c.joined, func(node string, at time.Time) bool {
 		return c.volumes.Newest.Reached[node].GetReport() != nil || ctx.Now().Sub(at) >= copiesTimeout
 	})

@@ -12,7 +12,8 @@ import (
 
 // routeOf returns the route of an item if it is stored with a scheme.
 func routeOf(item *messages.BeginItem, scheme model.Scheme) rules.Route {
-	return rules.Route{Class: rules.Class{Tier: model.Tier(item.Tier), Scheme: scheme}, Entry: item.LargeFrom}
+	class := rules.Class{Tier: model.Tier(item.Tier), Scheme: scheme}
+	return rules.Route{Class: class, Entry: messages.NodeOf(item.LargeFrom)}
 }
 
 // candidates returns the volumes with room for an item. It prefers those of its coded route, then any of its scheme,

@@ -38,8 +38,8 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 	if g.headroom && !item.ForJob {
 		fullShare = 0
 	}
-	for _, node := range g.replicas {
-		s := c.Space[node]
+	for _, disk := range g.replicas {
+		s := c.Space[disk]
 		if s == nil {
 			continue
 		}
@@ -132,8 +132,8 @@ func smallWrite(tier model.Tier) *messages.BeginItem {
 func (c *Coordinator) fullTier() model.Tier {
 	fullShare := c.Cluster.GetSettings().GetFullUsedShare()
 	for _, tier := range model.Tiers {
-		nearlyFull := func(node string) bool {
-			s := c.Space[node]
+		nearlyFull := func(disk string) bool {
+			s := c.Space[disk]
 			return s != nil && s.Report.Failing == "" && placement.Room(s.Report, fullShare, tier) <
 				int64(min(model.MaxExtentBytes, placement.RoomForVolume(s.Report.TotalBytes)))
 		}
@@ -157,8 +157,8 @@ func (c *Coordinator) take(tier model.Tier, volume, body uint64) {
 			open[i].End += int64(bytes)
 		}
 	}
-	for _, node := range c.grants[volume].replicas {
-		if s := c.Space[node]; s != nil {
+	for _, disk := range c.grants[volume].replicas {
+		if s := c.Space[disk]; s != nil {
 			s.Granted += bytes
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestCoordinator_AnUploadThatFitsNowhereIsRefusedWhenItIsAnnounced(t *testing.T) {
-	c := &Coordinator{View: &workers.View{Nodes: []string{"a", "b"}, Rows: []*messages.WorkerRow{{}, {}},
+	c := &Coordinator{View: &workers.View{Disks: []string{"a", "b"}, DiskRows: []*messages.WorkerRow{{}, {}},
 		Space: map[string]*placement.Space{
 			"a": {Report: &messages.CapacityReport{TotalBytes: 100, WritableBytes: 40}},
 		}}}
@@ -23,7 +23,7 @@ func TestCoordinator_AnUploadThatFitsNowhereIsRefusedWhenItIsAnnounced(t *testin
 	c.Space["b"] = &placement.Space{Report: &messages.CapacityReport{TotalBytes: 100, WritableBytes: 30}}
 	assert.Empty(t, announce(70))
 	assert.Equal(t, "cluster_full", announce(71))
-	c.Rows[1].State = messages.WorkerState_UNREACHABLE
+	c.DiskRows[1].State = messages.WorkerState_UNREACHABLE
 	assert.Equal(t, "cluster_full", announce(41))
 }
 

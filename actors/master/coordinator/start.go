@@ -26,7 +26,8 @@ func (c *Coordinator) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 // OnCatalog stores the catalog's rows of the cluster and its workers. It returns true as long as the start of this
 // master is not in the log.
 func (c *Coordinator) OnCatalog(ctx *runtime.Context, status *messages.ClusterStatusReply) (busy bool) {
-	c.Cluster, c.Nodes, c.Rows = status.Cluster, status.WorkerNodes, status.Workers
+	c.Cluster = status.Cluster
+	c.SetWorkers(status.WorkerNodes, status.Workers)
 	c.newest = max(c.newest, status.Applied)
 	c.metadata.setLogMembers(status.ConfState)
 	c.enroll()

@@ -37,7 +37,7 @@ func (p *Scorer) latencyBetween(from, to string) (time.Duration, bool) {
 	return 0, from == to
 }
 
-// onExplain answers how the workers score. If no volume takes the write, it also answers where a new volume would be
+// onExplain answers how the disks score. If no volume takes the write, it also answers where a new volume would be
 // created.
 func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	m, t, status := e.Request, model.Tier(e.Request.Tier), e.Round.GetStatus()
@@ -62,18 +62,18 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 			r.Volumes = append(r.Volumes, row)
 		}
 	}
-	var workers []rules.Disk
-	for i, node := range status.WorkerNodes {
-		w := rules.DiskOf(node, status.Workers[i], views[node], cluster)
-		if w.Open = open[node]; m.From != "" {
-			w.Latency, w.HasLatency = p.latencyBetween(m.From, node)
+	var disks []rules.Disk
+	for i, disk := range p.Disks {
+		d := rules.DiskOf(disk, p.DiskRows[i], views[disk], cluster)
+		if d.Open = open[disk]; m.From != "" {
+			d.Latency, d.HasLatency = p.latencyBetween(m.From, messages.NodeOf(disk))
 		}
-		workers = append(workers, w)
+		disks = append(disks, d)
 	}
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
-	ranking := rules.RankingOf(rules.Rank(workers, cluster.GetTiers(), weights))
+	ranking := rules.RankingOf(rules.Rank(disks, cluster.GetTiers(), weights))
 	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
-		members, fallback := explainCoded(r.Volumes, m, cluster, workers, ranking)
+		members, fallback := explainCoded(r.Volumes, m, cluster, disks, ranking)
 		if r.Fallback = fallback; fallback == "" {
 			r.Erasure, r.Chosen = m.Erasure, members
 			req.Bytes, req.Copies = scheme.MemberBytes(m.Bytes), scheme.Fragments()
@@ -82,9 +82,9 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	r.Volumes = slices.DeleteFunc(r.Volumes, func(v *messages.VolumeRow) bool { return v.Erasure != r.Erasure })
 	var judged []rules.Evaluation
 	if len(r.Chosen) > 0 {
-		judged = rules.Explain(req, r.Chosen, workers, ranking)
+		judged = rules.Explain(req, r.Chosen, disks, ranking)
 	} else {
-		r.Chosen, judged = rules.Pick(req, workers, ranking)
+		r.Chosen, judged = rules.Pick(req, disks, ranking)
 	}
 	for _, j := range judged {
 		r.Disks = append(r.Disks, &messages.JudgedDisk{
@@ -99,7 +99,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 // explainCoded returns the members of a coded volume that could take a write, or why it would go to replicas. A write
 // without a size counts as a large one.
 func explainCoded(
-	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, workers []rules.Disk,
+	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, disks []rules.Disk,
 	ranking rules.Ranking,
 ) (members []string, fallback string) {
 	t, scheme := model.Tier(m.Tier), model.Scheme(m.Erasure)
@@ -114,7 +114,7 @@ func explainCoded(
 	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {
 		return usable[i].Nodes(), ""
 	}
-	fast := slices.DeleteFunc(slices.Clone(workers), func(w rules.Disk) bool { return w.Slow != "" })
+	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
 	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
 		return nil, fmt.Sprintf("%s needs %d hosts, and only %d can take it now; it is converted later",

@@ -13,7 +13,7 @@ import (
 // endpoints returns the workers whose reports are current.
 func (p *Scorer) endpoints(now time.Time) (workers []network.Endpoint) {
 	for i, node := range p.round.GetStatus().GetWorkerNodes() {
-		if s, row := p.disks[node], p.round.Status.Workers[i]; s != nil && now.Sub(s.At) < 2*network.TestLimit {
+		if s, row := p.Space[node], p.round.Status.Workers[i]; s != nil && now.Sub(s.At) < 2*network.TestLimit {
 			workers = append(workers, network.Endpoint{
 				Node: node, Host: row.HostID(node), DC: row.Dc,
 				In: s.Report.InboundBytesPerSecond, Out: s.Report.OutboundBytesPerSecond,

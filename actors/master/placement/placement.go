@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/health"
 	"tiercel/cluster/network"
 	rules "tiercel/cluster/placement"
+	"tiercel/cluster/workers"
 	"tiercel/messages"
 )
 
@@ -22,14 +23,15 @@ type Config struct {
 
 // Scorer is the actor.
 type Scorer struct {
-	cfg       Config
-	round     *messages.VolumeRound              // the newest; nil before the first
-	disks     map[string]*rules.Space            // by node
-	latency   map[string]*messages.WorkerLatency // by node
-	suspects  health.Suspects
-	slow      health.SlowDisks
-	links     *network.SlowLinks
-	slowNodes []string
+	cfg           Config
+	round         *messages.VolumeRound              // the newest; nil before the first
+	*workers.View                                    // as of that round, with the newest reports
+	latency       map[string]*messages.WorkerLatency // by node
+	suspects      health.Suspects
+	slow          health.SlowDisks // among the content disks
+	slowDataDirs  health.SlowDisks
+	links         *network.SlowLinks
+	slowReasons   map[string]string // of the last comparison, by disk or node
 }
 
 type compareDue struct{}
@@ -37,7 +39,7 @@ type compareDue struct{}
 // New makes the actor.
 func New(cfg Config) *Scorer {
 	return &Scorer{
-		cfg: cfg, disks: make(map[string]*rules.Space), latency: make(map[string]*messages.WorkerLatency),
+		cfg: cfg, View: workers.NewView(), latency: make(map[string]*messages.WorkerLatency),
 		links: network.NewSlowLinks(),
 	}
 }
@@ -56,7 +58,7 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	case *messages.TestLinkReply:
 		p.links.Tested(m, p.endpoints(ctx.Now()), ctx.Now())
 	case *messages.CapacityReport:
-		p.disks[m.Disk] = &rules.Space{Report: m, At: ctx.Now()}
+		p.Space[m.Disk] = &rules.Space{Report: m, At: ctx.Now()}
 		p.suspects.MarkAlive(m.Disk, ctx.Now())
 	case *messages.WorkerLatency:
 		p.latency[m.Node] = m
@@ -73,61 +75,92 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 
 // learn stores a round, which may be nil, and takes from it the reports that are missing after a start.
 func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
-	for _, node := range round.GetStatus().GetWorkerNodes() {
-		if report := round.Reached[node].GetReport(); report != nil && p.disks[node] == nil {
-			p.disks[node] = &rules.Space{Report: report, At: ctx.Now()}
-		}
+	if round == nil {
+		return
 	}
 	first := p.round == nil
-	if p.round = cmp.Or(round, p.round); first {
+	p.round = round
+	p.SetWorkers(round.Status.GetWorkerNodes(), round.Status.GetWorkers())
+	for disk := range p.Reporters() {
+		if report := round.Reached[disk].GetReport(); report != nil && p.Space[disk] == nil {
+			p.Space[disk] = &rules.Space{Report: report, At: ctx.Now()}
+		}
+	}
+	maps.DeleteFunc(p.Space, func(disk string, s *rules.Space) bool { // disks that the log has forgotten
+		return !s.Present(ctx.Now()) && disk != messages.NodeOf(disk) && p.DiskRow(disk) == nil
+	})
+	if first {
 		p.detectSlowDisks(ctx)
 	}
 }
 
-// scores returns the view of every worker, and the ranking for each tier.
+// scores returns the view of every disk and data directory, and the ranking of the content disks for each tier.
 func (p *Scorer) scores(now time.Time, m *messages.ScoreDisks) *messages.ScoreDisksReply {
-	status := p.round.Status
+	cluster := p.round.Status.Cluster
 	r := &messages.ScoreDisksReply{Request: m.Request, Disks: p.views(now, m.Round)}
-	workers := make([]rules.Disk, 0, len(r.Disks))
-	for _, node := range slices.Sorted(maps.Keys(r.Disks)) {
-		row := &messages.WorkerRow{DiskType: r.Disks[node].Report.GetDiskType()} // if it joined after the round
-		if i, ok := slices.BinarySearch(status.WorkerNodes, node); ok {
-			row = status.Workers[i]
+	disks := make([]rules.Disk, 0, len(r.Disks))
+	for _, disk := range slices.Sorted(maps.Keys(r.Disks)) {
+		row, v := p.DiskRow(disk), r.Disks[disk]
+		if row == nil && v.Report != nil { // it was added after the round
+			row = &messages.WorkerRow{DiskType: v.Report.DiskType}
 		}
-		workers = append(workers, rules.DiskOf(node, row, r.Disks[node], status.Cluster))
+		if row != nil {
+			disks = append(disks, rules.DiskOf(disk, row, v, cluster))
+		}
 	}
-	r.Rankings = rules.Rank(workers, status.Cluster.GetTiers(), rules.WeightsOf(status.Cluster.GetSettings()))
+	r.Rankings = rules.Rank(disks, cluster.GetTiers(), rules.WeightsOf(cluster.GetSettings()))
 	return r
 }
 
-// views returns what is known of each worker, by node. round may be nil.
+// views returns what is known of each disk and data directory. round is the newest one, or nil.
 func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*messages.DiskView {
-	views := make(map[string]*messages.DiskView, len(p.disks))
-	nodes := round.GetStatus().GetWorkerNodes()
+	views := make(map[string]*messages.DiskView, len(p.Space))
 	if round == nil {
-		nodes = slices.Sorted(maps.Keys(p.disks)) // includes workers that have joined since the last round
+		for _, disk := range slices.Sorted(maps.Keys(p.Space)) { // includes those added since the last round
+			views[disk] = p.view(now, disk)
+		}
+		return views
 	}
-	for _, node := range nodes {
-		v := &messages.DiskView{
-			Slow: p.slow.Reason(node), SlowLink: p.slowLink(node), LatencyMicros: p.latency[node].GetMicros(),
+	suspects := make(map[string][]string) // by node: the suspicions that a disk's own failure does not explain
+	for _, disk := range p.Disks {
+		if reason := p.suspects.Reason(disk); reason != "" && !p.Failing(disk) {
+			suspects[messages.NodeOf(disk)] = append(suspects[messages.NodeOf(disk)], reason)
 		}
-		if d := p.disks[node]; d != nil {
-			v.Report, v.ReportAgeMicros, v.Reached = d.Report, now.Sub(d.At).Microseconds(), d.Present(now)
+	}
+	for disk := range p.Reporters() {
+		v, seen := p.view(now, disk), round.Reached[disk]
+		v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(disk)
+		// If a second disk fails or is silent, the fault is probably in the node or its network.
+		if others := suspects[messages.NodeOf(disk)]; len(others) > 1 || len(others) == 1 && !v.Reached {
+			v.Suspect = cmp.Or(v.Suspect, others[0])
 		}
-		if round != nil {
-			seen := round.Reached[node]
-			v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(node)
-		}
-		views[node] = v
+		views[disk] = v
 	}
 	return views
 }
 
-// onSuspect keeps a worker from new volumes for a while (docs/design.md "Suspicion").
+// view leaves out the report of a data directory that takes no volumes, so that no plan counts its space.
+func (p *Scorer) view(now time.Time, disk string) *messages.DiskView {
+	node := messages.NodeOf(disk)
+	v := &messages.DiskView{
+		Slow: p.slow.Reason(disk), SlowLink: p.slowLink(node), LatencyMicros: p.latency[node].GetMicros(),
+	}
+	s := p.Space[disk]
+	if s == nil {
+		return v
+	}
+	v.Report, v.ReportAgeMicros, v.Reached = s.Report, now.Sub(s.At).Microseconds(), s.Present(now) && !s.Report.Missing
+	if s.Report.MetadataOnly {
+		v.Report, v.Slow = nil, p.slowDataDirs.Reason(node)
+	}
+	return v
+}
+
+// onSuspect keeps a disk from new volumes for a while (docs/design.md "Suspicion").
 func (p *Scorer) onSuspect(ctx *runtime.Context, m *messages.SuspectDisk) {
 	if pause := p.suspects.Suspect(m.Disk, m.By, m.Reason, ctx.Now()); pause > 0 {
-		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. "+
-			"If this recurs, check that the reporting worker can reach it", "worker", m.Disk, "address", m.Address,
+		ctx.Log().Warn("a disk is suspected and gets no new volumes for now. "+
+			"If this recurs, check that the reporting worker can reach it", "disk", m.Disk, "address", m.Address,
 			"said_by", cmp.Or(m.By, string(ctx.Runtime().Node())), "reason", m.Reason, "pause", pause)
 	}
 }

@@ -36,8 +36,9 @@ func TestScorer_RanksTheWorkersForEachTier(t *testing.T) {
 			WorkerNodes: []string{"hdd", "ssd"}, // nvme has joined since
 			Workers:     []*messages.WorkerRow{{DiskType: "hdd"}, {DiskType: "ssd"}},
 		}}
+		p.SetWorkers(p.round.Status.WorkerNodes, p.round.Status.Workers)
 		for i, node := range []string{"nvme", "hdd", "ssd"} {
-			p.disks[node] = &rules.Space{
+			p.Space[node] = &rules.Space{
 				Report: &messages.CapacityReport{DiskType: node, TotalBytes: 100, FreeBytes: uint64(50 + i)},
 			}
 		}

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -9,40 +8,51 @@ import (
 	"tiercel/messages"
 )
 
-// detectSlowDisks finds disks that are much slower than the others. It sends their nodes, and those with a slow link,
-// to actors/master/membership, so that they do not lead.
+// detectSlowDisks finds the content disks that are much slower than the others, and the nodes whose data directory or
+// link is. It sends both to actors/master/membership, so that those nodes do not lead.
 func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	if p.round == nil {
 		return
 	}
-	var disks []health.DiskSpeed
-	for i, node := range p.round.Status.WorkerNodes {
-		s := p.disks[node]
-		if s == nil || p.round.Status.Workers[i].State >= messages.WorkerState_DECOMMISSIONED {
-			continue
+	dataDirs := p.speeds(ctx.Now(), p.Nodes, p.Rows)
+	p.slowDataDirs.Update(dataDirs, ctx.Now())
+	p.slow.Update(p.speeds(ctx.Now(), p.Disks, p.DiskRows), ctx.Now())
+	m, reasons := &messages.SlowDisks{}, make(map[string]string)
+	for _, disk := range p.Disks {
+		if reason := p.slow.Reason(disk); reason != "" {
+			m.Disks, reasons[disk] = append(m.Disks, disk), reason
 		}
-		disks = append(disks, health.DiskSpeed{
-			Node: node, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond,
-			PerPage: time.Duration(s.Report.SyncPageNanos), Age: ctx.Now().Sub(s.At),
-		})
 	}
-	p.slow.Update(disks, ctx.Now())
-	var slow []string
-	for _, d := range disks {
-		reason := p.slow.Reason(d.Node)
+	for _, d := range dataDirs {
+		reason := p.slowDataDirs.Reason(d.Node)
 		if l := p.slowLink(d.Node); l != nil {
 			reason = l.Reason()
 		}
-		switch was := slices.Contains(p.slowNodes, d.Node); {
-		case reason != "":
-			if slow = append(slow, d.Node); !was {
-				ctx.Log().Warn("a disk or link is much slower than the others; new content goes elsewhere "+
-					"if enough workers are left", "worker", d.Node, "reason", reason)
-			}
-		case was:
-			ctx.Log().Info("a disk or link is as fast as the others again", "worker", d.Node)
+		if reason != "" {
+			m.Nodes, reasons[d.Node] = append(m.Nodes, d.Node), reason
 		}
 	}
-	p.slowNodes = slow
-	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), &messages.SlowDisks{Nodes: slow})
+	for disk := range p.Reporters() {
+		if was, reason := p.slowReasons[disk] != "", reasons[disk]; reason != "" && !was {
+			ctx.Log().Warn("a disk or link is much slower than the others; new content goes elsewhere "+
+				"if enough workers are left", "disk", disk, "reason", reason)
+		} else if reason == "" && was {
+			ctx.Log().Info("a disk or link is as fast as the others again", "disk", disk)
+		}
+	}
+	p.slowReasons = reasons
+	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), m)
+}
+
+// speeds returns the measurements of those disks that are in use. rows belongs to disks.
+func (p *Scorer) speeds(now time.Time, disks []string, rows []*messages.WorkerRow) (out []health.DiskSpeed) {
+	for i, disk := range disks {
+		if s := p.Space[disk]; s != nil && !s.Report.Missing && rows[i].State < messages.WorkerState_DECOMMISSIONED {
+			out = append(out, health.DiskSpeed{
+				Node: disk, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond,
+				PerPage: time.Duration(s.Report.SyncPageNanos), Age: now.Sub(s.At),
+			})
+		}
+	}
+	return out
 }

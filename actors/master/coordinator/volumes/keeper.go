@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Term          uint64        // of this master
 	PerTier       int           // number of usable volumes
-	ReconcileTick time.Duration // between two reports of a worker's disk
+	ReconcileTick time.Duration // between two reports of a worker
 }
 
 // Host is the actor that the keeper is a part of.
@@ -37,7 +37,7 @@ type Host interface {
 // Keeper creates, opens, reopens and seals volumes.
 type Keeper struct {
 	*workers.View
-	// Squeezed has the workers that the compactor has found under that pressure (compaction.Squeezed).
+	// Squeezed has the disks that the compactor has found under that pressure (compaction.Squeezed).
 	Squeezed []string
 	Newest   *messages.VolumeRound // the newest round that has ended, or nil
 
@@ -50,7 +50,8 @@ type Keeper struct {
 	short  bool            // a tier had too few workers in the last round
 	fresh  map[uint64]bool // volumes that may have no file yet on their members
 
-	contacts map[string]*contact // by worker
+	contacts map[string]*contact // by disk
+	doubts   map[string]string   // by node: a disk that has failed since the node was last heard
 	askedAt  [16]time.Time       // when the newest rounds requested their reports, by number modulo the length
 
 	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionTimeout.
@@ -75,7 +76,7 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), contacts: make(map[string]*contact),
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
 		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
-		routes: make(map[rules.Route]time.Time),
+		routes: make(map[rules.Route]time.Time), doubts: make(map[string]string),
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// reportLag sends to actors/master/repair and actors/master/membership how far followers are behind, by tier and node.
+// reportLag sends to actors/master/repair and actors/master/membership how far followers are behind, by tier and disk.
 func (k *Keeper) reportLag(ctx *runtime.Context, r *round) {
 	m := &messages.DescribeReplicationReply{Header: &messages.Header{}}
 	for _, t := range model.Tiers {

@@ -14,16 +14,17 @@ import (
 	"tiercel/messages"
 )
 
-// round is one round of the work: the open volumes of the catalog, and the reports of the workers.
+// round is one round of the work: the open volumes of the catalog, and the reports of the disks.
 type round struct {
 	number   uint64
 	since    time.Time // of its newest progress
 	status   *messages.ClusterStatusReply
 	rows     []*messages.VolumeRow
-	expected map[string]bool                              // workers whose answer is waited for
-	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
-	// workers that were not asked: they have no open volume, and have reported their disk lately
-	skipped map[string]bool
+	expected map[string]bool                              // disks whose answer is waited for
+	reports  map[string]map[uint64]*messages.VolumeReport // by disk and volume
+	// disks that were not asked: they have no open volume, and were reported lately
+	skipped  map[string]bool
+	answered map[string]bool // nodes of which a disk has answered
 	// collected is set when the round stops taking reports and waits for the scores.
 	collected *messages.VolumeRound
 }
@@ -40,13 +41,19 @@ const reportValidTicks = 2
 
 type roundDue struct{ number uint64 }
 
-// suspect reports a failed worker to the placement actor. by is the worker that complained; empty: this master.
+// suspect reports a failed disk to the placement actor. by is the disk that complained; empty: this master.
 func (k *Keeper) suspect(ctx *runtime.Context, disk, by, reason string) {
-	if i, found := slices.BinarySearch(k.Nodes, disk); found && k.Rows[i].State != messages.WorkerState_LEFT {
-		k.Doubt(ctx, disk)
-		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
-			&messages.SuspectDisk{Disk: disk, Address: k.Rows[i].Address, By: by, Reason: reason})
+	row := k.DiskRow(disk)
+	if row == nil || row.State == messages.WorkerState_LEFT {
+		return
 	}
+	if by == disk { // its node works
+		k.doubtDisk(ctx, disk)
+	} else {
+		k.Doubt(ctx, disk)
+	}
+	ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
+		&messages.SuspectDisk{Disk: disk, Address: row.Address, By: by, Reason: reason})
 }
 
 // Reconcile starts a round. If one is in progress, another follows it.
@@ -57,7 +64,7 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 	}
 	k.number++
 	clear(k.finished)
-	k.round = &round{number: k.number, since: ctx.Now()}
+	k.round = &round{number: k.number, since: ctx.Now(), answered: make(map[string]bool)}
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
 		messages.StatusLookup(k.number, &messages.ClusterStatus{}))
 }
@@ -66,40 +73,36 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 	return !since.IsZero() && ctx.Now().Sub(since) < actionTimeout.Get(ctx)
 }
 
-// requestReports requests reports from the workers that hold an open volume or have not reported their disk lately. A
-// new master therefore asks all workers. During a shortage it asks unhealthy ones, too, because only a new report may
-// readmit them.
+// requestReports requests reports from the disks that hold an open volume, have not been reported lately, or whose node
+// may have failed. A new master therefore asks all disks. During a shortage it asks those of unhealthy workers, too,
+// because only a new report may readmit them. It never asks a missing disk.
 func (k *Keeper) requestReports(ctx *runtime.Context) {
 	k.round.expected, k.round.reports, k.round.skipped =
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
-	header := k.header(k.round.number)
 	held, asked := make(map[string][]uint64), 0
 	for _, row := range k.round.rows {
 		for _, m := range row.Members {
 			held[m.Disk], k.replicaGens[replicaKey{row.Id, m.Disk}] = append(held[m.Disk], row.Id), m.ReplicaGen
 		}
 	}
-	for i, disk := range k.Nodes {
-		if k.Rows[i].State == messages.WorkerState_LEFT {
+	for disk, row := range k.Reporters() {
+		recent := k.reportedRecently(ctx, disk)
+		if row.State == messages.WorkerState_LEFT || recent && k.Space[disk].Report.Missing {
 			continue
 		}
-		healthy := k.Rows[i].State == messages.WorkerState_HEALTHY
-		if (healthy || !k.short) && held[disk] == nil && k.reportedRecently(ctx, disk) {
+		healthy := row.State == messages.WorkerState_HEALTHY
+		if (healthy || !k.short) && held[disk] == nil && recent && !k.nodeInDoubt(disk) {
 			k.round.skipped[disk] = true
 			continue
 		}
-		if k.contacts[disk] == nil && !healthy {
-			k.Doubt(ctx, disk)
+		if k.contacts[disk] == nil && !healthy || k.Failing(disk) {
+			k.doubtDisk(ctx, disk)
 		}
 		if !k.contact(disk).silent {
 			k.round.expected[disk] = true
 		}
 		asked++
-		req := &messages.ReportVolumes{Header: header, Volumes: held[disk]}
-		if req.Volumes == nil {
-			req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
-		}
-		ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), req)
+		k.requestReport(ctx, disk, held[disk])
 	}
 	if asked == 0 {
 		k.requestScores(ctx)
@@ -110,7 +113,32 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 	ctx.After(scoresTimeout.Get(ctx), roundDue{k.number})
 }
 
-// reportedRecently reports whether a worker has reported its disk within the last reportValidTicks ticks.
+func (k *Keeper) requestReport(ctx *runtime.Context, disk string, volumes []uint64) {
+	if volumes == nil {
+		volumes = []uint64{0} // no volume has this id: only the capacity is wanted
+	}
+	ctx.Request(runtime.DiskActor(ctx.Runtime(), disk),
+		&messages.ReportVolumes{Header: k.header(k.round.number), Volumes: volumes})
+}
+
+// askDoubted asks the skipped disks whose node has come into doubt during the round, and reports whether there are any.
+// Otherwise the volumes of a dead node would be replaced on its other disks.
+func (k *Keeper) askDoubted(ctx *runtime.Context) (asked bool) {
+	for _, disk := range k.Disks {
+		if k.round.skipped[disk] && k.nodeInDoubt(disk) {
+			delete(k.round.skipped, disk)
+			k.round.expected[disk], asked = true, true
+			k.requestReport(ctx, disk, nil)
+		}
+	}
+	if asked {
+		ctx.After(reportLinger.Get(ctx), lingerDue{k.number})
+		ctx.After(scoresTimeout.Get(ctx), roundDue{k.number})
+	}
+	return asked
+}
+
+// reportedRecently reports whether a disk was reported within the last reportValidTicks ticks.
 func (k *Keeper) reportedRecently(ctx *runtime.Context, disk string) bool {
 	s := k.Space[disk]
 	return s != nil && ctx.Now().Sub(s.At) < reportValidTicks*k.cfg.ReconcileTick
@@ -118,8 +146,8 @@ func (k *Keeper) reportedRecently(ctx *runtime.Context, disk string) bool {
 
 func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
 	if m.Error != nil {
-		ctx.Log().Warn("a worker did not report", "worker", m.Disk, "error", m.Error.Message)
-		k.Doubt(ctx, m.Disk)
+		ctx.Log().Warn("a disk did not report", "disk", m.Disk, "error", m.Error.Message)
+		k.doubtDisk(ctx, m.Disk)
 		return
 	}
 	k.responded(ctx, m.Disk, m.Header.GetRequest())
@@ -133,7 +161,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	for _, r := range m.Volumes {
 		reports[r.Volume] = r
 	}
-	k.round.reports[m.Disk] = reports
+	k.round.reports[m.Disk], k.round.answered[messages.NodeOf(m.Disk)] = reports, true
 	delete(k.round.expected, m.Disk)
 	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)
@@ -143,8 +171,11 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 // requestScores ends the collection of reports, and passes them to the placement actor.
 func (k *Keeper) requestScores(ctx *runtime.Context) {
 	r := k.round
-	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.DiskView, len(k.Nodes))}
-	for _, disk := range k.Nodes {
+	if r.collected == nil && k.askDoubted(ctx) {
+		return
+	}
+	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.DiskView, len(k.Disks))}
+	for disk := range k.Reporters() {
 		if s := cmp.Or(k.Space[disk], &placement.Space{}); r.reports[disk] != nil || r.skipped[disk] {
 			r.collected.Reached[disk] = &messages.DiskView{Report: s.Report, GrantedBytes: s.Granted}
 		}
@@ -161,10 +192,10 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		return
 	}
 	k.round, k.Scores = nil, scores.Disks
-	disks := make([]rules.Disk, len(k.Nodes))
-	for i, disk := range k.Nodes {
-		disks[i].Disk = placement.DiskOf(disk, k.Rows[i], scores.Disks[disk], k.Cluster)
-		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[disk]
+	disks := make([]rules.Disk, len(k.Disks))
+	for i, disk := range k.Disks {
+		disks[i].Disk = placement.DiskOf(disk, k.DiskRows[i], scores.Disks[disk], k.Cluster)
+		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[messages.NodeOf(disk)]
 	}
 	k.expireUses(ctx, r)
 	usable, actions, short := rules.Plan(rules.Input{
@@ -172,7 +203,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
 		Entries: k.entries(ctx), Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
-		Ranking:      placement.RankingOf(scores.Rankings),
+		Workers: k.CountWorkers(), Ranking: placement.RankingOf(scores.Rankings),
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom),
 	})
 	before := k.last
@@ -244,5 +275,5 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 // replicaKey identifies a copy.
 type replicaKey struct {
 	volume uint64
-	node   string
+	disk   string
 }

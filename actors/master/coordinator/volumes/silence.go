@@ -11,10 +11,10 @@ import (
 	"tiercel/messages"
 )
 
-// A worker that is missing from a round loses its open volumes, so a round waits for a worker that is merely late. It
-// continues without a worker if there is evidence of a failure, or no progress for reportTimeout.
+// A disk that is missing from a round loses its open volumes, so a round waits for a disk that is merely late. It
+// continues without a disk if there is evidence of a failure, or no progress for reportTimeout.
 
-// contact is what the keeper knows about the responsiveness of a worker.
+// contact is what the keeper knows about the responsiveness of a disk.
 type contact struct {
 	silent    bool          // it has missed a round; rounds do not wait for it until it responds
 	doubted   bool          // there is other evidence that it has failed; rounds wait only for reportLinger
@@ -34,16 +34,17 @@ func (k *Keeper) contact(disk string) *contact {
 	return k.contacts[disk]
 }
 
-// responded clears all doubts about a worker that has reported for a round, and measures its round trip.
+// responded clears all doubts about a disk that has reported for a round, and measures its round trip.
 func (k *Keeper) responded(ctx *runtime.Context, disk string, round uint64) {
 	c, kept := contact{}, uint64(len(k.askedAt))
 	if k.number-round < kept {
 		c.roundTrip = ctx.Now().Sub(k.askedAt[round%kept])
 	}
 	*k.contact(disk) = c
+	k.Heard(messages.NodeOf(disk))
 }
 
-// slack returns what to add to a timeout for the slowest round trip of these workers, and for this node's delays.
+// slack returns what to add to a timeout for the slowest round trip of these disks, and for this node's delays.
 func (k *Keeper) slack(ctx *runtime.Context, disks ...string) (slack time.Duration) {
 	for _, disk := range disks {
 		slack = max(slack, min(2*k.contact(disk).roundTrip, maxSlack))
@@ -62,19 +63,33 @@ func (k *Keeper) onProgress(ctx *runtime.Context, m *messages.Progress) {
 	}
 }
 
-// Doubt records evidence that a worker has failed.
+// Heard records a sign of life from a node.
+func (k *Keeper) Heard(node string) { delete(k.doubts, node) }
+
+// nodeInDoubt reports whether another disk of this disk's node has failed, and the node has not been heard since.
+func (k *Keeper) nodeInDoubt(disk string) bool {
+	failed := k.doubts[messages.NodeOf(disk)]
+	return failed != "" && failed != disk
+}
+
+// Doubt records evidence that a disk has failed, or perhaps its whole node.
 func (k *Keeper) Doubt(ctx *runtime.Context, disk string) {
+	k.doubts[messages.NodeOf(disk)] = disk
+	k.doubtDisk(ctx, disk)
+}
+
+func (k *Keeper) doubtDisk(ctx *runtime.Context, disk string) {
 	k.contact(disk).doubted = true
 	if k.round != nil && k.round.expected[disk] {
 		ctx.After(reportLinger.Get(ctx), lingerDue{k.round.number})
 	}
 }
 
-// onLingerDue watches the late workers, which reveals a dead process immediately, and gives up the doubted ones.
+// onLingerDue watches the late disks, which reveals a dead process immediately, and gives up the doubted ones.
 func (k *Keeper) onLingerDue(ctx *runtime.Context, m lingerDue) {
 	for _, disk := range k.awaited(m.number) {
 		c := k.contact(disk)
-		if c.doubted {
+		if c.doubted || k.nodeInDoubt(disk) {
 			k.giveUp(ctx, disk)
 			continue
 		}
@@ -91,7 +106,7 @@ func (k *Keeper) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 	}
 }
 
-// onRoundDue gives up the workers that make no progress, or repeats the request for scores.
+// onRoundDue gives up the disks that make no progress, or repeats the request for scores.
 func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	r := k.round
 	if r == nil || r.number != m.number || r.reports == nil {
@@ -111,7 +126,7 @@ func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	}
 }
 
-// awaited returns the workers that a round still waits for, in order.
+// awaited returns the disks that a round still waits for, in order.
 func (k *Keeper) awaited(round uint64) []string {
 	if k.round == nil || k.round.number != round {
 		return nil
@@ -119,9 +134,12 @@ func (k *Keeper) awaited(round uint64) []string {
 	return slices.Sorted(maps.Keys(k.round.expected))
 }
 
-// giveUp continues the round without an awaited worker.
+// giveUp continues the round without an awaited disk.
 func (k *Keeper) giveUp(ctx *runtime.Context, disk string) {
 	k.contact(disk).silent = true
+	if node := messages.NodeOf(disk); !k.round.answered[node] {
+		k.doubts[node] = disk
+	}
 	delete(k.round.expected, disk)
 	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)

@@ -38,7 +38,11 @@ func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 			k.again = true // the next round asks them
 			return
 		}
-		ctx.Send(ctx.Runtime().Local(messages.MembershipPath), &messages.ReadmitWorkers{Nodes: a.Replicas})
+		m := &messages.ReadmitWorkers{}
+		for _, disk := range a.Replicas {
+			m.Nodes = append(m.Nodes, messages.NodeOf(disk))
+		}
+		ctx.Send(ctx.Runtime().Local(messages.MembershipPath), m)
 		return
 	}
 	if k.finished[a.Volume].round == k.number {
@@ -133,7 +137,7 @@ func (k *Keeper) onVolumeOpened(ctx *runtime.Context, m *messages.OpenVolumeRepl
 		return
 	}
 	if m.Error != nil {
-		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "worker", m.Disk, "code", m.Error.Code,
+		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "disk", m.Disk, "code", m.Error.Code,
 			"error", m.Error.Message)
 		k.suspect(ctx, m.Disk, "", "it could not open a volume")
 		k.opened(ctx, m.Volume) // the next round sees which members have opened it
@@ -194,7 +198,7 @@ func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
 		return
 	}
 	if m.Error != nil {
-		ctx.Log().Error("a copy could not be fenced", "volume", m.Volume, "worker", m.Disk, "error", m.Error.Message)
+		ctx.Log().Error("a copy could not be fenced", "volume", m.Volume, "disk", m.Disk, "error", m.Error.Message)
 	} else if !slices.ContainsFunc(s.fenced, func(f *messages.FenceVolumeReply) bool { return f.Disk == m.Disk }) {
 		s.fenced = append(s.fenced, m)
 	}

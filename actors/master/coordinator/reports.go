@@ -1,0 +1,119 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/license"
+	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// onWorkerReport stores the reports of a node's disks and passes them on.
+func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerReport) {
+	if m.DataDir == nil {
+		return
+	}
+	node := m.DataDir.Disk
+	before := c.reports[node]
+	c.reports[node] = m
+	c.network.Heard(node, ctx.Now())
+	c.volumes.Heard(node)
+	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), m)
+	for _, old := range before.GetDisks() {
+		if !slices.ContainsFunc(m.Disks, func(r *messages.CapacityReport) bool { return r.Disk == old.Disk }) {
+			delete(c.Space, old.Disk)
+		}
+	}
+	first, changed := false, before.GetOpening() != m.Opening
+	renewed := make(map[string]*placement.Space, 1+len(m.Disks))
+	for _, r := range append([]*messages.CapacityReport{m.DataDir}, m.Disks...) {
+		switch old := c.Space[r.Disk]; {
+		case old == nil:
+			first = true
+		case len(m.Disks) > 0 && ctx.Now().Sub(old.At) < c.cfg.ReconcileTick/2 && proto.Equal(old.Report, r):
+			continue // the urgent report of another disk repeats it
+		case old.Report.AcceptsWrites != r.AcceptsWrites || old.Report.Missing != r.Missing:
+			changed = true
+		}
+		renewed[r.Disk] = &placement.Space{Report: r, At: ctx.Now()}
+		c.Space[r.Disk] = renewed[r.Disk]
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), r)
+	}
+	c.carryOutstanding(renewed)
+	if changed || first && (!c.ready || len(c.short) > 0) {
+		c.volumes.Reconcile(ctx)
+	} else if first && !c.newcomers {
+		c.newcomers = true
+		ctx.After(newcomersPause, newcomersDue{})
+	}
+	c.updateReady(ctx)
+}
+
+// carryOutstanding charges the new reports of a node with the bytes that were granted and have not arrived. The bytes
+// do not count against later reports: by then they have arrived, or the write was given up.
+func (c *Coordinator) carryOutstanding(renewed map[string]*placement.Space) {
+	for _, open := range c.usable {
+		for i := range open {
+			if open[i].Outstanding == 0 {
+				continue
+			}
+			for _, disk := range c.grants[open[i].Volume].replicas {
+				if s := renewed[disk]; s != nil {
+					s.Granted += uint64(open[i].Outstanding)
+					open[i].Outstanding = 0
+				}
+			}
+		}
+	}
+}
+
+// disksTimeout is how long writes wait for the disks of a new worker, and a new master for those of any worker.
+const disksTimeout = 5 * time.Second
+
+// findOpening updates c.opening and c.diskless at the end of a round.
+func (c *Coordinator) findOpening(ctx *runtime.Context) {
+	diskless := make(map[string]time.Time)
+	c.opening = false
+	for i, node := range c.Nodes {
+		if row := c.Rows[i]; row.State != messages.WorkerState_LEFT && c.opensDisks(ctx, node, row) {
+			c.opening = true
+			if len(row.ContentDisks(node)) == 0 {
+				diskless[node] = cmp.Or(c.diskless[node], ctx.Now())
+			}
+		}
+	}
+	c.diskless = diskless
+}
+
+// opensDisks reports whether a worker has disks that are not open yet, or not yet in the log.
+func (c *Coordinator) opensDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) bool {
+	r := c.reports[node]
+	if r == nil {
+		return row.MetadataOnly && row.State == messages.WorkerState_HEALTHY &&
+			(len(row.Disks) == 0 || node == string(ctx.Runtime().Node()))
+	}
+	unseen := func(d *messages.CapacityReport) bool {
+		state := c.DiskRow(d.Disk).GetState()
+		return d.Failing == "" && state != messages.WorkerState_LEFT &&
+			(state != row.State || c.volumes.Newest.Reached[d.Disk] == nil)
+	}
+	return c.Space[node].Present(ctx.Now()) && (r.Opening || slices.ContainsFunc(r.Disks, unseen))
+}
+
+// awaitDisks reports whether a write should wait, because its volume lacks a copy that a new worker will soon provide.
+func (c *Coordinator) awaitDisks(now time.Time, t model.Tier, volume uint64) bool {
+	for _, since := range c.diskless { // any of them: the order does not matter
+		if now.Sub(since) < disksTimeout {
+			wanted := tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))
+			return len(c.grants[volume].replicas) < license.Of(c.Cluster.GetLicense()).Copies(t, wanted)
+		}
+	}
+	return false
+}
