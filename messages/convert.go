@@ -158,12 +158,6 @@ func StateName(s WorkerState) string {
 	return "unknown"
 }
 
-// OnlyOn reports whether content in use cannot be read from the verified members without that of a node.
-func (x *VolumeRow) OnlyOn(node string) bool {
-	return x.GetLiveBytes() != 0 && x.MemberOn(node) != nil &&
-		x.Tolerates(func(m *VolumeMember) bool { return m.Disk != node && m.Verified }) < 0
-}
-
 // MemberOn returns the copy of a volume that a node holds; nil if it is no member, or the row is nil.
 func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 	for _, m := range x.GetMembers() {

@@ -61,3 +61,18 @@ func DisksOf(nodes []string, workers []*WorkerRow) (ids []string, rows []*Worker
 	}
 	return ids, rows
 }
+
+// ReadState returns the state of one of the worker's disks for readers: as in ForDisk, but at best UNREACHABLE if the
+// disk is unreadable. It is unspecified for an unknown disk.
+func (x *WorkerRow) ReadState(disk string) WorkerState {
+	switch d := x.Disk(disk); {
+	case d == nil:
+		return WorkerState_WORKER_STATE_UNSPECIFIED
+	case d.State == DiskState_DISK_HEALTHY:
+		return x.State
+	case d.Unreadable:
+		return max(x.ForDisk(d).State, WorkerState_UNREACHABLE)
+	default:
+		return x.ForDisk(d).State
+	}
+}

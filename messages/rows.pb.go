@@ -3610,6 +3610,7 @@ type DiskRow struct {
 	ChangedAt     uint64                 `protobuf:"varint,6,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`               // log index of the newest change of the state
 	ChangedUnixMs int64                  `protobuf:"varint,7,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // the proposer's, for display
 	Draining      bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`                                  // it gets no new data, and its copies are moved away
+	Unreadable    bool                   `protobuf:"varint,9,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                              // it has failed, and reads fail or hang, too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3696,6 +3697,13 @@ func (x *DiskRow) GetChangedUnixMs() int64 {
 func (x *DiskRow) GetDraining() bool {
 	if x != nil {
 		return x.Draining
+	}
+	return false
+}
+
+func (x *DiskRow) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
 	}
 	return false
 }
@@ -6064,7 +6072,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04name\x18\x14 \x01(\tR\x04name\x12\x1a\n" +
 	"\bhostname\x18\x15 \x01(\tR\bhostname\x12)\n" +
 	"\x05disks\x18\x16 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12#\n" +
-	"\rmetadata_only\x18\x17 \x01(\bR\fmetadataOnly\"\xf0\x01\n" +
+	"\rmetadata_only\x18\x17 \x01(\bR\fmetadataOnly\"\x90\x02\n" +
 	"\aDiskRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
@@ -6074,7 +6082,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"changed_at\x18\x06 \x01(\x04R\tchangedAt\x12&\n" +
 	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\x12\x1a\n" +
-	"\bdraining\x18\b \x01(\bR\bdraining\"\xca\x01\n" +
+	"\bdraining\x18\b \x01(\bR\bdraining\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\t \x01(\bR\n" +
+	"unreadable\"\xca\x01\n" +
 	"\x10WorkerTransition\x12+\n" +
 	"\x04from\x18\x01 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +

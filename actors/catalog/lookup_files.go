@@ -117,27 +117,28 @@ func (c files) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
 }
 
 // away returns the members of the volumes that are down or have left. Readers need not wait for them.
-func (c files) away(rows []*messages.VolumeRow) (nodes []string) {
+func (c files) away(rows []*messages.VolumeRow) (disks []string) {
 	for _, row := range rows {
 		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Disk); ok && w.State >= messages.WorkerState_UNREACHABLE &&
-				!slices.Contains(nodes, m.Disk) {
-				nodes = append(nodes, m.Disk)
+			w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+			if w.ReadState(m.Disk) >= messages.WorkerState_UNREACHABLE && !slices.Contains(disks, m.Disk) {
+				disks = append(disks, m.Disk)
 			}
 		}
 	}
-	return nodes
+	return disks
 }
 
-// locations returns where the members of the volumes are, so that readers can prefer the nearest.
+// locations returns where the nodes of the volumes are, so that readers can prefer the nearest.
 func (c files) locations(rows []*messages.VolumeRow) []*messages.NodeLocation {
 	all := make([]*messages.NodeLocation, 0, 4)
 	seen := make(map[string]bool, 4)
 	for _, row := range rows {
 		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Disk); ok && !seen[m.Disk] {
-				seen[m.Disk] = true
-				all = append(all, &messages.NodeLocation{Node: m.Disk, Host: w.Host, Rack: w.Rack, Dc: w.Dc})
+			node := messages.NodeOf(m.Disk)
+			if w, ok := c.cat.Worker(node); ok && !seen[node] {
+				seen[node] = true
+				all = append(all, &messages.NodeLocation{Node: node, Host: w.Host, Rack: w.Rack, Dc: w.Dc})
 			}
 		}
 	}

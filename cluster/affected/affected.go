@@ -93,10 +93,7 @@ type affectedVolume struct {
 func affectedVolumes(c *catalog.Catalog) map[uint64]affectedVolume {
 	volumes := make(map[uint64]affectedVolume)
 	for _, row := range c.UnreadableVolumes() {
-		stands := replication.AvailabilityOf(row, func(node string) messages.WorkerState {
-			w, _ := c.Worker(node)
-			return w.GetState()
-		})
+		stands := replication.AvailabilityOf(row, c.ReadState)
 		volumes[row.Id] = affectedVolume{row: row, rest: restState(row, stands)}
 	}
 	return volumes

@@ -22,7 +22,7 @@ var problems = [...]struct {
 	},
 	{
 		messages.ContentState_CONTENT_STRANDED, warning.ContentStranded,
-		"cannot be read until their workers are back", "start those workers",
+		"cannot be read until their workers or disks are back", "start those workers, or mount those disks",
 	},
 	{
 		messages.ContentState_CONTENT_DAMAGED, warning.ContentDamaged,

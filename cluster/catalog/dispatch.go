@@ -53,6 +53,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetTruncateVolume, s.TruncateVolume),
 		on((*command).GetRegisterWorker, s.RegisterWorker),
 		on((*command).GetChangeWorkerState, s.ChangeWorkerState),
+		on((*command).GetChangeDisks, s.ChangeDisks),
 		on((*command).GetRemoveWorker, s.RemoveWorker),
 		on((*command).GetVerifyMember, anyEntry(s.VerifyMember)),
 		on((*command).GetSetStormBrake, s.SetStormBrake),

@@ -91,6 +91,7 @@ type Queries interface {
 	// package storage
 	Jobs() []*messages.JobRow
 	OpenVolumes() []*messages.VolumeRow
+	ReadState(disk string) messages.WorkerState
 	UnreadableVolumes() []*messages.VolumeRow
 	Volume(id uint64) (*messages.VolumeRow, bool)
 	VolumeChanges(at *messages.VolumeCursor, limit int) ([]*messages.VolumeRow, *messages.VolumeChanges)

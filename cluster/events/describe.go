@@ -56,6 +56,16 @@ var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }
 	messages.EventRow_MAINTENANCE_STARTED: {"worker", warning.Info, "host {subject} is in maintenance"},
 	messages.EventRow_MAINTENANCE_ENDED:   {"worker", warning.Info, "an operator ended the maintenance of {subject}"},
 	messages.EventRow_MAINTENANCE_EXPIRED: {"worker", warning.Warning, "the maintenance of {subject} expired"},
+	messages.EventRow_DISK_ADDED:          {"worker", warning.Info, "{worker} has a new disk at {subject}"},
+	messages.EventRow_DISK_CHANGED:        {"worker", warning.Info, "the disk {subject} of {worker}"},
+}
+
+var diskStates = map[messages.DiskState]struct{ severity, text string }{
+	messages.DiskState_DISK_HEALTHY:  {warning.Info, "is healthy again"},
+	messages.DiskState_DISK_FAILED:   {warning.Warning, "has failed"},
+	messages.DiskState_DISK_MISSING:  {warning.Warning, "is missing"},
+	messages.DiskState_DISK_REPLACED: {warning.Info, "was replaced"},
+	messages.DiskState_DISK_REMOVED:  {warning.Info, "was removed permanently"},
 }
 
 var workerStates = map[messages.WorkerState]struct{ severity, text string }{
@@ -90,6 +100,9 @@ func Describe(e *messages.EventRow) Description {
 		}
 	case messages.EventRow_WORKER_CHANGED:
 		state := workerStates[e.WorkerState]
+		d.Severity, d.Text = state.severity, d.Text+" "+state.text
+	case messages.EventRow_DISK_CHANGED:
+		state := diskStates[messages.DiskState(e.Number)]
 		d.Severity, d.Text = state.severity, d.Text+" "+state.text
 	case messages.EventRow_JOB_STARTED, messages.EventRow_JOB_CHANGED:
 		what := strings.ToLower(e.JobKind.String())

@@ -30,8 +30,8 @@ type class struct {
 	content                 messages.ContentState // of the live data; zero if all of it can be read
 }
 
-// ShareOf returns the share of a volume. state returns the state of a worker.
-func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Share {
+// ShareOf returns the share of a volume. state returns the state of a disk.
+func ShareOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) Share {
 	s := Share{
 		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
 		awaitsScan: row.AwaitsScan(), content: contentOf(row, state),
@@ -85,15 +85,20 @@ func (t *Totals) Add(s Share, sign int64) {
 	}
 }
 
-// Message returns the totals, and how many volumes each of the nodes has.
-func (t *Totals) Message(nodes []string, byNode ByNode) *messages.VolumeTotals {
+// Message returns the totals, and how many copies each disk and each of the nodes has.
+func (t *Totals) Message(nodes []string, byDisk ByDisk) *messages.VolumeTotals {
 	m := &messages.VolumeTotals{
 		RawBytes: t.rawBytes, UnverifiedCopies: t.unverified, AwaitScan: t.awaitsScan,
-		ByWorker: make([]uint64, len(nodes)),
+		ByWorker: make([]uint64, len(nodes)), ByDisk: make(map[string]uint64, len(byDisk)),
 	}
 	t.content.fill(m)
+	byNode := make(map[string]uint64, len(nodes))
+	for disk, ids := range byDisk { // sums: the order does not matter
+		m.ByDisk[disk] = uint64(len(ids))
+		byNode[messages.NodeOf(disk)] += uint64(len(ids))
+	}
 	for i, node := range nodes {
-		m.ByWorker[i] = uint64(len(byNode[node]))
+		m.ByWorker[i] = byNode[node]
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(t.classes), func(a, b class) int {
 		return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.verified, b.verified), int(a.content-b.content),

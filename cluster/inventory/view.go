@@ -22,7 +22,7 @@ type View struct {
 	rule   Rule
 	rows   map[uint64]*messages.VolumeRow
 	due    map[uint64]*messages.VolumeRow // the rows that are not at rest
-	byNode ByNode
+	byDisk ByDisk
 
 	postponed map[uint64]bool // volumes that need attention, but count as at rest
 	turns     []uint64        // the order in which Resume returns to them
@@ -32,7 +32,7 @@ type View struct {
 func NewView() *View {
 	return &View{
 		cursor: &messages.VolumeCursor{}, rows: make(map[uint64]*messages.VolumeRow),
-		due: make(map[uint64]*messages.VolumeRow), byNode: make(ByNode), postponed: make(map[uint64]bool),
+		due: make(map[uint64]*messages.VolumeRow), byDisk: make(ByDisk), postponed: make(map[uint64]bool),
 	}
 }
 
@@ -45,7 +45,7 @@ func (v *View) Query() *messages.ClusterStatus {
 // the caller must query again before it decides anything.
 func (v *View) Apply(s *messages.ClusterStatusReply) (complete bool) {
 	if !s.Changes.GetContinues() {
-		clear(v.byNode)
+		clear(v.byDisk)
 		for id := range v.rows { // sums: the order does not matter
 			v.put(id, nil)
 		}
@@ -63,7 +63,7 @@ func (v *View) Apply(s *messages.ClusterStatusReply) (complete bool) {
 // put replaces the row of a volume. A nil row removes it.
 func (v *View) put(id uint64, row *messages.VolumeRow) {
 	old := v.rows[id]
-	v.byNode.Move(id, old.Nodes(), row.Nodes())
+	v.byDisk.Move(id, old.Nodes(), row.Nodes())
 	if old != nil {
 		v.withdraw(old)
 	}
@@ -126,10 +126,10 @@ func (v *View) Judge(rule Rule) {
 	}
 }
 
-// Recheck applies the rule again to the volumes of nodes about which it has learned something new.
-func (v *View) Recheck(nodes []string) {
-	for _, node := range nodes {
-		for _, row := range v.On(node) {
+// Recheck applies the rule again to the volumes of disks about which it has learned something new.
+func (v *View) Recheck(disks []string) {
+	for _, disk := range disks {
+		for _, row := range v.On(disk) {
 			v.withdraw(row)
 			v.classify(row)
 		}
@@ -144,16 +144,16 @@ func (v *View) Due() []*messages.VolumeRow {
 	return slices.SortedFunc(maps.Values(v.due), func(a, b *messages.VolumeRow) int { return cmp.Compare(a.Id, b.Id) })
 }
 
-// On returns the volumes with a member on a node, by id.
-func (v *View) On(node string) []*messages.VolumeRow {
-	rows := make([]*messages.VolumeRow, 0, len(v.byNode[node]))
-	for _, id := range v.byNode[node] {
+// On returns the volumes with a member on a disk, by id.
+func (v *View) On(disk string) []*messages.VolumeRow {
+	rows := make([]*messages.VolumeRow, 0, len(v.byDisk[disk]))
+	for _, id := range v.byDisk[disk] {
 		rows = append(rows, v.rows[id])
 	}
 	return rows
 }
 
 // AtRestOn is On without the volumes that need attention.
-func (v *View) AtRestOn(node string) []*messages.VolumeRow {
-	return slices.DeleteFunc(v.On(node), func(row *messages.VolumeRow) bool { return v.due[row.Id] != nil })
+func (v *View) AtRestOn(disk string) []*messages.VolumeRow {
+	return slices.DeleteFunc(v.On(disk), func(row *messages.VolumeRow) bool { return v.due[row.Id] != nil })
 }

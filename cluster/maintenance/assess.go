@@ -18,7 +18,7 @@ type Input struct {
 	Hosts     names.Hosts
 	Workers   map[string]*messages.WorkerRow
 	Responds  func(node string) bool // whether it has reported in the last few seconds
-	VolumesOn func(node string) []*messages.VolumeRow
+	VolumesOn func(disk string) []*messages.VolumeRow
 	Log       []*messages.LogProgress // of all voters and learners
 	Joint     bool                    // a change of voters is in progress
 	Network   *messages.NetworkStatus // may be nil
@@ -58,6 +58,32 @@ func (a *assessment) up(node string) bool {
 	return a.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && a.Responds(node)
 }
 
+// takesWrites reports whether a node has a working disk that is not being drained.
+func (a *assessment) takesWrites(node string) bool {
+	w := a.Workers[node]
+	return !w.Draining && slices.ContainsFunc(w.ContentDisks(node),
+		func(d *messages.DiskRow) bool { return d.State == messages.DiskState_DISK_HEALTHY && !d.Draining })
+}
+
+// volumes returns the volumes on the host, each once. It skips disks that are missing or being evacuated.
+func (a *assessment) volumes() (rows []*messages.VolumeRow) {
+	seen := make(map[*messages.VolumeRow]bool)
+	for _, node := range a.host.Nodes {
+		w := a.Workers[node]
+		for _, d := range w.ContentDisks(node) {
+			if w.State == messages.WorkerState_DECOMMISSIONED || d.State >= messages.DiskState_DISK_MISSING {
+				continue
+			}
+			for _, row := range a.VolumesOn(d.Id) {
+				if !seen[row] {
+					seen[row], rows = true, append(rows, row)
+				}
+			}
+		}
+	}
+	return rows
+}
+
 // checkCuts sets one host of each cut pair aside, so that the hosts that remain can all reach each other.
 func (a *assessment) checkCuts() {
 	var pairs []string
@@ -91,7 +117,7 @@ func (a *assessment) checkHosts() {
 		all, writable := true, false
 		for _, node := range h.Nodes {
 			up := a.up(node)
-			a.stays[node], all, writable = up, all && up, writable || up && !a.Workers[node].Draining
+			a.stays[node], all, writable = up, all && up, writable || up && a.takesWrites(node)
 		}
 		if !all {
 			down = append(down, h.Name)
@@ -192,27 +218,22 @@ func (a *assessment) checkVolumes() {
 	var open int
 	var behind, bare, short int64
 	only, last := make(map[model.Tier]int64), make(map[model.Tier]int64) // live bytes
-	for _, node := range a.host.Nodes {
-		if a.Workers[node].State == messages.WorkerState_DECOMMISSIONED {
-			continue
+	for _, row := range a.volumes() {
+		if row.State == messages.VolumeState_OPEN {
+			open++
 		}
-		for _, row := range a.VolumesOn(node) {
-			if row.State == messages.VolumeState_OPEN {
-				open++
-			}
-			live := row.LiveBytes * int64(row.Scheme().Data())
-			switch now, later := a.toleratesWithout(row); {
-			case now == 0 && row.Scheme().Coded():
-				bare += live
-			case now == 0:
-				last[model.Tier(row.Tier)] += live
-			case now < 0 && later >= 0:
-				behind += live
-			case now < 0 && row.Scheme().Coded():
-				short += live
-			case now < 0:
-				only[model.Tier(row.Tier)] += live
-			}
+		live := row.LiveBytes * int64(row.Scheme().Data())
+		switch now, later := a.toleratesWithout(row); {
+		case now == 0 && row.Scheme().Coded():
+			bare += live
+		case now == 0:
+			last[model.Tier(row.Tier)] += live
+		case now < 0 && later >= 0:
+			behind += live
+		case now < 0 && row.Scheme().Coded():
+			short += live
+		case now < 0:
+			only[model.Tier(row.Tier)] += live
 		}
 	}
 	if open > 0 {
@@ -247,7 +268,10 @@ func (a *assessment) checkVolumes() {
 // toleratesWithout returns how many of its members on the nodes that stay a volume could lose: now, and once they have
 // caught up.
 func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
-	stays := func(m *messages.VolumeMember) bool { return a.stays[m.Disk] && !m.Damaged }
+	stays := func(m *messages.VolumeMember) bool {
+		node := messages.NodeOf(m.Disk)
+		return a.stays[node] && !m.Damaged && a.Workers[node].Disk(m.Disk).GetState() == messages.DiskState_DISK_HEALTHY
+	}
 	return row.Tolerates(func(m *messages.VolumeMember) bool {
 		return stays(m) && (m.Verified || row.State == messages.VolumeState_OPEN)
 	}), row.Tolerates(stays)

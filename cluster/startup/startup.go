@@ -60,18 +60,24 @@ func Behind(in Input) Lag {
 	return Lag{}
 }
 
-// catchesUp reports whether the node's copy of a volume has missed writes that a healthy worker has.
+// catchesUp reports whether a copy on a working disk of the node has missed writes that another one has.
 func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*messages.WorkerRow) bool {
 	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
 		return false
 	}
 	complete := func(m *messages.VolumeMember) bool { return m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd }
-	source := func(m *messages.VolumeMember) bool {
-		return complete(m) && !m.Damaged && rows[m.Disk].GetState() == messages.WorkerState_HEALTHY
+	works := func(disk string) bool {
+		w := rows[messages.NodeOf(disk)]
+		return w.GetState() == messages.WorkerState_HEALTHY &&
+			w.Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY
 	}
-	own := volume.MemberOn(node)
-	// A job adds new copies, which can take hours.
-	return own != nil && !own.Damaged && !complete(own) && own.Job == 0 && volume.Tolerates(source) >= 0
+	source := func(m *messages.VolumeMember) bool {
+		return complete(m) && !m.Damaged && works(m.Disk)
+	}
+	behind := func(m *messages.VolumeMember) bool { // a job adds new copies, which can take hours
+		return messages.NodeOf(m.Disk) == node && works(m.Disk) && !m.Damaged && !complete(m) && m.Job == 0
+	}
+	return slices.ContainsFunc(volume.Members, behind) && volume.Tolerates(source) >= 0
 }
 
 // StallTimeout is how long a node waits without progress. After a restart of all nodes, a paused repair or a full disk

@@ -47,7 +47,8 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 	ms.beats[m.Node], ms.lastSeen[m.Node] = m, now
 	ms.tracker.RecordHeartbeat(m.Node, now)
 	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address ||
-		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() {
+		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() ||
+		row.MetadataOnly != m.Worker.GetMetadataOnly() {
 		ms.register(ctx, m.Node, m.Worker)
 	}
 	if micros := median(m.Latency); micros > 0 {
@@ -58,7 +59,11 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 		// The worker may be unable to send its report itself, because it cannot make this master's epoch durable.
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), m.Capacity)
 	}
+	// A heartbeat does not say whether its list of disks is complete.
+	ms.onDisks(ctx, m.Node,
+		&messages.WorkerReport{DataDir: m.Capacity, Disks: m.Disks, Opening: true, Incarnation: m.Incarnation}, false)
 	ack := ms.ack(ctx, m)
+	ack.Disks = row.GetDisks()
 	if ms.holdsLog(row) {
 		ack.Candidates = ms.candidates // other nodes never campaign
 	}
@@ -175,6 +180,9 @@ func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.
 		if g := ms.greets[node]; g != nil {
 			delete(ms.greets, node)
 			ctx.Send(g.to, ms.greetReply(ctx, g.m, err))
+		}
+		if err == nil && row.MetadataOnly && ms.answered == ms.lookup {
+			ms.readCatalog(ctx) // the worker takes no writes until its disks are logged
 		}
 		// The coordinator reads the row in its next round, and announces it to all nodes.
 	})

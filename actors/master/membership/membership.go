@@ -40,6 +40,11 @@ type Membership struct {
 	beats    map[string]*messages.Heartbeat // newest of each node
 	lastSeen map[string]time.Time
 
+	disks         map[string]*workerDisks // by node
+	volumesByDisk map[string]uint64
+	slowDisks     []string
+	answered      uint64 // number of the lookup from which the rows are
+
 	cluster    *messages.ClusterRow
 	nodes      []string              // all workers, sorted
 	rows       []*messages.WorkerRow // of nodes
@@ -101,6 +106,7 @@ func New(cfg Config) *Membership {
 		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
 		conf: &raftpb.ConfState{}, Proposer: propose.New(), deciding: make(map[string]time.Time),
 		greets: make(map[string]*request[*messages.Greet]), claims: make(map[string]*claimant),
+		disks: make(map[string]*workerDisks),
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
 }
@@ -114,6 +120,8 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 		ms.onCheckDue(ctx)
 	case *messages.Heartbeat:
 		ms.onHeartbeat(ctx, m)
+	case *messages.WorkerReport:
+		ms.onDisks(ctx, m.DataDir.GetDisk(), m, true)
 	case *messages.Greet:
 		ms.onGreet(ctx, m)
 	case *messages.IAmHere:
@@ -145,7 +153,7 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 	case *messages.DescribeReplicationReply:
 		ms.lag = lagByNode(m)
 	case *messages.SlowDisks:
-		ms.slow = m.Nodes
+		ms.slow, ms.slowDisks = m.Nodes, m.Disks
 	case *messages.ReadmitWorkers:
 		ms.tracker.Readmit(m.Nodes, ctx.Now())
 	}
@@ -192,6 +200,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		return // the catalog is catching up, and the next check asks again
 	}
 	ms.cluster, ms.nodes, ms.rows, ms.volumes = s.Cluster, s.WorkerNodes, s.Workers, s.Volumes
+	ms.answered, ms.volumesByDisk = ms.lookup, s.VolumeTotals.GetByDisk()
 	now := ctx.Now()
 	ms.Expire(now)
 	for i, node := range ms.nodes {
@@ -201,6 +210,9 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		}
 		if seenAt, ok := ms.lastSeen[node]; ok && ms.tracker.LastHeartbeat(node).IsZero() {
 			ms.tracker.RecordHeartbeat(node, seenAt) // its heartbeat came before its row
+		}
+		if ms.rows[i].MetadataOnly && len(ms.rows[i].Disks) == 0 {
+			ms.updateDisks(ctx, node, ms.rows[i]) // a new worker need not wait for its next report
 		}
 	}
 	ms.rank()
@@ -268,6 +280,10 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 		case messages.WorkerState_LEFT:
 			continue
 		case messages.WorkerState_HEALTHY:
+			if since, ok := health.Unmounted(ms.rows[i]); ok && !ms.cluster.InMaintenance(node, ms.rows[i]) {
+				missing = append(missing, node)
+				ms.brake.Seed(node, since, now)
+			}
 		case messages.WorkerState_DECOMMISSIONED:
 			if !ms.brake.Held {
 				continue // evacuated before: counts neither as missing nor as a worker
@@ -281,7 +297,8 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 			if t := ms.rows[i].Transitions; len(t) > 0 {
 				ms.brake.Seed(node, time.UnixMilli(t[len(t)-1].AtUnixMs), now)
 			}
-			bytes += ms.beats[node].GetCapacity().GetUsedBytes()
+			_, sum := ms.describeDisks(node, ms.rows[i])
+			bytes += sum.GetUsedBytes()
 		}
 		n++
 	}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	"tiercel/actors/master/propose"
@@ -66,10 +67,11 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 	if n := len(row.Transitions); n > 0 {
 		last = row.Transitions[n-1]
 	}
+	disks, sum := ms.describeDisks(node, row)
 	out := &messages.WorkerInfo{
-		Node: node, Row: row, Capacity: beat.GetCapacity(),
+		Node: node, Row: row, Capacity: sum, Disks: disks,
 		Missed: uint32(ms.tracker.Shown(node, last, ctx.Now(), ctx.WallClock())), Role: ms.role(ctx, node, row),
-		CandidateRank: -1, VolumeCount: beat.GetCapacity().GetVolumes(),
+		CandidateRank: -1, VolumeCount: sum.GetVolumes(),
 	}
 	if lag := ms.lag[node]; lag != nil {
 		out.LagBytes, out.LagMs = lag.LagBytes, lag.LagMs
@@ -82,8 +84,9 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 			out.LatencyMs = float64(l.Micros) / 1000
 		}
 	}
+	here := func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == node }
 	for _, v := range ms.volumes {
-		if withVolumes && v.MemberOn(node) != nil {
+		if withVolumes && slices.ContainsFunc(v.Members, here) {
 			out.Volumes = append(out.Volumes, v)
 		}
 	}
@@ -95,11 +98,12 @@ func lagByNode(m *messages.DescribeReplicationReply) map[string]*messages.Follow
 	out := make(map[string]*messages.FollowerLag)
 	for _, t := range m.Tiers {
 		for _, f := range t.Followers {
-			if out[f.Disk] == nil {
-				out[f.Disk] = &messages.FollowerLag{Disk: f.Disk}
+			node := messages.NodeOf(f.Disk)
+			if out[node] == nil {
+				out[node] = &messages.FollowerLag{Disk: node}
 			}
-			out[f.Disk].LagBytes += f.LagBytes
-			out[f.Disk].LagMs = max(out[f.Disk].LagMs, f.LagMs)
+			out[node].LagBytes += f.LagBytes
+			out[node].LagMs = max(out[node].LagMs, f.LagMs)
 		}
 	}
 	return out
@@ -117,17 +121,20 @@ func (ms *Membership) role(ctx *runtime.Context, node string, row *messages.Work
 	return "none"
 }
 
-// onRemove permanently removes a node from the cluster.
+// onRemove permanently removes a node, or one of its disks, from the cluster.
 func (ms *Membership) onRemove(ctx *runtime.Context, m *messages.RemoveNode) {
 	to, header := ctx.Sender(), m.Header
-	if m.Node == string(ctx.Runtime().Node()) {
+	if m.Disk == "" && m.Node == string(ctx.Runtime().Node()) {
 		ctx.Reply(&messages.RemoveNodeReply{Header: messages.ReplyHeader(header), Error: messages.FromError(
 			model.Errorf(model.CodeConflict, "remove worker",
 				"%s is the master; promote another worker first", m.Node))})
 		return
 	}
 	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_RemoveWorker{
-		RemoveWorker: &messages.RemoveWorker{Node: m.Node, Forced: m.Forced, Cause: "removed by an operator"},
+		RemoveWorker: &messages.RemoveWorker{
+			Node: cmp.Or(m.Node, messages.NodeOf(m.Disk)), Disk: m.Disk, Forced: m.Forced,
+			Cause: "removed by an operator",
+		},
 	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		ctx.Send(to, &messages.RemoveNodeReply{
 			Header: messages.ReplyHeader(header), Error: messages.FromError(propose.Failure("remove worker", o)),

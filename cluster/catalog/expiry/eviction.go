@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// Evict deletes the oldest files that a rule allows to evict and that have bytes on a worker in need of space.
+// Evict deletes the oldest files that a rule allows to evict and that have bytes on a disk in need of space.
 func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResult {
 	needs := map[string]uint64{}
 	for _, need := range evict.GetNeeds() {
@@ -45,7 +45,7 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 	return res
 }
 
-// relieves reports whether a file has bytes on workers that need space. If so, it subtracts the bytes that its deletion
+// relieves reports whether a file has bytes on disks that need space. If so, it subtracts the bytes that its deletion
 // frees from their needs, and marks their volumes as evicted from.
 func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]uint64) (some bool) {
 	var freed []*messages.Extent

@@ -261,11 +261,14 @@ var refusals = map[Reason]refusal{
 	"worker_left": {model.CodeConflict,
 		"the worker {node} was permanently removed; to add it again, use an empty data directory"},
 	"worker_state": {model.CodeConflict, "the worker {node} is {state}"},
+	"no_disk":      {model.CodeNotFound, "there is no disk {disk}"},
+	"disk_removed": {model.CodeConflict, "the disk {disk} was permanently removed; to add it again, erase it"},
+	"disk_in_use":  {model.CodeConflict, "volumes still have copies on the disk {disk}"},
 	"sole_holder": {model.CodeConflict,
-		"the worker {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +
+		"the {kind} {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +
 			"start and drain it first, or force it and lose them"},
 	"followers_behind": {model.CodeConflict,
-		"the worker {node} is the primary of {volumes} open volumes whose other copies may be behind; " +
+		"the {kind} {node} is the primary of {volumes} open volumes whose other copies may be behind; " +
 			"drain it first, or stop it and wait until it is unreachable and they are sealed, or force it and lose " +
 			"what only it has"},
 	"raft_id_taken": {model.CodeConflict,

@@ -99,11 +99,10 @@ func (c *State) anyExtent(
 	return true
 }
 
-// unavailable reports whether an extent is unreadable, or only on workers that are down.
+// unavailable reports whether an extent is unreadable, or only on disks that are down.
 func (c *State) unavailable(x *messages.Extent) bool {
-	state := func(node string) messages.WorkerState { return c.WorkerByNode[node].GetState() }
 	v := c.VolumeByID[x.Volume].Row
-	copies := replication.AvailabilityOf(v, state)
+	copies := replication.AvailabilityOf(v, c.ReadState)
 	return copies.Stranded || copies.Lost && len(v.Lost) == 0 || c.ExtentUnreadable(x)
 }
 

@@ -51,7 +51,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refusal.New("copy_too_new", "node", adopt.Disk, "volume", refusal.Decimal(row.Id),
 			"replica_gen", refusal.Decimal(adopt.ReplicaGen))
 	}
-	if refused := c.CheckWorker(adopt.Disk); refused != nil {
+	if refused := c.checkDisk(adopt.Disk); refused != nil {
 		return refused
 	}
 	adopted := &messages.VolumeMember{Disk: adopt.Disk, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}

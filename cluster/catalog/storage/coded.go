@@ -27,7 +27,7 @@ func FencedEnd(row *messages.VolumeRow) (end uint64) {
 // seal may be on only k members, and the loss of one would prevent all repair. They were never acknowledged. ok is
 // false if nothing can or need be cut.
 func ShorterEnd(
-	row *messages.VolumeRow, short *messages.VolumeMember, online func(node string) bool,
+	row *messages.VolumeRow, short *messages.VolumeMember, online func(disk string) bool,
 ) (end uint64, ok bool) {
 	source := func(m *messages.VolumeMember) bool { return m.Whole() && online(m.Disk) }
 	if short.Verified || short.Damaged || short.Job != 0 || row.Tolerates(source) >= 0 {
@@ -55,11 +55,6 @@ func (c *State) cutTail(v *Volume, cut *messages.TruncateVolume) *messages.Comma
 	moveEnd(v.Row, cut.End)
 	c.VolumeChanged(v)
 	return volumeResult(v.Row)
-}
-
-func (c *State) present(node string) bool {
-	s := c.WorkerByNode[node].GetState()
-	return s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED
 }
 
 // moveEnd changes the end of a coded volume, after which all members must be verified again.

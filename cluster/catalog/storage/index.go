@@ -14,21 +14,21 @@ import (
 type volumeIndex struct {
 	open       map[uint64]bool
 	unreadable map[uint64]bool
-	byNode     inventory.ByNode
+	byDisk     inventory.ByDisk
 	totals     inventory.Totals
-	// states has the workers that totals and unreadable count as not healthy. refreshStates brings it up to date.
+	// states has the disks that totals and unreadable count as not healthy. refreshStates brings it up to date.
 	states map[string]messages.WorkerState
 }
 
 func newVolumeIndex() volumeIndex {
 	return volumeIndex{
-		open: make(map[uint64]bool), unreadable: make(map[uint64]bool), byNode: make(inventory.ByNode),
+		open: make(map[uint64]bool), unreadable: make(map[uint64]bool), byDisk: make(inventory.ByDisk),
 		states: make(map[string]messages.WorkerState),
 	}
 }
 
-func (x *volumeIndex) state(node string) messages.WorkerState {
-	if s, ok := x.states[node]; ok {
+func (x *volumeIndex) state(disk string) messages.WorkerState {
+	if s, ok := x.states[disk]; ok {
 		return s
 	}
 	return messages.WorkerState_HEALTHY
@@ -55,10 +55,10 @@ func (x *volumeIndex) update(v *Volume) {
 	} else {
 		delete(x.unreadable, v.Row.Id)
 	}
-	if !slices.EqualFunc(v.nodes, v.Row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Disk }) {
-		nodes := v.Row.Nodes()
-		x.byNode.Move(v.Row.Id, v.nodes, nodes)
-		v.nodes = nodes
+	if !slices.EqualFunc(v.disks, v.Row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Disk }) {
+		disks := v.Row.Nodes()
+		x.byDisk.Move(v.Row.Id, v.disks, disks)
+		v.disks = disks
 	}
 }
 
@@ -66,7 +66,7 @@ func (x *volumeIndex) remove(v *Volume) {
 	x.totals.Add(v.share, -1)
 	delete(x.open, v.Row.Id)
 	delete(x.unreadable, v.Row.Id)
-	x.byNode.Move(v.Row.Id, v.nodes, nil)
+	x.byDisk.Move(v.Row.Id, v.disks, nil)
 }
 
 // PublishVolumes enters the volumes that the batch has changed into the index and the change feed.
@@ -85,11 +85,14 @@ func (c *State) OpenVolumes() []*messages.VolumeRow {
 	return c.volumeRows(slices.Sorted(maps.Keys(c.volumeIndex.open)))
 }
 
-// VolumesOn returns the rows of the volumes with a member on any of the nodes, by id.
+// VolumesOn returns the rows of the volumes with a member on any disk of the nodes, by id.
 func (c *State) VolumesOn(nodes ...string) []*messages.VolumeRow {
 	var ids []uint64
 	for _, node := range nodes {
-		ids = append(ids, c.volumeIndex.byNode[node]...)
+		ids = append(ids, c.volumeIndex.byDisk[node]...)
+		for _, d := range c.WorkerByNode[node].GetDisks() {
+			ids = append(ids, c.volumeIndex.byDisk[d.Id]...)
+		}
 	}
 	slices.Sort(ids)
 	return c.volumeRows(slices.Compact(ids))
@@ -112,16 +115,16 @@ func (c *State) volumeRows(ids []uint64) []*messages.VolumeRow {
 // VolumeTotals returns the sums over all volumes, and the number of volumes on each of the nodes.
 func (c *State) VolumeTotals(nodes []string) *messages.VolumeTotals {
 	c.refreshStates()
-	return c.volumeIndex.totals.Message(nodes, c.volumeIndex.byNode)
+	return c.volumeIndex.totals.Message(nodes, c.volumeIndex.byDisk)
 }
 
-// refreshStates updates the volumes of the workers whose state has changed since the last call.
+// refreshStates updates the volumes of the disks whose state has changed since the last call.
 func (c *State) refreshStates() {
 	x := &c.volumeIndex
-	for node, ids := range x.byNode { // sums: the order does not matter
-		if state := c.WorkerByNode[node].GetState(); state != x.state(node) {
-			if x.states[node] = state; state == messages.WorkerState_HEALTHY {
-				delete(x.states, node)
+	for disk, ids := range x.byDisk { // sums: the order does not matter
+		if state := c.ReadState(disk); state != x.state(disk) {
+			if x.states[disk] = state; state == messages.WorkerState_HEALTHY {
+				delete(x.states, disk)
 			}
 			for _, id := range ids {
 				x.update(c.VolumeByID[id])
@@ -134,6 +137,6 @@ func (c *State) refreshStates() {
 func (c *State) SameVolumeIndex(fresh *State) bool {
 	have, want := &c.volumeIndex, &fresh.volumeIndex
 	return maps.Equal(c.faulty, fresh.faulty) &&
-		maps.Equal(have.open, want.open) && maps.EqualFunc(have.byNode, want.byNode, slices.Equal) &&
+		maps.Equal(have.open, want.open) && maps.EqualFunc(have.byDisk, want.byDisk, slices.Equal) &&
 		table.SameRow(c.VolumeTotals(nil), fresh.VolumeTotals(nil)) && maps.Equal(have.unreadable, want.unreadable)
 }

@@ -47,7 +47,7 @@ func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.Co
 		if !j.Active() {
 			continue
 		}
-		if j.Kind == create.Kind && j.Subject == create.Subject && j.Tier == create.Tier {
+		if j.Kind == create.Kind && j.Subject == create.Subject && j.OneDisk == create.OneDisk && j.Tier == create.Tier {
 			row := proto.CloneOf(j)
 			row.BytesPerSecond = cmp.Or(create.BytesPerSecond, j.BytesPerSecond)
 			if j.Kind == messages.JobKind_REWRITE {
@@ -65,12 +65,13 @@ func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.Co
 		return refusal.New("jobs_full", "jobs", refusal.Decimal(uint64(active)))
 	}
 	if create.Kind == messages.JobKind_DRAIN {
-		c.drain(create.Subject, true)
+		c.drain(create.Subject, create.OneDisk, true)
 	}
 	c.setJob(&messages.JobRow{
 		Id: e.Index, Kind: create.Kind, State: messages.JobState_RUNNING, Subject: create.Subject, Tier: create.Tier,
 		Cause: create.Cause, CreatedUnixMs: e.Cmd.ProposedUnixMs, ChangedUnixMs: e.Cmd.ProposedUnixMs,
 		TotalBytes: create.TotalBytes, TotalItems: create.TotalItems, BytesPerSecond: create.BytesPerSecond,
+		OneDisk: create.OneDisk,
 	})
 	c.RecordEvent(e, messages.EventRow_JOB_STARTED, &core.Event{
 		Number: e.Index, JobKind: create.Kind, Worker: create.Subject, Cause: create.Cause,
@@ -95,7 +96,7 @@ func (c *State) checkJob(create *messages.CreateJob) *messages.CommandResult {
 		}
 	}
 	if create.Kind == messages.JobKind_DRAIN {
-		return c.CheckWorker(create.Subject)
+		return c.checkSubject(create.Subject, create.OneDisk)
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 		return refusal.New("job_restarted", "job", refusal.Decimal(old.Id))
 	}
 	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
-		c.drain(old.Subject, false)
+		c.drain(old.Subject, old.OneDisk, false)
 	}
 	c.endJob(e, old, change.To)
 	return &messages.CommandResult{Id: old.Id}
@@ -185,15 +186,16 @@ func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState)
 	}
 }
 
-// SetDraining starts or stops draining a worker.
+// SetDraining starts or stops draining a worker, or one of its disks.
 func (c *State) SetDraining(e core.Entry, set *messages.SetDraining) *messages.CommandResult {
-	if refused := c.CheckWorker(set.GetNode()); refused != nil {
+	subject, oneDisk := cmp.Or(set.GetDisk(), set.GetNode()), set.GetDisk() != ""
+	if refused := c.checkSubject(subject, oneDisk); refused != nil {
 		return refused
 	}
-	c.drain(set.Node, set.Draining)
+	c.drain(subject, oneDisk, set.Draining)
 	if !set.Draining {
 		for _, j := range c.Jobs() {
-			if j.Kind == messages.JobKind_DRAIN && j.Subject == set.Node && j.Active() {
+			if j.Kind == messages.JobKind_DRAIN && j.Subject == subject && j.OneDisk == oneDisk && j.Active() {
 				c.endJob(e, j, messages.JobState_CANCELLED)
 			}
 		}
@@ -201,10 +203,23 @@ func (c *State) SetDraining(e core.Entry, set *messages.SetDraining) *messages.C
 	return &messages.CommandResult{Version: e.Index}
 }
 
-func (c *State) drain(node string, draining bool) {
-	if w := c.WorkerByNode[node]; w != nil && w.Draining != draining {
-		next := proto.CloneOf(w)
-		next.Draining = draining
-		c.SetWorker(node, next)
+func (c *State) checkSubject(subject string, oneDisk bool) *messages.CommandResult {
+	if oneDisk {
+		return c.checkDisk(subject)
 	}
+	return c.CheckWorker(subject)
+}
+
+func (c *State) drain(subject string, oneDisk, draining bool) {
+	d, w := c.disk(subject)
+	next := proto.CloneOf(w)
+	switch {
+	case oneDisk && d != nil && d.Draining != draining:
+		editDisk(next, subject).Draining = draining
+	case !oneDisk && w != nil && w.Draining != draining:
+		next.Draining = draining
+	default:
+		return
+	}
+	c.SetWorker(messages.NodeOf(subject), next)
 }

@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// ChangeMembers changes which workers have copies of a sealed volume. The command names all present members, so that of
+// ChangeMembers changes which disks have copies of a sealed volume. The command names all present members, so that of
 // two concurrent changes one is refused. It never leaves fewer verified copies than needed.
 func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandResult {
 	v, refused := c.volumeAt(change.GetVolume(), change.GetGeneration())
@@ -36,9 +36,9 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 	}
 	cluster := c.NextCluster()
 	first := cluster.NextReplicaGen
-	for i, node := range change.Add {
+	for i, disk := range change.Add {
 		stay = append(stay, &messages.VolumeMember{
-			Disk: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
+			Disk: disk, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
 		})
 		if row.Scheme().Coded() {
 			stay[len(stay)-1].Fragment = change.AddFragments[i]
@@ -74,12 +74,12 @@ func (c *State) checkChange(row *messages.VolumeRow, change *messages.ChangeMemb
 	case !sameMembers(row.Members, change.Expect):
 		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id))
 	}
-	for _, node := range change.Add {
-		if refused := c.CheckWorker(node); refused != nil {
+	for _, disk := range change.Add {
+		if refused := c.checkDisk(disk); refused != nil {
 			return refused
 		}
-		if row.MemberOn(node) != nil {
-			return refusal.New("member_already", "volume", refusal.Decimal(row.Id), "node", node)
+		if row.MemberOn(disk) != nil {
+			return refusal.New("member_already", "volume", refusal.Decimal(row.Id), "node", disk)
 		}
 	}
 	for _, ref := range change.Remove {
@@ -120,7 +120,7 @@ func splitMembers(
 	return stay, removed
 }
 
-// presentVerified returns the verified copies on workers that are not away.
+// presentVerified returns the verified copies on disks that are present.
 func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messages.VolumeMember) {
 	for _, m := range members {
 		if m.Verified && c.present(m.Disk) {
@@ -132,7 +132,7 @@ func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messag
 
 // enoughCopies reports whether enough copies remain when some are removed (invariant 7). To remove a copy that is not
 // known to be whole, one verified copy must remain. To remove a verified one, as many must remain as the tier wants, or
-// as there are workers to hold them.
+// as there are hosts to hold them. Copies on one host count once.
 func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.VolumeMember) bool {
 	if row.Scheme().Coded() {
 		return keepsFragments(row, c.presentVerified(stay), removed)
@@ -140,7 +140,12 @@ func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.
 	if row.LiveBytes == 0 && row.State == messages.VolumeState_RETIRING {
 		return true // its content is not used any more
 	}
-	have := len(c.presentVerified(stay))
+	hosts := make(map[string]bool)
+	for _, m := range c.presentVerified(stay) {
+		_, w := c.disk(m.Disk)
+		hosts[w.HostID(m.Disk)] = true
+	}
+	have := len(hosts)
 	if !slices.ContainsFunc(removed, func(m *messages.VolumeMember) bool { return m.Verified }) {
 		return have >= 1
 	}
@@ -148,19 +153,17 @@ func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.
 	return have >= max(1, min(wanted, c.ableToHold(removed)))
 }
 
-// ableToHold counts the hosts that can hold a copy, without the workers whose copies are removed.
+// ableToHold counts the hosts that can hold a copy, without the disks whose copies are removed.
 func (c *State) ableToHold(without []*messages.VolumeMember) int {
 	hosts := make(map[string]bool)
 	for node, w := range c.WorkerByNode { // a set: the order does not matter
-		able := w.State == messages.WorkerState_HEALTHY || w.State == messages.WorkerState_DEGRADED
-		if !able || w.Draining ||
-			slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Disk == node }) {
-			continue
+		able := func(d *messages.DiskRow) bool {
+			return c.present(d.Id) && !d.Draining &&
+				!slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Disk == d.Id })
 		}
-		if w.Host != "" {
-			node = "\x00" + w.Host
+		if !w.Draining && slices.ContainsFunc(w.ContentDisks(node), able) {
+			hosts[w.HostID(node)] = true
 		}
-		hosts[node] = true
 	}
 	return len(hosts)
 }
@@ -184,7 +187,7 @@ func (c *State) MarkDamaged(e core.Entry, mark *messages.MarkDamaged) *messages.
 	if m.Verified || !m.Damaged {
 		m.Verified, m.Damaged, m.DamagedAt = false, true, e.Index
 		c.RecordEvent(e, messages.EventRow_COPY_DAMAGED,
-			&core.Event{Worker: mark.Disk, Number: row.Id, Cause: mark.Cause})
+			&core.Event{Worker: messages.NodeOf(mark.Disk), Number: row.Id, Cause: mark.Cause})
 		if compaction.Damaged(v.Row) {
 			c.DamagedAt = e.Index
 		}

@@ -87,7 +87,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		return refusal.BadField(field)
 	}
 	ref, v := adopt.Copies[0], c.VolumeByID[adopt.Volume]
-	if refused := c.CheckWorker(ref.Disk); refused != nil {
+	if refused := c.checkDisk(ref.Disk); refused != nil {
 		return refused
 	}
 	if v == nil {

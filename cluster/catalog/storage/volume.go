@@ -38,7 +38,7 @@ type Volume struct {
 	// As of the end of the last batch that changed the row:
 	changedAt uint64 // the log index; 0 if there was none since the catalog was loaded
 	share     inventory.Share
-	nodes     []string
+	disks     []string
 }
 
 func (v *Volume) Key() string                   { return table.IDKey(table.PrefixVolume, v.Row.Id) }
@@ -92,6 +92,11 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	if !core.ValidNames(create.GetMembers(), core.MaxReplicas) {
 		return refusal.BadField("members")
 	}
+	for _, disk := range create.Members {
+		if d, w := c.disk(disk); d == nil && w != nil { // its row was deleted after the master chose it
+			return refusal.New("no_disk", "disk", disk)
+		}
+	}
 	if !core.ValidText(create.GetDecision(), core.MaxDecisionBytes) {
 		return refusal.BadField("decision")
 	}
@@ -119,9 +124,9 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		row.LicensedCopies = 1
 	}
 	cluster.NextVolume++
-	for i, node := range create.Members {
+	for i, disk := range create.Members {
 		row.Members = append(row.Members, &messages.VolumeMember{
-			Disk: node, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
+			Disk: disk, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
 		})
 		cluster.NextReplicaGen++
 	}

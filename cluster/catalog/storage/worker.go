@@ -115,6 +115,7 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 			next.ChangedAt = old.ChangedAt
 		}
 	}
+	c.keepDisks(e, node, old, next)
 	c.SetWorker(node, next)
 	if old == nil {
 		c.RecordEvent(e, messages.EventRow_WORKER_JOINED, &core.Event{Worker: node, Subject: next.Address})
@@ -189,8 +190,8 @@ func (c *State) transit(e core.Entry, node string, to messages.WorkerState, miss
 	}
 }
 
-// RemoveWorker permanently removes a worker. If the worker has the only verified copy of content in use, the command
-// must be forced, and that content is recorded as lost.
+// RemoveWorker permanently removes a worker, or one of its disks. If that has the only verified copy of content in use,
+// the command must be forced, and that content is recorded as lost.
 func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messages.CommandResult {
 	node := remove.GetNode()
 	old := c.WorkerByNode[node]
@@ -201,39 +202,63 @@ func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messa
 		return &messages.CommandResult{Version: e.Index}
 	case !core.ValidText(remove.Cause, core.MaxDecisionBytes):
 		return refusal.BadField("cause")
+	case remove.Disk != "":
+		return c.removeDisk(e, remove)
 	}
-	alone, live, ahead := 0, int64(0), 0
-	for _, id := range c.VolumeIDs {
-		row := c.VolumeByID[id].Row
-		if row.OnlyOn(node) {
-			alone++
-			live += row.LiveBytes
-		}
-		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
-			len(row.Members) > 1 && row.Members[0].Disk == node && !row.Scheme().Coded() {
-			ahead++
-		}
-	}
-	if alone > 0 && !remove.Forced {
-		return refusal.New("sole_holder", "node", node, "volumes", refusal.Decimal(uint64(alone)),
-			"live_bytes", refusal.Decimal(uint64(live)))
-	}
-	if ahead > 0 && !remove.Forced {
-		return refusal.New("followers_behind", "node", node, "volumes", refusal.Decimal(uint64(ahead)))
+	if refused := c.checkNoLoss("worker", node, onNode(node)); refused != nil && !remove.Forced {
+		return refused
 	}
 	c.leave(e, node, remove.Cause)
 	return &messages.CommandResult{Version: e.Index}
 }
 
+func onNode(node string) func(*messages.VolumeMember) bool {
+	return func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == node }
+}
+
+// checkNoLoss refuses the removal of a worker or disk whose members may have the only copy of content in use. A copy on
+// a failed or missing disk is no substitute.
+func (c *State) checkNoLoss(kind, name string, leaves func(*messages.VolumeMember) bool) *messages.CommandResult {
+	remains := func(m *messages.VolumeMember) bool {
+		d, _ := c.disk(m.Disk)
+		return m.Verified && !leaves(m) && d.GetState() == messages.DiskState_DISK_HEALTHY
+	}
+	alone, live, ahead := 0, int64(0), 0
+	for _, id := range c.VolumeIDs {
+		row := c.VolumeByID[id].Row
+		if row.LiveBytes != 0 && slices.ContainsFunc(row.Members, leaves) && row.Tolerates(remains) < 0 {
+			alone++
+			live += row.LiveBytes
+		}
+		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
+			len(row.Members) > 1 && leaves(row.Members[0]) && !row.Scheme().Coded() {
+			ahead++
+		}
+	}
+	if alone > 0 {
+		return refusal.New("sole_holder", "kind", kind, "node", name, "volumes", refusal.Decimal(uint64(alone)),
+			"live_bytes", refusal.Decimal(uint64(live)))
+	}
+	if ahead > 0 {
+		return refusal.New("followers_behind", "kind", kind, "node", name, "volumes", refusal.Decimal(uint64(ahead)))
+	}
+	return nil
+}
+
 // leave records that a worker has left, and removes it from its volumes.
 func (c *State) leave(e core.Entry, node, cause string) {
 	c.transit(e, node, messages.WorkerState_LEFT, 0, cause)
+	c.dropMembers(e, onNode(node))
+	c.Relabel() // this worker may have been the reason why others kept their datacenter
+}
+
+// dropMembers applies dropLeft to the volumes with a member that has just left.
+func (c *State) dropMembers(e core.Entry, left func(*messages.VolumeMember) bool) {
 	for _, id := range c.VolumeIDs {
-		if c.VolumeByID[id].Row.MemberOn(node) != nil {
-			c.dropLeft(e, c.VolumeByID[id])
+		if v := c.VolumeByID[id]; slices.ContainsFunc(v.Row.Members, left) {
+			c.dropLeft(e, v)
 		}
 	}
-	c.Relabel() // this worker may have been the reason why others kept their datacenter
 }
 
 // dropLeft removes members that have left from a volume. An open volume keeps them until it is sealed, because only the
@@ -244,7 +269,7 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 	var stay []*messages.VolumeMember
 	verified, known, end := false, true, uint64(0)
 	for _, m := range row.Members {
-		if c.WorkerByNode[m.Disk].GetState() == messages.WorkerState_LEFT {
+		if c.ReadState(m.Disk) == messages.WorkerState_LEFT {
 			continue
 		}
 		stay = append(stay, m)

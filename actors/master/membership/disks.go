@@ -1,0 +1,130 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/master/propose"
+	"tiercel/actors/runtime"
+	"tiercel/cluster/capacity"
+	"tiercel/cluster/health"
+	"tiercel/messages"
+)
+
+// workerDisks is the newest report of a worker's disks.
+type workerDisks struct {
+	health.DiskWatch
+	report   *messages.WorkerReport
+	at       time.Time // when it arrived
+	direct   bool      // it is not from a heartbeat
+	outdated uint64    // lookups up to this number may lack the newest ChangeDisks
+}
+
+// reportOverdue is the age of a WorkerReport from which a heartbeat replaces it. Before that, the heartbeat may be the
+// older of the two.
+const reportOverdue = 3 * time.Second
+
+// onDisks stores a report, and logs what has changed. A report may arrive before its worker is registered.
+func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.WorkerReport, direct bool) {
+	w, row := ms.disks[node], ms.row(node)
+	switch {
+	case m.Incarnation < row.GetIncarnation(), w == nil && row == nil && len(ms.disks) >= maxGreets:
+		return
+	case w == nil:
+		w = &workerDisks{}
+		ms.disks[node] = w
+	case !direct && w.direct && w.report.Incarnation == m.Incarnation && ctx.Now().Sub(w.at) < reportOverdue:
+		return
+	}
+	w.report, w.at, w.direct = m, ctx.Now(), direct
+	ms.updateDisks(ctx, node, row)
+}
+
+// updateDisks proposes the change of a worker's disks that is due, if any.
+func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) {
+	w, key := ms.disks[node], "disks "+node
+	if w == nil || row == nil || !ms.started() || ms.answered <= w.outdated || ms.underDecision(key, ctx.Now()) {
+		return
+	}
+	change := w.Changes(health.DiskInput{
+		Node: node, Row: row, Volumes: ms.volumesByDisk, Report: w.report, At: w.at,
+		Grace: health.DiskGrace(ms.cfg.HeartbeatInterval),
+	})
+	if change == nil {
+		return
+	}
+	ms.deciding[key] = ctx.Now()
+	cmd := &messages.Command{Kind: &messages.Command_ChangeDisks{ChangeDisks: change}}
+	ms.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		delete(ms.deciding, key)
+		w.outdated = ms.lookup
+		if !propose.TookEffect(ctx, "change a worker's disks", o) {
+			return
+		}
+		for _, d := range change.Disks {
+			ctx.Log().Info("a disk has changed", "disk", d.Id, "path", d.Path, "state", d.State.String(),
+				"cause", d.Cause)
+		}
+	})
+}
+
+// describeDisks returns the content disks of a worker, without removed ones, and their total capacity.
+func (ms *Membership) describeDisks(
+	node string, row *messages.WorkerRow,
+) (disks []*messages.DiskInfo, sum *messages.CapacityReport) {
+	var report *messages.WorkerReport
+	if w := ms.disks[node]; w != nil {
+		report = w.report
+	}
+	var attached []*messages.CapacityReport
+	for _, d := range row.ContentDisks(node) {
+		if d.State == messages.DiskState_DISK_REMOVED {
+			continue
+		}
+		r := health.ReportOf(report, d.Id)
+		if d.Path == "" { // the log need not have the path of a data directory
+			d = proto.CloneOf(d)
+			d.Path = r.GetPath()
+		}
+		disks = append(disks, &messages.DiskInfo{
+			Row: d, Capacity: r, Slow: slices.Contains(ms.slowDisks, d.Id), VolumeCount: ms.volumesByDisk[d.Id],
+		})
+		if r != nil && !r.Missing {
+			attached = append(attached, r)
+		}
+	}
+	return disks, sumOf(report.GetDataDir(), attached)
+}
+
+// sumOf returns the report of a data directory with the sizes and the mean load of disks. A shared file system counts
+// once. The result is nil if dataDir is.
+func sumOf(dataDir *messages.CapacityReport, disks []*messages.CapacityReport) *messages.CapacityReport {
+	if dataDir == nil || len(disks) == 1 && disks[0] == dataDir {
+		return dataDir
+	}
+	sum := proto.CloneOf(dataDir)
+	sum.TotalBytes, sum.UsedBytes, sum.FreeBytes, sum.WritableBytes, sum.Volumes, sum.DamagedVolumes = 0, 0, 0, 0, 0, 0
+	sum.IoLoad, sum.IoLoadKnown, sum.AcceptsWrites, sum.MetadataOnly, sum.FileSystem = 0, false, false, false, ""
+	shares := make([]capacity.Disk, len(disks))
+	for i, r := range disks {
+		shares[i] = capacity.Disk{
+			FileSystem: r.FileSystem, Total: r.TotalBytes, Free: r.WritableBytes,
+			FileSystemTotal: r.FileSystemTotalBytes, FileSystemFree: r.FileSystemWritableBytes,
+		}
+	}
+	for i, part := range capacity.Parts(shares) {
+		r := disks[i]
+		sum.TotalBytes += part.Total
+		sum.WritableBytes += part.Free
+		sum.FreeBytes += uint64(float64(r.FreeBytes) * (float64(part.Total) / float64(max(1, r.TotalBytes))))
+		sum.UsedBytes += r.UsedBytes
+		sum.Volumes += r.Volumes
+		sum.DamagedVolumes += r.DamagedVolumes
+		sum.IoLoad += r.IoLoad / float64(len(disks))
+		sum.IoLoadKnown, sum.AcceptsWrites = sum.IoLoadKnown || r.IoLoadKnown, sum.AcceptsWrites || r.AcceptsWrites
+		sum.OldestCheckSeconds = max(sum.OldestCheckSeconds, r.OldestCheckSeconds)
+	}
+	return sum
+}
