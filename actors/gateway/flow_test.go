@@ -156,3 +156,15 @@ func TestFlow_ReportsWhereWritesWait(t *testing.T) {
 	}
 	assert.Len(t, waited, 4)
 }
+
+func TestFlow_GrowsWithTheDisksOfANode(t *testing.T) {
+	f := &flow{bytes: 100}
+	(&op{flow: f}).setPrimary("a.1")
+	o := &op{flow: f}
+	for disk, full := range map[string]bool{"a.1": true, "b.1": true, "a.2": false} {
+		o.setPrimary(disk)
+		assert.Equal(t, full, f.full(100), disk)
+	}
+	o.leaveFlow()
+	assert.Equal(t, map[string]int{"a.1": 1}, f.primaries)
+}

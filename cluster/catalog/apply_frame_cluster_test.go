@@ -193,7 +193,10 @@ func (f *frame) changeJob(id uint64, to messages.JobState) {
 }
 
 // moveRecord may change only the extents that refer to the record, in the files and manifests of any tenant.
-func (f *frame) moveRecord(m *messages.MoveRecord) { f.moveReferences(m.From, "") }
+func (f *frame) moveRecord(m *messages.MoveRecord) {
+	f.moveReferences(m.From, "")
+	f.mayBelow("v/", "merges")
+}
 
 func (f *frame) moveReferences(from *messages.Extent, moreFields string) {
 	f.mayBelow("d/", "*") // a stored row is scheduled again

@@ -178,7 +178,7 @@ var frames = map[string]func(*frame){
 		f.mayIf(!coded, volumeKey(m.Volume), "sealed_end digest lost.+")
 		f.mayIf(coded, volumeKey(m.Volume), "sealed_end digest members.*.verified members.*.job")
 	}),
-	"retire_volume": volumeFrame("state retired_at"),
+	"retire_volume": volumeFrame("state retired_at merging"),
 	"mark_scanned":  volumeFrame("unscanned"),
 	"drop_volume": frameFor(func(f *frame, m *messages.DropVolume) {
 		f.may(volumeKey(m.Volume), "-")
@@ -298,7 +298,7 @@ var frames = map[string]func(*frame){
 		f.unfinishedPins("snapshot volumes_below expires_at_ms until_unix_ms")
 		f.may("w/"+m.Founder, "+")
 		f.mayBelow("w/", "raft_id address changed_at max_cluster_version")
-		f.mayBelow("v/", "state retired_at gaps unscanned recovered", memberFields("*", "verified job unreported"))
+		f.mayBelow("v/", "state retired_at merging gaps unscanned recovered", memberFields("*", "verified job unreported"))
 		for id, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
 			f.mayIf(v.State == messages.VolumeState_OPEN, "v/"+id, "sealed_end sealed_unix_ms")
 			f.mayIf(v.Scheme().Coded(), "v/"+id, memberFields("*", "fenced fenced_end"))

@@ -40,8 +40,8 @@ func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 	}
 	written := t.Scheme.MemberBytes(uint64(marked) * uint64(row.Scheme().Data()))
 	return s.shrinks(row, uint64(marked), uint64(marked), to) && s.freeable(after, s.Pressure(row)) &&
-		!onShortDisk(row, func(node string) bool {
-			disk := s.Disks[node].GetReport()
+		!onShortDisk(row, func(id string) bool {
+			disk := s.Disks[id].GetReport()
 			return disk != nil && written+uint64(after.LiveBytes) > placement.CompactionRoom(disk)
 		})
 }

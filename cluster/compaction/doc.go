@@ -10,7 +10,7 @@
 // target.go says which scheme a moved record gets, and conversion.go when records are moved to change their scheme.
 // yield.go says how moves yield to clients. merges.go limits how often a record is merged.
 //
-// Invariants: for each worker, tier and scheme, no volume is chosen beyond MaxRetiring with MaxRetiringBytes, plus
-// as many coded ones that repair cannot restore, and MaxSalvage damaged ones. Any other volume that is not verified
-// yet, or has a lost range, is chosen only if it has no live content.
+// Invariants: for each disk, tier and scheme, no volume is chosen beyond MaxRetiring with MaxRetiringBytes, plus
+// as many coded ones that repair cannot restore, and MaxSalvage damaged ones unless the disk has failed. Any other
+// volume that is not verified yet, or has a lost range, is chosen only if it has no live content.
 package compaction

@@ -14,28 +14,32 @@ import (
 // hosts is what decides in which schemes records can be stored.
 type hosts struct {
 	cluster *messages.ClusterRow
-	// leaving has the workers that are draining or decommissioned, or have left.
+	// leaving has the disks that are draining or decommissioned, or have left.
 	leaving map[string]bool
-	// Numbers of hosts, each a part of the one before: with a worker that is not leaving, with one that takes new
+	// Numbers of hosts, each a part of the one before: with a disk that is not leaving, with one that takes new
 	// volumes now, and with one that has room for more. They are capped at model.MaxFragments.
 	staying, online, roomy int
 	// fast counts the online hosts whose disk and link are not slow. Only those get new coded volumes.
 	fast int
 }
 
-// SetWorkers takes the rows of the cluster and its workers. Workers and Settings must be current.
+// SetDisks takes the row of the cluster, and the results of messages.DisksOf. Disks and Settings must be current.
 func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*messages.WorkerRow) {
 	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	leaving, staying, online, roomy := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	fast := map[string]bool{}
+	s.Failed, s.broken = make(map[string]bool), make(map[string]bool)
 	for i, disk := range disks {
-		row := rows[i]
-		s.Offline[disk] = !s.Disks[disk].GetReached()
-		s.Awaited[disk] = row.State < messages.WorkerState_DECOMMISSIONED
+		row, report, state := rows[i], s.Disks[disk].GetReport(), rows[i].Disk(disk).GetState()
+		present := s.Disks[disk].GetReached() && !report.GetMissing() && state < messages.DiskState_DISK_MISSING
+		s.broken[disk] = state != messages.DiskState_DISK_HEALTHY || report.GetFailing() != ""
+		s.Offline[disk], s.Failed[disk] = !present || report.GetUnreadable(), present && s.broken[disk]
+		gone := row.State >= messages.WorkerState_DECOMMISSIONED
+		s.Awaited[disk] = !gone && state == messages.DiskState_DISK_HEALTHY
 		if cluster.InMaintenance(disk, row) {
 			s.Maintenance[disk] = true
 		}
-		if !s.Awaited[disk] || row.Draining {
+		if gone || row.Draining {
 			leaving[disk] = true
 			continue
 		}
@@ -45,7 +49,7 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 			}
 		}
 		writable := !s.Offline[disk] && !s.Maintenance[disk] && row.State < messages.WorkerState_UNREACHABLE &&
-			s.Disks[disk].GetReport().GetFailing() == ""
+			!s.broken[disk]
 		count(staying, true)
 		count(online, writable)
 		count(fast, writable && s.Disks[disk].GetSlow() == "" && s.Disks[disk].GetSlowLink() == nil)
@@ -57,7 +61,7 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 // crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
 // cause neither evictions nor rejected writes.
 func (s *Space) crowded(disk string) bool {
-	return placement.Spare(s.Disks[disk].GetReport(), s.Settings.GetFullUsedShare()) < 0
+	return placement.Spare(s.capacity(disk), s.Settings.GetFullUsedShare()) < 0
 }
 
 // form is a scheme in a tier.

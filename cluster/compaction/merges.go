@@ -2,54 +2,51 @@ package compaction
 
 import "tiercel/messages"
 
-// MaxMerges limits how often a record is merged. The second merge collects the volumes that were sealed during the
-// first.
-const MaxMerges = 2
+// Placement may seal the target of a merge while it is still small, even because of that merge, so size alone would let
+// the same records move forever. The catalog therefore keeps the depth of each volume, VolumeRow.Merges: at least the
+// number of merges of any record in it. These constants bound it (invariant 21).
+const (
+	// freeMerges is the depth below which any small volume is merged. The second merge collects the volumes that were
+	// sealed during the first.
+	freeMerges = 2
+	// maxMerges is the depth at which no volume is merged.
+	maxMerges = 4
+	// In between, volumes are merged if they are below 1/tinyPart of the setting, and manyVolumes have accumulated.
+	tinyPart    = 16
+	manyVolumes = 32
+)
 
-// Merges bounds the work of merging (invariant 21). Placement may seal the target of a merge while it is still small,
-// even because of that merge, so size alone would let the same records move forever.
-//
-// The depth of a volume is at least the number of merges of any record in it. A merge gives its targets a greater depth
-// than its source, and a volume at MaxMerges is not merged. The zero value has all volumes at depth 0.
-type Merges struct {
-	depth   map[uint64]int
-	merging map[uint64]bool // volumes that were retired for a merge
+// level has the volumes of a form and a depth.
+type level struct {
+	form  form
+	depth uint32
 }
 
-// Retiring notes why a volume is about to be retired.
-func (m *Merges) Retiring(c Choice) {
-	if !c.Merge {
-		return
+func levelOf(row *messages.VolumeRow) level { return level{formOf(row), row.Merges} }
+
+// mergeable reports whether a volume is small enough to be merged at its depth.
+func mergeable(row *messages.VolumeRow, below uint64) bool {
+	if row.Merges >= freeMerges {
+		below /= tinyPart
 	}
-	if m.merging == nil {
-		m.depth, m.merging = make(map[uint64]int), make(map[uint64]bool)
-	}
-	m.merging[c.Volume] = true
+	return row.Merges < maxMerges && small(row, below)
 }
 
-// Moving notes that a record is about to be copied to the volume with the id to, for any reason. If its source was
-// sealed at a size that needs no merge, the record starts again at 0. Otherwise compaction would spread the depth to
-// all volumes over time.
-func (m *Merges) Moving(from *messages.VolumeRow, to uint64, settings *messages.Settings) {
-	depth := m.depth[from.Id]
-	switch {
-	case m.merging[from.Id]:
-		depth++
-	case !small(from, settings.GetMergeBelowBytes()):
-		depth = 0
+// mergesDue returns a function that reports whether a sealed volume should be merged. The merge of a deep level
+// continues while one of its targets is open, so that it leaves few volumes.
+func mergesDue(rows []*messages.VolumeRow, below uint64) func(*messages.VolumeRow) bool {
+	count, begun := make(map[level]int), make(map[level]bool)
+	for _, row := range rows {
+		switch {
+		case row.Merges < freeMerges:
+		case row.State == messages.VolumeState_OPEN:
+			begun[level{formOf(row), row.Merges - 1}] = true
+		case mergeable(row, below):
+			count[levelOf(row)]++
+		}
 	}
-	if depth > m.depth[to] {
-		m.depth[to] = depth
+	return func(row *messages.VolumeRow) bool {
+		l := levelOf(row)
+		return mergeable(row, below) && (l.depth < freeMerges || count[l] >= manyVolumes || begun[l])
 	}
-}
-
-// Dropped forgets a volume.
-func (m *Merges) Dropped(volume uint64) {
-	delete(m.depth, volume)
-	delete(m.merging, volume)
-}
-
-// allows reports whether a volume is small, and its records may be merged once more.
-func (m *Merges) allows(row *messages.VolumeRow, below uint64) bool {
-	return small(row, below) && m.depth[row.Id] < MaxMerges
 }

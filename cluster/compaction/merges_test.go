@@ -9,55 +9,48 @@ import (
 	"tiercel/messages"
 )
 
-func TestMerges_ARecordIsMergedAtMostTwice(t *testing.T) {
-	settings := &messages.Settings{CompactDeadShare: 0.5, MergeBelowBytes: 100}
-	type move struct {
-		from, to, sourceBytes uint64
-		merge                 bool
-	}
-	merge := func(from, to uint64) move { return move{from, to, 50, true} }
-	compact := func(from, to, sourceBytes uint64) move { return move{from, to, sourceBytes, false} }
+func atDepth(row *messages.VolumeRow, depth uint32) *messages.VolumeRow {
+	row.Merges = depth
+	return row
+}
+
+func TestPlan_TheDepthLimitsMerges(t *testing.T) {
+	settings := &messages.Settings{CompactDeadShare: 0.5, MergeBelowBytes: 1600}
 	for _, c := range []struct {
-		what    string
-		moves   []move // the last ones fill volume 9
-		live    int64  // of its 50 bytes
-		retired bool
+		what                 string
+		volumes, bytes, live uint64
+		depth, openDepth     uint32
+		retired              bool
 	}{
-		{"never merged", nil, 50, true},
-		{"merged once, from many volumes", []move{merge(1, 9), merge(2, 9), merge(3, 9)}, 50, true},
-		{"merged twice", []move{merge(1, 2), merge(2, 9)}, 50, false},
-		{"only some records were merged twice", []move{merge(1, 2), merge(2, 9), merge(3, 9)}, 50, false},
-		{"dead space is still freed", []move{merge(1, 2), merge(2, 9)}, 10, true},
-		{"compaction does not count", []move{merge(1, 2), compact(2, 9, 50)}, 50, true},
-		{"compaction keeps the count", []move{merge(1, 2), compact(2, 3, 50), merge(3, 9)}, 50, false},
-		{"a large volume resets the count", []move{merge(1, 2), merge(2, 3), compact(3, 9, 100)}, 50, true},
+		{"never merged", 2, 500, 500, 0, 0, true},
+		{"merged once", 2, 500, 500, 1, 0, true},
+		{"merged twice", 40, 500, 500, 2, 3, false},
+		{"some tiny ones", 31, 50, 50, 2, 2, false},
+		{"many tiny ones", 32, 50, 50, 2, 0, true},
+		{"the rest of many", 2, 50, 50, 2, 3, true},
+		{"merged three times", 32, 50, 50, 3, 0, true},
+		{"merged four times", 40, 50, 50, 4, 5, false},
+		{"dead space is still freed", 1, 50, 10, 4, 0, true},
 	} {
-		var merges compaction.Merges
-		for _, m := range c.moves {
-			merges.Retiring(compaction.Choice{Volume: m.from, Merge: m.merge})
-			merges.Moving(volume(m.from, retiring, m.sourceBytes, 1), m.to, settings)
-			merges.Dropped(m.from)
+		rows := []*messages.VolumeRow{atDepth(volume(1, open, 0, 0), c.openDepth)}
+		for id := range c.volumes {
+			rows = append(rows, atDepth(volume(2+id, sealed, c.bytes, int64(c.live)), c.depth))
 		}
-		rows := []*messages.VolumeRow{volume(9, sealed, 50, c.live), volume(10, sealed, 60, 60), volume(11, open, 0, 0)}
-		choices := compaction.Plan(rows, settings, roomy, merges)
+		choices := compaction.Plan(rows, settings, roomy)
 		assert.Equal(t, c.retired, len(choices) > 0, c.what)
 		for _, choice := range choices {
-			assert.Equal(t, c.live == 50, choice.Merge, c.what)
+			assert.Equal(t, c.live == c.bytes, choice.Merge, c.what)
 		}
 	}
 }
 
 func TestSurplus_VolumesThatWereMergedTwiceDisplaceNoOthers(t *testing.T) {
-	s := compaction.Space{Settings: &messages.Settings{MergeBelowBytes: 100}}
-	merge := func(from, to uint64) {
-		s.Merges.Retiring(compaction.Choice{Volume: from, Merge: true})
-		s.Merges.Moving(volume(from, retiring, 50, 50), to, s.Settings)
+	for _, below := range []uint64{100, 1600} {
+		s := compaction.Space{Settings: &messages.Settings{MergeBelowBytes: below}}
+		for id := range uint64(compaction.Candidates) {
+			s.Rows = append(s.Rows, atDepth(volume(10+id, sealed, 50, 45), 2))
+		}
+		s.Rows = append(s.Rows, volume(1000, sealed, 50, 50))
+		assert.Empty(t, s.Surplus(s.Rows))
 	}
-	merge(1, 2)
-	for id := range uint64(compaction.Candidates) {
-		merge(2, 10+id)
-		s.Rows = append(s.Rows, volume(10+id, sealed, 50, 45))
-	}
-	s.Rows = append(s.Rows, volume(1000, sealed, 50, 50))
-	assert.Empty(t, s.Surplus(s.Rows))
 }

@@ -12,17 +12,20 @@ import (
 // MaxPasses limits the passes that run concurrently.
 const MaxPasses = 16
 
-// Pass is a list of volumes that are read from one worker, one after the other.
+// Pass is a list of volumes that are read from one disk, one after the other.
 type Pass struct {
 	Source  string
 	Volumes []uint64
 }
 
-// sources returns the online workers from which the records of a volume can be read, or nil if they are too few.
+// sources returns the online disks from which the records of a volume can be read, or nil if they are too few.
 func (s *Space) sources(row *messages.VolumeRow) (disks []string) {
 	source := func(m *messages.VolumeMember) bool {
-		return !s.Offline[m.Disk] && (m.Whole() || m.Damaged && Damaged(row) ||
-			row.State == messages.VolumeState_OPEN || row.Scheme().Coded() && hasRecords(m))
+		if m.Damaged && Damaged(row) { // a disk that fails some reads may serve others
+			return !s.Offline[m.Disk] || s.Failed[m.Disk]
+		}
+		return !s.Offline[m.Disk] &&
+			(m.Whole() || row.State == messages.VolumeState_OPEN || row.Scheme().Coded() && hasRecords(m))
 	}
 	if row.Tolerates(source) < 0 {
 		return nil
@@ -54,7 +57,7 @@ func (s *Space) TargetRoom() uint64 {
 	return room
 }
 
-// Passes spreads the due volumes that no running pass has over the workers without a pass. The volume with the least to
+// Passes spreads the due volumes that no running pass has over the disks without a pass. The volume with the least to
 // move comes first, because it frees its space first.
 //
 // A volume frees nothing until it is empty. So there is only one pass if the targets may not hold all due content.

@@ -21,13 +21,13 @@ func mostlyDead(state messages.VolumeState, workers string) (rows []*messages.Vo
 
 func TestPlan_LimitsEachWorkerAndSkipsOfflineOnes(t *testing.T) {
 	s := compaction.Space{Rows: append(mostlyDead(sealed, "aaaaabbbbbccccc"), volume(99, open, 0, 5))}
-	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy, unmerged), 3*compaction.MaxRetiring)
+	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy), 3*compaction.MaxRetiring)
 	s.Offline = map[string]bool{"a": true}
-	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy, unmerged), 2*compaction.MaxRetiring)
+	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy), 2*compaction.MaxRetiring)
 	for _, row := range s.Rows[5:9] {
 		row.State, row.Lost = retiring, []*messages.LostRange{{To: 9}}
 	}
-	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy, unmerged), compaction.MaxRetiring+1,
+	assert.Len(t, compaction.Plan(s.Movable(), nil, roomy), compaction.MaxRetiring+1,
 		"stuck volumes take no place")
 }
 
@@ -45,7 +45,7 @@ func TestPasses_OneForEachWorkerUnlessTheTargetsLackRoom(t *testing.T) {
 func TestPlan_OneTierDoesNotDelayAnother(t *testing.T) {
 	rows := append(mostlyDead(retiring, "aaaaa"), volume(99, open, 0, 5))
 	rows[4].State, rows[4].Tier, rows[5].Tier = sealed, 2, 2
-	assert.Len(t, compaction.Plan(rows, nil, roomy, unmerged), 1)
+	assert.Len(t, compaction.Plan(rows, nil, roomy), 1)
 }
 
 func TestPasses_ReadAVolumeOnceAndFromADamagedCopyOnlyIfAllAre(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 
 // Limits of one plan.
 const (
-	// MaxRetiring limits how many volumes with content are emptied concurrently, for each worker and tier.
+	// MaxRetiring limits how many volumes with content are emptied concurrently, for each disk and tier.
 	MaxRetiring = 4
 	// MaxRetiringInCluster bounds the work of one round.
 	MaxRetiringInCluster = 256
-	// MaxRetiringBytes bounds their live content for each worker and tier; one volume is always allowed.
+	// MaxRetiringBytes bounds their live content for each disk and tier; one volume is always allowed.
 	MaxRetiringBytes = 4 << 30
 	// MaxDead limits how many volumes without content are retired at a time.
 	MaxDead = 64
@@ -28,6 +28,8 @@ const (
 	ShortDeadShare = 0.05
 )
 
+const salvageCause = "each of its copies is damaged; what can be read is moved"
+
 // Choice is a sealed volume to be retired now.
 type Choice struct {
 	Volume, Generation uint64
@@ -39,12 +41,12 @@ type Choice struct {
 // Plan returns the volumes to retire now, the cheapest first. A zero dead share means never, and so does a zero size
 // for merging. pressure returns the highest pressure on the disks of a volume.
 func Plan(
-	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure, merges Merges,
+	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
 ) []Choice {
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
-		pressure: pressure, loads: make(map[slot]load), purge: PurgeOf(settings), merges: merges,
+		pressure: pressure, loads: make(map[slot]load), purge: PurgeOf(settings),
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -57,7 +59,7 @@ func Plan(
 	}
 	for _, row := range rows {
 		if row.State == messages.VolumeState_SEALED && Damaged(row) {
-			p.take(row, "each of its copies is damaged; what can be read is moved")
+			p.take(row, salvageCause)
 		}
 	}
 	for _, row := range p.worthIt(rows) {
@@ -70,7 +72,6 @@ func Plan(
 type planner struct {
 	deadShare  float64
 	mergeBelow uint64
-	merges     Merges
 	purge      Purge
 	pressure   func(*messages.VolumeRow) Pressure
 	open       map[uint32]bool // tiers with an open volume to move content to
@@ -80,9 +81,9 @@ type planner struct {
 	choices    []Choice
 }
 
-// slot is what the limits apply to, so that a slow worker, or a tier or scheme without a target, delays no other.
+// slot is what the limits apply to, so that a slow disk, or a tier or scheme without a target, delays no other.
 type slot struct {
-	node    string
+	disk    string
 	form    form
 	damaged bool
 }
@@ -90,7 +91,7 @@ type slot struct {
 // load is what retires in a slot.
 type load struct{ volumes, bytes int64 }
 
-// occupy adds a volume to the loads of its workers, or subtracts it.
+// occupy adds a volume to the loads of its disks, or subtracts it.
 func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 	if !Damaged(row) {
 		p.retiring += int(sign)
@@ -149,7 +150,7 @@ func length(row *messages.VolumeRow) uint64 { return max(row.SealedEnd, row.Comm
 // Damaged reports whether a volume has content that cannot be read without a damaged member. Most records of such a
 // member are good, and two members are rarely bad in the same place.
 func Damaged(row *messages.VolumeRow) bool {
-	// Good, or possibly good once its worker is back.
+	// Good, or possibly good once its disk is back.
 	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) }
 	return row.GetLiveBytes() > 0 && slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged) &&
 		row.Tolerates(good) < 0
@@ -200,9 +201,9 @@ func small(row *messages.VolumeRow, below uint64) bool {
 
 // merge takes small volumes of a tier and a scheme together, at least two, the smallest first.
 func (p *planner) merge(rows []*messages.VolumeRow) {
-	byForm := make(map[form][]*messages.VolumeRow)
+	byForm, due := make(map[form][]*messages.VolumeRow), mergesDue(rows, p.mergeBelow)
 	for _, row := range rows {
-		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && p.merges.allows(row, p.mergeBelow) &&
+		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && due(row) &&
 			!Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {
 			byForm[formOf(row)] = append(byForm[formOf(row)], row)
 		}

@@ -122,7 +122,7 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			choices := compaction.Plan(c.rows, c.settings, roomy, unmerged)
+			choices := compaction.Plan(c.rows, c.settings, roomy)
 			var got []uint64
 			for _, chosen := range choices {
 				got = append(got, chosen.Volume)
@@ -138,7 +138,7 @@ func TestPlan_EmptiesABoundedNumberOfDamagedVolumes(t *testing.T) {
 	for id := range uint64(2 * compaction.MaxSalvage) {
 		rows = append(rows, bad(id+10, 9, "!"))
 	}
-	choices := compaction.Plan(rows, nil, roomy, unmerged)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Len(t, choices, compaction.MaxSalvage-1)
 }
 
@@ -147,11 +147,9 @@ func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {
 	for id := range uint64(3 * compaction.MaxDead) {
 		rows = append(rows, volume(id+1, sealed, 10, 0))
 	}
-	choices := compaction.Plan(rows, nil, roomy, unmerged)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Len(t, choices, compaction.MaxDead)
 }
-
-var unmerged compaction.Merges
 
 func roomy(*messages.VolumeRow) compaction.Pressure { return compaction.Roomy }
 
@@ -159,13 +157,13 @@ func full(*messages.VolumeRow) compaction.Pressure { return compaction.Squeezed 
 
 func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), volume(2, sealed, 1000, 940), volume(3, sealed, 1000, 960)}
-	choices := compaction.Plan(rows, nil, roomy, unmerged)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Empty(t, choices)
-	choices = compaction.Plan(rows, nil, full, unmerged)
+	choices = compaction.Plan(rows, nil, full)
 	if assert.Len(t, choices, 1) {
 		assert.EqualValues(t, 2, choices[0].Volume)
 	}
-	choices = compaction.Plan(rows, &messages.Settings{}, full, unmerged)
+	choices = compaction.Plan(rows, &messages.Settings{}, full)
 	assert.Empty(t, choices, "what an operator has switched off stays off")
 }
 
@@ -184,7 +182,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		row := volume(2, sealed, 1024*mib, c.live)
 		row.LiveRecords = c.records
 		rows := []*messages.VolumeRow{volume(1, open, 0, 5), row}
-		choices := compaction.Plan(rows, nil, roomy, unmerged)
+		choices := compaction.Plan(rows, nil, roomy)
 		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)
 		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
 		nearlyFull := &compaction.Space{
@@ -193,7 +191,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 				"n-1": {Report: &messages.CapacityReport{TotalBytes: 100 << 30, FreeBytes: 5 << 30}},
 			},
 		}
-		choices = compaction.Plan(rows, nil, nearlyFull.Pressure, nearlyFull.Merges)
+		choices = compaction.Plan(rows, nil, nearlyFull.Pressure)
 		assert.Equal(t, c.due, len(choices) == 1, "%s: it is compacted before files are evicted", c.what)
 		row.State = open
 		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.Roomy), c.what)

@@ -16,12 +16,12 @@ func TestPurge_CompactsOlderVolumesWithAnyDeadRecord(t *testing.T) {
 	s := &compaction.Space{Rows: []*messages.VolumeRow{dirty, clean, newer, volume(4, open, 0, 0)}}
 	s.Settings = &messages.Settings{Version: 10}
 	before := compaction.NewRest(s)
-	assert.Empty(t, compaction.Plan(s.Rows, s.Settings, s.Pressure, s.Merges))
+	assert.Empty(t, compaction.Plan(s.Rows, s.Settings, s.Pressure))
 	assert.Nil(t, s.Report().UnpurgedVolumes)
 
 	s.Settings.Purge = true
 	assert.False(t, before.Fits(s))
-	if choices := compaction.Plan(s.Rows, s.Settings, s.Pressure, s.Merges); assert.Len(t, choices, 1) {
+	if choices := compaction.Plan(s.Rows, s.Settings, s.Pressure); assert.Len(t, choices, 1) {
 		assert.Equal(t, dirty.Id, choices[0].Volume)
 	}
 	s.Rest, s.Rows = compaction.NewRest(s), s.Rows[1:]

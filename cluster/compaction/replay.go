@@ -27,22 +27,23 @@ type awaitedNode struct {
 }
 
 // Observe updates the awaited nodes: at first all, and then those that have not run for a while without a replay.
-func (r *Replays) Observe(now time.Time, s *Space, ids []string, disks []*messages.WorkerRow) {
+func (r *Replays) Observe(now time.Time, s *Space, ids []string, workers []*messages.WorkerRow) {
 	if r.began.IsZero() {
 		r.began = now
-		for _, disk := range ids {
-			r.awaited = append(r.awaited, awaitedNode{disk, now})
+		for _, node := range ids {
+			r.awaited = append(r.awaited, awaitedNode{node, now})
 		}
 	}
 	replays := func(pin *messages.ReaderPin) bool { return pin.Kind == messages.PinKind_PIN_REPLAY }
 	for i, a := range r.awaited {
-		if s.Offline[a.node] || slices.ContainsFunc(s.Readers[a.node], replays) { // a restart would end its own pin
+		// The id of a node is also that of its data directory. A restart would end the node's own pin.
+		if !s.Disks[a.node].GetReached() || slices.ContainsFunc(s.Readers[a.node], replays) {
 			r.awaited[i].absentAt = now
 		}
 	}
 	r.awaited = slices.DeleteFunc(r.awaited, func(a awaitedNode) bool {
 		i := slices.Index(ids, a.node)
-		return i < 0 || disks[i].State == messages.WorkerState_LEFT || now.Sub(a.absentAt) >= replayBeginsWithin ||
+		return i < 0 || workers[i].State == messages.WorkerState_LEFT || now.Sub(a.absentAt) >= replayBeginsWithin ||
 			now.Sub(r.began) >= awaitReplays
 	})
 }
@@ -60,7 +61,7 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 			pin.Volumes = append(pin.Volumes, row.Id)
 		}
 	}
-	disk := slices.MaxFunc(r.awaited, func(a, b awaitedNode) int { return a.absentAt.Compare(b.absentAt) }).node
-	s.Readers[disk] = append(slices.Clip(s.Readers[disk]), pin)
+	node := slices.MaxFunc(r.awaited, func(a, b awaitedNode) int { return a.absentAt.Compare(b.absentAt) }).node
+	s.Readers[node] = append(slices.Clip(s.Readers[node]), pin)
 	return pin.Volumes
 }

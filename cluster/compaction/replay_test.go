@@ -12,6 +12,7 @@ import (
 
 func TestReplays_PinOlderCodedVolumesForAnAbsentNode(t *testing.T) {
 	type worker = messages.WorkerRow
+	back := map[string]*messages.DiskView{"a": {Reached: true}}
 	for name, c := range map[string]struct {
 		after  time.Duration
 		change func(*Space, *worker)
@@ -19,11 +20,11 @@ func TestReplays_PinOlderCodedVolumesForAnAbsentNode(t *testing.T) {
 	}{
 		"absent":           {time.Hour, func(*Space, *worker) {}, []uint64{1}},
 		"absent for a day": {awaitReplays, func(*Space, *worker) {}, nil},
-		"just back":        {time.Second, func(s *Space, _ *worker) { s.Offline = nil }, []uint64{1}},
-		"back":             {time.Minute, func(s *Space, _ *worker) { s.Offline = nil }, nil},
+		"just back":        {time.Second, func(s *Space, _ *worker) { s.Disks = back }, []uint64{1}},
+		"back":             {time.Minute, func(s *Space, _ *worker) { s.Disks = back }, nil},
 		"removed":          {0, func(_ *Space, w *worker) { w.State = messages.WorkerState_LEFT }, nil},
 		"replaying": {time.Hour, func(s *Space, _ *worker) {
-			s.Offline, s.Readers["a"] = nil, []*messages.ReaderPin{{Kind: messages.PinKind_PIN_REPLAY}}
+			s.Disks, s.Readers["a"] = back, []*messages.ReaderPin{{Kind: messages.PinKind_PIN_REPLAY}}
 		}, []uint64{1}},
 		"a full disk": {0, func(s *Space, _ *worker) {
 			s.Settings = &messages.Settings{FullUsedShare: 0.9}
@@ -31,7 +32,7 @@ func TestReplays_PinOlderCodedVolumesForAnAbsentNode(t *testing.T) {
 		}, nil},
 	} {
 		coded, state := uint32(model.SchemeOf(2, 1)), messages.VolumeState_RETIRING
-		s := &Space{Offline: map[string]bool{"a": true}, Readers: map[string][]*messages.ReaderPin{}}
+		s := &Space{Readers: map[string][]*messages.ReaderPin{}}
 		s.Rows = []*messages.VolumeRow{
 			{Id: 1, State: state, Erasure: coded, Members: []*messages.VolumeMember{{Disk: "b"}}},
 			{Id: 2, State: state}, {Id: 3, State: state, Erasure: coded, CreatedAt: 11},

@@ -23,7 +23,7 @@ type Rest struct {
 	dead, freeable, pinned int64
 	unpurged               int64            // volumes
 	byBackup               []int64          // parallel to backups
-	freeing                map[string]int64 // by node, what ordinary compaction will free
+	freeing                map[string]int64 // by disk, what ordinary compaction will free
 }
 
 // NewRest returns the rule for the settings and backups of s. It knows of no disk that is short of space yet.
@@ -47,7 +47,7 @@ func (r *Rest) Fits(s *Space) bool {
 		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
 }
 
-// Learn takes the workers of s, and returns the workers whose volumes must be checked again.
+// Learn takes the disks of s, and returns the disks whose volumes must be checked again.
 func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
 	for _, disk := range disks {
 		if short := s.Short(disk); short != r.short[disk] || r.hosts.leaving[disk] != s.hosts.leaving[disk] {
@@ -79,7 +79,7 @@ const (
 
 // group has volumes that compete for the same work. Volumes of one group cannot displace those of another.
 type group struct {
-	form              form
+	level             level
 	pressure          Pressure
 	mergeable, pinned bool
 }
@@ -93,8 +93,7 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 	kept, stays := make(map[group]int), make(map[uint64]bool)
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
-		mergeable := s.Merges.allows(row, s.Settings.GetMergeBelowBytes())
-		g := group{formOf(row), s.Pressure(row), mergeable, Pinned(s.Backups, row)}
+		g := group{levelOf(row), s.Pressure(row), mergeable(row, s.Settings.GetMergeBelowBytes()), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
 			(row.LiveBytes <= 0 || readable(row)) {
 			kept[g]++

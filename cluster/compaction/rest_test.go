@@ -13,7 +13,7 @@ import (
 
 func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 	decide := func(s *compaction.Space) string {
-		choices := compaction.Plan(s.Movable(), s.Settings, s.Pressure, s.Merges)
+		choices := compaction.Plan(s.Movable(), s.Settings, s.Pressure)
 		return fmt.Sprint(choices, s.Needs([]string{"a"}), s.Report())
 	}
 	for _, c := range []struct {

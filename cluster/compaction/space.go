@@ -19,33 +19,43 @@ type Space struct {
 	RunningMs       uint64 // the expiry clock
 	ExpiredSnapshot uint64 // as in the ClusterRow
 	Evictable       bool   // a lifecycle rule allows to evict some files
-	// Squeezed has the workers whose disks stay short of space after ordinary compaction and eviction.
+	// Squeezed has the disks that stay short of space after ordinary compaction and eviction.
 	Squeezed map[string]bool
-	// Maintenance has the workers whose hosts are in maintenance.
+	// Maintenance has the disks whose hosts are in maintenance.
 	Maintenance map[string]bool
-	// Offline has the workers that have not reported lately.
+	// Offline has the disks that have not reported lately, are missing, or fail reads.
 	Offline map[string]bool
-	// Awaited has the workers that are not decommissioned and have not left. Repairing is true while a job restores
-	// missing copies.
+	// Failed has the disks that have failed, but still report.
+	Failed map[string]bool
+	// Awaited has the sound disks of the workers that are not decommissioned and have not left. Repairing is true while
+	// a job restores missing copies.
 	Awaited   map[string]bool
 	Repairing bool
 	// JobWaits is true while a job AwaitsSpace.
 	JobWaits bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
-	Disks   map[string]*messages.DiskView // by node
-	Merges  Merges
+	Disks   map[string]*messages.DiskView // by id
 	hosts   hosts
+	broken  map[string]bool // disks that have failed or are gone
+}
+
+// capacity returns the report of a disk, or nil if it is broken. Nothing is evicted or compacted to make room there.
+func (s *Space) capacity(disk string) *messages.CapacityReport {
+	if s.broken[disk] {
+		return nil
+	}
+	return s.Disks[disk].GetReport()
 }
 
 func (s *Space) shortfall(disk string, freeing int64) uint64 {
-	return placement.Shortfall(s.Disks[disk].GetReport(), s.Settings.GetFullUsedShare(), freeing)
+	return placement.Shortfall(s.capacity(disk), s.Settings.GetFullUsedShare(), freeing)
 }
 
-// Short reports whether the disk of a worker is short of space, for clients or for a job.
+// Short reports whether a disk is short of space, for clients or for a job.
 func (s *Space) Short(disk string) bool { return s.shortfall(disk, 0) > 0 || s.BlocksJob(disk) }
 
-// BlocksJob reports whether a job may be waiting for room on the disk of a worker. That disk is Squeezed, or the job
+// BlocksJob reports whether a job may be waiting for room on a disk. That disk is Squeezed, or the job
 // could wait forever for the records that it has replaced itself. No file is evicted for a job.
 func (s *Space) BlocksJob(disk string) bool { return s.JobWaits && s.crowded(disk) }
 
@@ -89,7 +99,7 @@ func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 	return (s.Repairing || slices.ContainsFunc(row.Members, missing)) && !s.freeable(row, s.Pressure(row))
 }
 
-// RestoresCopies reports whether a job is replacing the copies of a lost worker.
+// RestoresCopies reports whether a job is replacing the copies of a lost disk.
 func RestoresCopies(j *messages.JobRow) bool {
 	return (j.Kind == messages.JobKind_REPAIR || j.Kind == messages.JobKind_EVACUATION) &&
 		j.State == messages.JobState_RUNNING && (len(j.Blockers)+len(j.Quarantined) == 0 || j.PartialBytes > 0)
@@ -149,7 +159,7 @@ func willBeFreed(row *messages.VolumeRow, pressure Pressure, share float64) bool
 		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), share))
 }
 
-// Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
+// Needs returns the disks that stay short of space after ordinary compaction, in the given order, and how many
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
 func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 	freeing, read := make(map[string]int64), s.read()
@@ -251,9 +261,9 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 		r.Pins = append(r.Pins, pin)
 	}
-	for _, disk := range slices.Sorted(maps.Keys(s.Readers)) {
-		for _, p := range s.Readers[disk] {
-			pin := &messages.SpaceReport_Pin{Kind: p.Kind, Node: disk, Tenant: p.Tenant, Path: p.Path}
+	for _, node := range slices.Sorted(maps.Keys(s.Readers)) {
+		for _, p := range s.Readers[node] {
+			pin := &messages.SpaceReport_Pin{Kind: p.Kind, Node: node, Tenant: p.Tenant, Path: p.Path}
 			for _, id := range p.Volumes {
 				hold(pin, id)
 			}

@@ -78,6 +78,8 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	var others, unfit []*messages.VolumeRow
 	for _, row := range movable {
 		switch {
+		case s.needsRescue(row) && len(p.choices) < MaxSalvage:
+			p.choices = append(p.choices, choice(row, salvageCause))
 		case s.hosts.unfit(row) == "" || Damaged(row) || row.AwaitsScan() || len(row.Lost) > 0:
 			others = append(others, row)
 		case row.State == messages.VolumeState_RETIRING:
@@ -93,5 +95,12 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 			p.choices = append(p.choices, choice(row, s.hosts.unfit(row)))
 		}
 	}
-	return append(p.choices, Plan(others, s.Settings, s.Pressure, s.Merges)...)
+	return append(p.choices, Plan(others, s.Settings, s.Pressure)...)
+}
+
+// needsRescue reports whether a sealed volume is Damaged and on a failed disk. It cannot wait until the unreadable
+// files of other volumes are deleted, so MaxSalvage limits only how many retire in one round.
+func (s *Space) needsRescue(row *messages.VolumeRow) bool {
+	return row.State == messages.VolumeState_SEALED && Damaged(row) && readable(row) && !row.AwaitsScan() &&
+		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return s.Failed[m.Disk] })
 }

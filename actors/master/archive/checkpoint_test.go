@@ -50,7 +50,7 @@ func requestsOfCheckpoint(t *testing.T, failures int) (requests []int, warned bo
 		}
 	}
 	for _, path := range []string{
-		messages.CatalogPath, messages.LogPath, messages.CoordinatorPath, messages.VolumePath("m", 1, 0),
+		messages.CatalogPath, messages.LogPath, messages.CoordinatorPath, messages.VolumePath("a", 1, 0),
 	} {
 		r.Spawn("a", path, fake)
 	}

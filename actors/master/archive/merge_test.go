@@ -67,7 +67,7 @@ func mergeOnce(t *testing.T, last uint64, err error) (written []string, listings
 		}
 	}
 	for _, path := range []string{
-		messages.CatalogPath, messages.LogPath, messages.CoordinatorPath, messages.VolumePath("m", 1, 0),
+		messages.CatalogPath, messages.LogPath, messages.CoordinatorPath, messages.VolumePath("a", 1, 0),
 	} {
 		r.Spawn("a", path, fake)
 	}

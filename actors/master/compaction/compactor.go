@@ -29,6 +29,7 @@ type Compactor struct {
 	cluster    *messages.ClusterRow
 	nodes      []string // workers, in order
 	workers    []*messages.WorkerRow
+	disks      []string // of all workers, in order
 	view       *inventory.View
 	rows       map[uint64]*messages.VolumeRow // of view
 	busy       bool                           // a volume is being emptied or dropped
@@ -102,7 +103,7 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 // onCompactDue begins a round.
 func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	pause := compactEvery.Get(ctx)
-	if slices.ContainsFunc(c.nodes, c.isShort) {
+	if slices.ContainsFunc(c.disks, c.isShort) {
 		pause = compactShort
 	}
 	if c.busy {
@@ -154,7 +155,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.space.Readers = c.readerPins()
 	c.readers.replays.Observe(ctx.Now(), &c.space, c.nodes, c.workers)
 	c.readers.forReplays = c.readers.replays.Pin(&c.space, c.cluster.GetTermStarts())
-	needs := c.space.Needs(c.nodes)
+	needs := c.space.Needs(c.disks)
 	evicting := s.Evictable && c.evict(ctx, needs)
 	c.space.Squeezed = make(map[string]bool)
 	for _, need := range needs {
@@ -162,7 +163,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.space.Squeezed[need.Disk] = true
 		}
 	}
-	for _, disk := range c.nodes {
+	for _, disk := range c.disks {
 		if c.space.BlocksJob(disk) {
 			c.space.Squeezed[disk] = true
 		}
@@ -200,12 +201,14 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
 	space.JobWaits = slices.ContainsFunc(s.Jobs, rules.AwaitsSpace)
-	space.SetDisks(c.cluster, c.nodes, c.workers)
+	disks, rows := messages.DisksOf(c.nodes, c.workers)
+	c.disks = disks
+	space.SetDisks(c.cluster, disks, rows)
 	if !space.Rest.Fits(space) {
 		space.Rest = rules.NewRest(space)
 		c.view.Judge(space.Rest)
 	}
-	c.view.Recheck(space.Rest.Learn(space, c.nodes))
+	c.view.Recheck(space.Rest.Learn(space, disks))
 	return c.view.Apply(s)
 }
 
@@ -245,10 +248,9 @@ func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow
 func whole(m *messages.VolumeMember) bool { return m.GetVerified() && !m.GetDamaged() }
 
 func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
-	c.space.Merges.Retiring(choice)
 	c.once(ctx, choice.Volume, "retire a volume",
 		&messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
-			Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause,
+			Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause, Merge: choice.Merge,
 		}}}, nil)
 }
 
@@ -262,13 +264,12 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 			Volume: id, Generation: row.Generation,
 		}}}, func(ctx *runtime.Context) {
 			delete(c.readers.first, id)
-			c.space.Merges.Dropped(id)
 			c.deleteCopies(ctx, row)
 		})
 }
 
 // deleteCopies frees the space of a dropped volume immediately. The sweep of actors/master/repair finds the copies of
-// workers that miss the order.
+// disks that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
 		ctx.Request(runtime.DiskActor(ctx.Runtime(), m.Disk), &messages.DropCopy{

@@ -78,7 +78,7 @@ func (c *Compactor) targetOf(p *pass, row *messages.VolumeRow, n *messages.Named
 // create as many small ones.
 func (c *Compactor) entryOf(m *move) string {
 	if m.pass.work == &c.conversion && m.form.Scheme.Coded() && !m.form.Reserved {
-		return m.pass.Source
+		return messages.NodeOf(m.pass.Source)
 	}
 	return ""
 }

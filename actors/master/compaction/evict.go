@@ -12,7 +12,7 @@ type eviction struct {
 	index  uint64    // of the last command
 	rest   time.Time // earliest start of the next one
 	futile bool      // the last search over all files found none
-	// The oldest files may be on other workers. The next command continues behind them.
+	// The oldest files may be on other disks. The next command continues behind them.
 	after string
 	began time.Time // when a command last started at the oldest file
 }
@@ -20,7 +20,7 @@ type eviction struct {
 // searchAgain is how long commands continue where the last one stopped, if that one met its needs.
 const searchAgain = time.Minute
 
-// evict proposes to evict files for the workers that need space, and reports whether that may free any. Each command
+// evict proposes to evict files for the disks that need space, and reports whether that may free any. Each command
 // follows from rows that include the one before it, so no need is served twice.
 func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bool {
 	e := &c.eviction

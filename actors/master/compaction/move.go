@@ -17,7 +17,7 @@ const (
 	moveWaiting   moveStep = iota // for bandwidth
 	moveBeginning                 // a volume is being asked for
 	moveDelayed                   // by the bandwidth limit of a member of that volume
-	moveCopying                   // a worker reads and appends it
+	moveCopying                   // a disk reads and appends it
 	moveProving                   // until every member has fsynced it
 	moveCommitting
 )
@@ -62,8 +62,8 @@ func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent
 	c.requestBandwidth(ctx, m)
 }
 
-// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader, on the source of its
-// pass, on healthy workers, then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy
+// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader's node, on the source of
+// its pass, on healthy disks, then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy
 // is usually intact. All members of a coded volume are one source, without a name.
 func (c *Compactor) sourcesOf(of *move, reader string) []string {
 	if of.row.Scheme().Coded() {
@@ -71,16 +71,16 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 	}
 	var here, healthy, others, damaged []string
 	for _, m := range of.row.Members {
-		i, known := slices.BinarySearch(c.nodes, m.Disk)
+		i, known := slices.BinarySearch(c.nodes, messages.NodeOf(m.Disk))
 		switch {
 		case slices.Contains(of.tried, m.Disk):
 		case m.Damaged:
 			damaged = append(damaged, m.Disk)
 		case !whole(m) && of.row.State != messages.VolumeState_OPEN:
-		case m.Disk == reader:
-			here = append(here, m.Disk)
-		case c.space.Offline[m.Disk]:
+		case m.Disk != reader && (c.space.Offline[m.Disk] || c.space.Failed[m.Disk]):
 			others = append(others, m.Disk)
+		case messages.NodeOf(m.Disk) == messages.NodeOf(reader):
+			here = append(here, m.Disk)
 		case m.Disk == of.pass.Source:
 			healthy = slices.Insert(healthy, 0, m.Disk)
 		case known && c.workers[i].State == messages.WorkerState_HEALTHY:
@@ -183,7 +183,6 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 	m.began, m.ordered = ctx.Now(), ctx.Now()
 	source := c.sourcesOf(m, g.Primary)[0]
 	m.tried = append(m.tried, source)
-	c.space.Merges.Moving(m.row, g.Volume, c.space.Settings)
 	c.to(ctx, m, moveCopying)
 	ctx.Request(runtime.DiskActor(ctx.Runtime(), g.Primary), &messages.CopyRecord{
 		Header: &messages.Header{
@@ -206,7 +205,7 @@ func (c *Compactor) onProgress(ctx *runtime.Context, p *messages.Progress) {
 	}
 }
 
-// onCopied handles the worker's reply. Only a failure of the source counts against the source.
+// onCopied handles the disk's reply. Only a failure of the source counts against the source.
 func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) {
 	m := c.moveOf(r.Header.GetRequest(), moveCopying)
 	switch {

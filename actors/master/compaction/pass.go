@@ -14,7 +14,7 @@ const (
 	passBytes = 64 << 20 // of the content in flight
 	// workersPerWindow workers share passBytes, because each record is written to several.
 	workersPerWindow = 3
-	// readLimit is how long a worker waits for a source.
+	// readLimit is how long a disk waits for a source.
 	readLimit = 4 * time.Second
 	// sealedLimit is the timeout of a copy to a volume that was sealed meanwhile, whose primary may never reply. It
 	// leaves time for the report of a silent source.
@@ -180,7 +180,7 @@ func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.Fin
 func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 	c.passes = slices.DeleteFunc(c.passes, func(other *pass) bool { return other == p })
 	rest := passRest
-	if slices.ContainsFunc(c.nodes, c.isShort) { // writes may be waiting
+	if slices.ContainsFunc(c.disks, c.isShort) { // writes may be waiting
 		rest = compactBusy
 	}
 	for _, id := range p.Volumes {

@@ -75,15 +75,15 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		r.askedAt = now
 	}
 	r.first, r.awaited = first, 0
-	for i, disk := range c.nodes {
-		n := r.nodes[disk]
+	for i, node := range c.nodes {
+		n := r.nodes[node]
 		switch {
 		case c.workers[i].State == messages.WorkerState_LEFT:
-			delete(r.nodes, disk)
+			delete(r.nodes, node)
 			continue
 		case n == nil:
 			n = &pinsOf{}
-			r.nodes[disk] = n
+			r.nodes[node] = n
 		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
 			n.pins, n.tenants = nil, nil
 		}
@@ -94,7 +94,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 			if n.waiting.IsZero() {
 				n.waiting = now
 			}
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(disk), messages.GatewayPath), req)
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.GatewayPath), req)
 		}
 	}
 }
@@ -103,8 +103,8 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	r := &c.readers
 	var tenants []string
-	for _, disk := range c.nodes {
-		if n := r.nodes[disk]; n != nil {
+	for _, node := range c.nodes {
+		if n := r.nodes[node]; n != nil {
 			tenants = append(tenants, n.tenants...)
 		}
 	}
@@ -191,8 +191,8 @@ func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 // readerPins returns the pins of readers by node.
 func (c *Compactor) readerPins() map[string][]*messages.ReaderPin {
 	pins := make(map[string][]*messages.ReaderPin)
-	for disk, n := range c.readers.nodes { // a map: the order does not matter
-		pins[disk] = n.pins
+	for node, n := range c.readers.nodes { // a map: the order does not matter
+		pins[node] = n.pins
 	}
 	return pins
 }

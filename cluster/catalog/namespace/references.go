@@ -214,7 +214,11 @@ func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 	if _, refused := c.CheckExtents([]*messages.Extent{move.To}, v.Row.Tier); refused != nil {
 		return refused
 	}
-	return c.moveReferences(from, move.To, v.Row.Tier, false)
+	result := c.moveReferences(from, move.To, v.Row.Tier, false)
+	if result.Code == "" {
+		c.CountMerges(v.Row, c.VolumeByID[move.To.Volume])
+	}
+	return result
 }
 
 // moveReferences points some references to a record at another one, which must have the same body unless it is

@@ -19,12 +19,28 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 	case v.Row.AwaitsScan():
 		return refusal.New("volume_unscanned", "volume", refusal.Decimal(v.Row.Id))
 	case v.Row.State == messages.VolumeState_SEALED:
-		v.Row.State, v.Row.RetiredAt = messages.VolumeState_RETIRING, e.Index
+		v.Row.State, v.Row.RetiredAt, v.Row.Merging = messages.VolumeState_RETIRING, e.Index, retire.Merge
 		c.VolumeChanged(v)
 	case v.Row.State != messages.VolumeState_RETIRING:
 		return refuseState(v.Row)
 	}
 	return volumeResult(v.Row)
+}
+
+// CountMerges passes the merge depth of a volume on to the target of one of its records; a merge adds one. A record
+// from a volume that is too large to merge starts again at 0, or compaction would spread the depth to all volumes.
+func (c *State) CountMerges(from *messages.VolumeRow, to *Volume) {
+	depth := from.Merges
+	switch {
+	case from.Merging:
+		depth++
+	case from.SealedEnd*uint64(from.Scheme().Data()) >= c.ClusterRow.GetSettings().GetMergeBelowBytes():
+		depth = 0
+	}
+	if depth > to.Row.Merges {
+		to.Row.Merges = depth
+		c.VolumeChanged(to)
+	}
 }
 
 // DropVolume removes a retired volume that nothing refers to: no file, no upload, and no manifest that is still being
