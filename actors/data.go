@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/catalog"
+	"tiercel/actors/worker"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/recovery"
 	"tiercel/messages"
@@ -22,6 +23,8 @@ type Data struct {
 	Volumes *volume.Store // of the data directory
 	// Disks has the volumes of all open disks, including the data directory.
 	Disks volume.Disks
+	// Worker owns the other disks. Close does not close them, because they may hang; see its Closers.
+	Worker worker.State
 	// Lookups reads the catalog of the running node.
 	Lookups catalog.Direct
 	// LogSegmentBytes is the size of one segment of the log; 0: store's default.
@@ -38,9 +41,9 @@ const firstTerm = 1
 
 // OpenData opens or creates a data directory. A new directory bootstraps a cluster, unless joins is set. Damaged
 // volumes cause no error here; the worker reports them later. A directory that has lost its log is refused as corrupt
-// and left unchanged.
-func OpenData(fs vfs.FS, random io.Reader, joins bool) (*Data, error) {
-	dir, err := datadir.OpenToStart(fs, random, joins)
+// and left unchanged. For former, see datadir.Open.
+func OpenData(fs vfs.FS, random io.Reader, joins bool, former ...datadir.DiskFile) (*Data, error) {
+	dir, err := datadir.OpenToStart(fs, random, joins, former...)
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +79,10 @@ func (d *Data) prepare() error {
 // found bootstraps a cluster in the directory of a node that is waiting for one. The change of node.yaml is the commit
 // point: if the node crashes after it, the next start writes the first snapshot.
 func (d *Data) found(cluster model.ClusterID) error {
+	if id := d.Dir.Identity(); id.Returning() {
+		return model.Errorf(model.CodeConflict, "init", "the disks of this node belong to cluster %s; see 'tiercel "+
+			"recover --help' to restore it, or erase the disks", id.DisksOf)
+	}
 	err := d.Dir.UpdateNode(func(n *datadir.NodeFile) {
 		if n.ClusterID == "" {
 			n.ClusterID, n.Joined = cluster, false

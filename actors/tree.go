@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/catalog"
+	"tiercel/actors/disk"
 	"tiercel/actors/gateway"
 	"tiercel/actors/history"
 	"tiercel/actors/member"
@@ -64,6 +65,11 @@ type Options struct {
 	LicenseKeys        signed.Keys          // trusted to sign licences
 	// Disks are the directories for volumes. If there are none, volumes are in the data directory.
 	Disks []worker.Mount
+	// DataDir is the absolute path of the data directory, and DataDevice its worker.Hardware.Device. Both may be empty.
+	DataDir, DataDevice string
+	// InspectDisk and MountID are as in worker.Config.
+	InspectDisk func(path string) worker.Hardware
+	MountID     func(path string) string
 	// Knows and Added are upgrade.Newest and upgrade.Added, except in a simulated upgrade.
 	Knows uint32
 	Added upgrade.Additions
@@ -113,7 +119,7 @@ func DefaultOptions() Options {
 // Start spawns the tree of a node. The runtime's node and incarnation must be
 // those of data.
 func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
-	t := tree{rt: rt, data: data, opt: opt, boot: 1}
+	t := tree{rt: rt, data: data, opt: opt, boot: 1, metadataOnly: data.metadataOnly(opt.Disks)}
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}
@@ -141,6 +147,9 @@ type tree struct {
 	data *Data
 	opt  Options
 	boot uint64 // random per process
+	// metadataOnly is true if the data directory takes no volumes.
+	metadataOnly bool
+	diskBudget   disk.Budget
 	// gatewayStarts orders the sessions of this process, also across restarts of the root. Each ends the previous one.
 	gatewayStarts uint64
 	// addressWarning is set by the member, and reported by the worker.
@@ -172,7 +181,7 @@ func (t *tree) spawnLink(parent *runtime.Context, name string) *actor.PID {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Join: t.opt.Join, Worker: t.opt.Worker,
+		Join: t.opt.Join, Worker: t.opt.Worker, MetadataOnly: t.metadataOnly,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,

@@ -1,23 +1,69 @@
 package actors
 
 import (
+	"cmp"
+	"slices"
+
 	"tiercel/actors/disk"
 	"tiercel/actors/runtime"
 	"tiercel/actors/worker"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 )
 
-func (t *tree) worker() runtime.Actor { return worker.New(worker.Config{DataDir: t.dataDir}) }
+// contentReserveBytes is the most that a disk without metadata keeps free, for seals, deletions and compaction.
+const contentReserveBytes = 16 << 20
+
+// metadataOnly reports whether the data directory takes no volumes. Disks of earlier starts count, so that a start
+// without --disk does not make repair fill the data directory.
+func (d *Data) metadataOnly(given []worker.Mount) bool {
+	had := slices.ContainsFunc(d.Dir.Identity().Mounts, func(m datadir.Mount) bool { return !m.Added })
+	return (had || len(given) > 0) && len(d.Volumes.States()) == 0
+}
+
+func (t *tree) worker() runtime.Actor {
+	cfg := worker.Config{
+		State: &t.data.Worker, Dir: t.data.Dir, DirPath: t.opt.DataDir, Mounts: t.opt.Disks, Readers: &t.data.Disks,
+		DataDir: t.dataDir, Disk: t.contentDisk, Inspect: t.opt.InspectDisk, MountID: t.opt.MountID,
+	}
+	if !t.metadataOnly {
+		cfg.DirDevice = t.opt.DataDevice
+	}
+	return worker.New(cfg)
+}
+
+// diskConfig returns the settings that all disks share.
+func (t *tree) diskConfig() disk.Config {
+	return disk.Config{
+		CoordinatorPath: messages.CoordinatorPath, RepairPath: messages.RepairPath, WorkerPath: messages.WorkerPath,
+		MaxVolumeBytes: t.opt.MaxVolumeBytes, ReportEvery: t.opt.ReportEvery, AppendTimeout: t.opt.AppendTimeout,
+		Budget: &t.diskBudget, Epoch: t.data.Dir.Identity().HighestEpoch,
+	}
+}
 
 func (t *tree) dataDir() runtime.Actor {
-	data, opt := t.data, t.opt
-	return disk.New(disk.Config{
-		ID: string(t.rt.Node()), Device: runtime.DataDevice(t.rt), FS: t.rt.FS(), Volumes: data.Volumes,
-		CoordinatorPath: messages.CoordinatorPath, RepairPath: messages.RepairPath, WorkerPath: messages.WorkerPath,
-		DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
-		ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
-		ReportEvery: opt.ReportEvery, KeepBallast: data.Dir.KeepBallast,
-		DiskBusy: opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: data.Dir.Identity().HighestEpoch,
-		RaiseEpoch: data.Dir.RaiseEpoch, Notices: t.notices, TokenFile: opt.TokenFile,
-	})
+	c, dir, opt := t.diskConfig(), t.data.Dir, t.opt
+	c.ID, c.Path, c.Attachment, c.MetadataOnly = string(t.rt.Node()), opt.DataDir, t.rt.Incarnation(), t.metadataOnly
+	c.Device, c.FS, c.Volumes = runtime.DataDevice(t.rt), t.rt.FS(), t.data.Volumes
+	c.DiskType, c.FileSystem, c.DiskBusy = opt.Worker.DiskType, opt.FileSystem, opt.DiskBusy
+	c.CapacityBytes, c.ReserveBytes, c.KeepBallast = opt.CapacityBytes, opt.ReserveBytes, dir.KeepBallast
+	c.RaiseEpoch, c.Notices, c.TokenFile = dir.RaiseEpoch, t.notices, opt.TokenFile
+	return disk.New(c)
+}
+
+func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
+	c, file := t.diskConfig(), o.Disk.Identity()
+	c.ID, c.Path, c.Attachment = file.DiskID, o.Path, o.Attachment
+	c.Device, c.FS, c.Volumes = o.Device, o.Disk.FS, o.Volumes
+	c.DiskType = cmp.Or(o.DiskType, t.opt.Worker.DiskType)
+	c.FileSystem, c.DiskBusy = o.Hardware.FileSystem, o.Hardware.Busy
+	c.CapacityBytes, c.ReserveBytes = o.CapacityBytes, min(t.opt.ReserveBytes, contentReserveBytes)
+	if c.FileSystem != "" && c.FileSystem == t.opt.FileSystem && c.CapacityBytes == 0 {
+		c.ReserveBytes = t.opt.ReserveBytes // its content must leave room for the log
+	}
+	c.RaiseEpoch, c.RaiseNodeEpoch = o.Disk.RaiseEpoch, t.data.Dir.RaiseEpoch
+	if c.Epoch.Less(file.HighestEpoch) {
+		c.Epoch = file.HighestEpoch
+	}
+	return disk.New(c)
 }

@@ -57,7 +57,7 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 	}
 	return &messages.Greet{
 		Header:    &messages.Header{EpochGeneration: newest.Generation, EpochTerm: newest.Term},
-		ClusterId: string(id.ClusterID), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
+		ClusterId: string(id.Cluster()), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
 		Address: ctx.Runtime().Address(), RaftId: id.RaftID,
 		Generation: id.Generation, Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
 	}
@@ -68,7 +68,7 @@ func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.Wo
 	w := m.cfg.Worker
 	return &messages.WorkerRow{
 		Address: ctx.Runtime().Address(), DiskType: w.DiskType, Dc: w.Dc, Rack: w.Rack, Host: w.Host,
-		Version: w.Version, Http: w.Http, Name: w.Name, Hostname: w.Hostname,
+		Version: w.Version, Http: w.Http, Name: w.Name, Hostname: w.Hostname, MetadataOnly: m.cfg.MetadataOnly,
 		Incarnation: ctx.Runtime().Incarnation(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion,
 	}
 }
@@ -197,7 +197,7 @@ func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error
 	}
 	switch model.CodeOf(err) {
 	case model.CodeConflict, model.CodeInvalidArgument, model.CodeStaleEpoch, model.CodeLicenseDenied:
-		ctx.Runtime().Halt(err)
+		ctx.Runtime().Halt(m.explainReturn(r, err))
 	default:
 		ctx.Log().Warn("this node is not admitted yet", "by", r.Node, "error", err)
 	}

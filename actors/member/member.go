@@ -17,6 +17,8 @@ type Config struct {
 	Join   []string
 	Worker *messages.WorkerRow // the fixed part of this worker's row
 	Boot   uint64              // random per process
+	// MetadataOnly is true if the data directory takes no volumes.
+	MetadataOnly bool
 	// MaxClusterVersion is the newest cluster version that this program supports.
 	MaxClusterVersion uint64
 	HeartbeatInterval time.Duration
@@ -77,7 +79,7 @@ type Member struct {
 	greetRounds int
 	probing     probing
 	linkTests   map[uint64]*linkTest // by request
-	capacity    *messages.CapacityReport
+	report      *messages.WorkerReport
 	savedPeers  []string // addresses in node.yaml
 	saving      bool
 	adopting    uint64 // a higher generation that is being made durable, or 0
@@ -160,7 +162,7 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 	case *messages.HeartbeatAck:
 		m.onHeartbeatAck(ctx, msg)
 	case *messages.WorkerReport:
-		m.capacity = msg.DataDir
+		m.report = msg
 	case *adopted:
 		m.onAdopted(ctx, msg)
 	case *peersSaved:

@@ -154,8 +154,9 @@ func (m *Member) beat(ctx *runtime.Context) {
 	beat := &messages.Heartbeat{
 		Header: &messages.Header{}, Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
 		Boot:    m.cfg.Boot,
-		Address: ctx.Runtime().Address(), Capacity: m.capacity, Worker: m.worker(ctx, &id), Sequence: m.beats,
+		Address: ctx.Runtime().Address(), Worker: m.worker(ctx, &id), Sequence: m.beats,
 		ClusterId: string(id.ClusterID), ClockUnixMs: ctx.WallClock().UnixMilli(),
+		Capacity: m.report.GetDataDir(), Disks: m.report.GetDisks(),
 	}
 	for _, node := range slices.Sorted(maps.Keys(m.peers)) {
 		if p := m.peers[node]; p.latency > 0 && len(beat.Latency) < 64 {
@@ -198,6 +199,9 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
+	if m.cfg.MetadataOnly { // the master sends no order until it has a report of the disks
+		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), r)
+	}
 	ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)
 	if fresh && m.phase == serving {
 		m.beat(ctx)
@@ -217,6 +221,9 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) 
 		return
 	}
 	m.recordPeers(ctx, a.Peers)
+	if len(a.Disks) > 0 {
+		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: a.Disks})
+	}
 	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
 	if len(a.Candidates) > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.CandidateRanks{

@@ -8,6 +8,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/health"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 	"tiercel/store/datadir"
 )
 
@@ -64,4 +65,19 @@ func (m *Member) restored(ctx *runtime.Context, refusal error) bool {
 		return &staleNoted{fmt.Errorf("%w; it starts again: %w", refusal, runtime.ErrStartAgain), err}
 	})
 	return true
+}
+
+// explainReturn rewords the refusal of a node that has taken its id from its disks. The usual advice, an empty data
+// directory, would not help it.
+func (m *Member) explainReturn(r *messages.GreetReply, refusal error) error {
+	id := m.cfg.Identity()
+	switch {
+	case !id.Returning() || model.CodeOf(refusal) != model.CodeConflict:
+		return refusal
+	case r.ClusterId != string(id.DisksOf):
+		return model.Errorf(model.CodeConflict, "join", "a disk of this node belongs to another cluster, %s, and "+
+			"--join leads to %s. Correct --join or --disk, or erase the disk", id.DisksOf, r.ClusterId)
+	}
+	return model.Errorf(model.CodeConflict, "join", "a disk of this node belongs to %s, or is a clone of such a disk. "+
+		"Correct --disk, or erase the disk. The cluster refuses that identity: %s", id.NodeID, r.Error.GetMessage())
 }

@@ -68,6 +68,8 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		})
 	case *messages.CallNode:
 		n.onCall(ctx, m)
+	case *messages.AddDisk:
+		ctx.Forward(ctx.Runtime().Local(messages.WorkerPath), m)
 	case callEnded:
 		ctx.Send(m.to, m.reply)
 	case *actor.Terminated:

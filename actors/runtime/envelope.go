@@ -161,6 +161,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
 	"tiercel.v1.ScoreDisks": true, "tiercel.v1.ScoreDisksReply": true, "tiercel.v1.SuspectDisk": true,
 	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true, "tiercel.v1.ReadmitWorkers": true,
+	"tiercel.v1.DiskReport": true, "tiercel.v1.DisksChanged": true,
 }
 
 // allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither

@@ -46,6 +46,8 @@ type Runtime interface {
 	// DiskProgress says when the disk under FS last completed work, by the clock of Now. It never blocks. An actor
 	// polls it while an operation is pending.
 	DiskProgress() vfs.Progress
+	// Device returns a new device, with an empty queue, for a directory of the host.
+	Device(path string) Device
 	Log() *slog.Logger
 	// SpawnRoot starts a supervised top-level actor. When its restarts are
 	// exhausted the node halts.

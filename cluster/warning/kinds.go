@@ -19,6 +19,8 @@ var (
 	DiskFull            = declare("disk_full", Warning, "tiercel workers")
 	DiskFilling         = declare("disk_filling", Warning, "tiercel workers")
 	ScrubOverdue        = declare("scrub_overdue", Warning, "tiercel disks")
+	DiskRefused         = declare("disk_refused", Warning, "")
+	DisksShareDevice    = declare("disks_share_device", Warning, "findmnt")
 	FullSoon            = declare("full_soon", Warning, "tiercel server --join ADDRESS")
 	ArchiveFailing      = declare("archive_failing", Warning, "tiercel backup --help")
 	UpgradeUnderWay     = declare("upgrade_under_way", Info, "tiercel workers --output json")

@@ -73,9 +73,12 @@ func AddFlags(flags *pflag.FlagSet) {
 	}
 	flags.Lookup("bootstrap").NoOptDefVal = "true"
 	for _, s := range settings {
-		if s.boolean {
+		switch {
+		case s.boolean:
 			flags.Bool(s.name, s.value == "true", s.usage)
-		} else {
+		case s.list:
+			flags.StringArray(s.name, nil, s.usage)
+		default:
 			flags.String(s.name, s.value, s.usage)
 		}
 	}
@@ -118,6 +121,9 @@ func loadLayers(flags *pflag.FlagSet, environ []string) ([]layer, Problems) {
 	onlyGiven := posflag.ProviderWithFlag(flags, ".", nil, func(f *pflag.Flag) (string, any) {
 		if !f.Changed {
 			return "", nil
+		}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			return f.Name, strings.Join(list.GetSlice(), listSeparator)
 		}
 		return f.Name, f.Value.String()
 	})
@@ -226,7 +232,7 @@ func loadFile(path string) (layer, Problems) {
 	}
 	var problems Problems
 	for _, key := range slices.Sorted(maps.Keys(content)) {
-		text, ok := scalar(content[key])
+		text, ok := fileValue(key, content[key])
 		switch {
 		case !slices.Contains(names(), key) && !slices.Contains(discoverySettings, key):
 			problems = append(problems, fmt.Errorf("%s: unknown key %q%s", path, key, suggest(key, names(), nil)))
@@ -269,6 +275,16 @@ func checkFile(path string) error {
 		return fmt.Errorf("%s has %s; at most %s are read", path, FormatBytes(info.Size()), FormatBytes(maxFileBytes))
 	}
 	return nil
+}
+
+// fileValue is scalar, but also accepts a list of plain values for a setting that is a list.
+func fileValue(key string, n yaml.Node) (string, bool) {
+	var items []string
+	if n.Kind == yaml.SequenceNode && n.Decode(&items) == nil {
+		return strings.Join(items, listSeparator),
+			slices.ContainsFunc(settings, func(s setting) bool { return s.name == key && s.list })
+	}
+	return scalar(n)
 }
 
 // scalar is the text of a YAML value, as a flag would have had it.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/disks"
 	nodenames "tiercel/cluster/names"
 	"tiercel/internal/data/mirror"
 )
@@ -16,6 +17,7 @@ import (
 // Server is the validated configuration of `tiercel server`.
 type Server struct {
 	DataDir    string   // not empty
+	Disks      []Disk   // none: volumes are in DataDir
 	HTTP       string   // host:port; port 0 picks a free one
 	S3         string   // host:port of the S3 interface; port 0 picks a free one; empty: off
 	S3Domain   string   // buckets are also its subdomains; empty: only paths name them
@@ -81,9 +83,11 @@ const (
 	minStall           = time.Second
 	maxStall           = 24 * time.Hour
 	maxShutdownDelay   = 10 * time.Minute
-	minCapacity        = 64 << 20 // below this not even one volume per tier fits
 	maxLabelBytes      = 128
 )
+
+// listSeparator joins the items of a list.
+const listSeparator = ";"
 
 // A setting is one flag, one environment variable and one key of the file, all
 // of the same name. Its value is text until parse has judged it, so that a bad
@@ -91,13 +95,17 @@ const (
 type setting struct {
 	name, value, usage string // value: the default
 	boolean            bool
+	list               bool // a repeatable flag, and a list in the file; parse gets the items joined
 	parse              func(s *Server, value string) error
 }
 
 var settings = []setting{
 	{name: "data-dir", value: "./tiercel-data",
-		usage: "`DIR` that holds all of the node's data, including its audit log (audit/)",
+		usage: "`DIR` that holds the node's identity, metadata and audit log (audit/), and without --disk its content",
 		parse: func(s *Server, v string) error { return parseDir(&s.DataDir, v) }},
+	{name: "disk", list: true, parse: parseDisks,
+		usage: "`DIR[,type=TYPE][,capacity=BYTES]` of a disk for content; it must exist. Repeat the flag for each " +
+			"disk; use ';' between them in the environment, and a list in the file"},
 	{name: "http", value: "127.0.0.1:8880", usage: "`HOST:PORT` of the HTTP API; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.HTTP, v) }},
 	{name: "s3", value: DefaultS3, usage: "`HOST:PORT` of the S3 interface, or off; port 0 picks a free one; " +
@@ -134,7 +142,7 @@ var settings = []setting{
 	{name: "license", usage: "`FILE` with a signed licence; used for a new cluster, or installed after joining if " +
 		"it is newer than the cluster's",
 		parse: func(s *Server, v string) error { s.License = v; return nil }},
-	{name: "disk-type", value: "auto", usage: "`TYPE` of the disk: auto, nvme, ssd or hdd",
+	{name: "disk-type", value: "auto", usage: "`TYPE` of disks that set none: auto, nvme, ssd or hdd",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.DiskType, v, "auto", "nvme", "ssd", "hdd") }},
 	{name: "dc",
 		usage: "`LABEL` of the datacenter; without an enterprise licence it must be the same for all nodes of a " +
@@ -152,8 +160,9 @@ var settings = []setting{
 	{name: "host",
 		usage: "`LABEL` of the failure domain; a host never has two copies of a file (default: the machine's id)",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Host, v) }},
-	{name: "capacity", value: "auto", usage: "`BYTES` the node may use, such as 500GiB; auto: the whole file system",
-		parse: func(s *Server, v string) error { return parseSize(&s.Capacity, v, minCapacity) }},
+	{name: "capacity", value: "auto",
+		usage: "`BYTES` the data directory may use, such as 500GiB; auto: the whole file system",
+		parse: func(s *Server, v string) error { return parseSize(&s.Capacity, v, disks.MinCapacityBytes) }},
 	{name: "index-cache", value: "auto",
 		usage: "`BYTES` of memory that cache the file index; auto: a tenth of the memory, at most 256MiB",
 		parse: func(s *Server, v string) error { return parseSize(&s.IndexCache, v, MinIndexCache) }},

@@ -44,7 +44,7 @@ func fileSystemUnder(m machine, dir string) string {
 }
 
 // mount is one line of /proc/self/mountinfo.
-type mount struct{ device, root, point, kind, source string }
+type mount struct{ id, device, root, point, kind, source string }
 
 // mountUnder finds the mount that contains dir.
 func mountUnder(mountinfo, dir string) (best mount, ok bool) {
@@ -56,7 +56,7 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 			continue
 		}
 		m := mount{
-			device: fields[2], root: unescape.Replace(fields[3]), point: unescape.Replace(fields[4]),
+			id: fields[0], device: fields[2], root: unescape.Replace(fields[3]), point: unescape.Replace(fields[4]),
 			kind: fields[dash+1], source: unescape.Replace(fields[dash+2]),
 		}
 		within := dir == m.point || strings.HasPrefix(dir, strings.TrimSuffix(m.point, "/")+"/")

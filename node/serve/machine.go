@@ -11,17 +11,6 @@ import (
 	"tiercel/node/config"
 )
 
-// diskType returns --disk-type, or else the type of the data directory's device, or else ssd.
-func diskType(cfg config.Server) string {
-	if cfg.DiskType != "auto" {
-		return cfg.DiskType
-	}
-	if kind := diskUnder(sysBlock, cfg.DataDir).kind(); kind != "" {
-		return kind
-	}
-	return "ssd"
-}
-
 // host returns the node's failure domain: --host, or else the machine's id or name.
 func host(cfg config.Server) string {
 	if cfg.Host != "" {

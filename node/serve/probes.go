@@ -35,7 +35,7 @@ type catchUp struct {
 
 // Started implements httpapi.Node. Once it is true it stays true.
 func (s *serving) Started(ctx context.Context) (bool, string) {
-	if !s.once.Load() {
+	if !s.once.Load() || !s.data.Worker.Started() {
 		_, reason := s.isReady()
 		return false, reason
 	}

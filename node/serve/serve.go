@@ -83,6 +83,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	select {
 	case <-s.certified:
 		s.awaitIdentity(ctx)
+		s.awaitDisks(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		s.printJoinCommand(stdout)
@@ -186,7 +187,11 @@ func (s *serving) open(ctx context.Context) error {
 	if err := s.checkJoin(ctx, fs); err != nil {
 		return err
 	}
-	if s.data, err = actors.OpenData(fs, rand.Reader, len(s.cfg.Join) > 0); err != nil {
+	former, err := s.formerDisks(ctx, fs)
+	if err != nil {
+		return err
+	}
+	if s.data, err = actors.OpenData(fs, rand.Reader, len(s.cfg.Join) > 0, former...); err != nil {
 		return err
 	}
 	s.indexes = s.newIndexes()
@@ -286,20 +291,18 @@ func (s *serving) options() actors.Options {
 	// out of space.
 	opt.ReportEvery = min(opt.ReportEvery, s.cfg.HeartbeatInterval)
 	opt.QueueBytes += s.memory.bodies + s.memory.batches // the gateway must not reject what the edge has admitted
-	opt.CapacityBytes = uint64(s.cfg.Capacity)
-	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
-	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
 	opt.DefaultBudget, opt.StartCall = stepTimeout, s.services.Start
 	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
 	opt.Notices, opt.Traffic = s.reportedWarnings, s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
-		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
+		Address: s.node.Address(), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
 		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,
 		Name: cmp.Or(s.cfg.Name, s.cfg.Host, hostname()),
 	}
 	if s.cfg.Host == "" {
 		opt.Worker.Hostname = hostname()
 	}
+	s.diskOptions(&opt)
 	return opt
 }
 
@@ -313,6 +316,9 @@ func (s *serving) announced(ok bool, reason string) {
 
 func (s *serving) isReady() (bool, string) {
 	r := s.state.Load()
+	if r.ok && !s.data.Worker.Started() {
+		return false, "the node is opening its disks"
+	}
 	return r.ok, r.reason
 }
 
@@ -337,7 +343,11 @@ func (s *serving) close() error {
 	}
 	if s.node != nil {
 		s.indexes.Unthrottle()
-		errs = append(errs, s.node.Stop())
+		err := s.node.Stop()
+		if err == nil {
+			s.closeDisks()
+		}
+		errs = append(errs, err)
 	}
 	if s.data != nil {
 		_ = localnode.Remove(s.cfg.DataDir) // its token is invalid anyway

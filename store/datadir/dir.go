@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -72,30 +73,35 @@ type Dir struct {
 
 // Open locks and checks a data directory, or creates a new one with ids drawn from random. It empties tmp/ and counts
 // the start in node.yaml. A new directory is for a node that joins a cluster if joins is set, and otherwise for one
-// that bootstraps a cluster.
+// that bootstraps a cluster. former are the identities on the node's disks: a new directory takes its node id from
+// them, and must join.
 //
 // Errors are model.Error: invalid_argument if the format version differs, conflict if the directory has other files,
 // unavailable if another process uses it or it cannot be written, cluster_full, and corrupt if a necessary part is
 // damaged or missing.
-func Open(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
-	return openDir(fsys, random, joins, func(NodeFile) error { return nil })
+func Open(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) (*Dir, error) {
+	return openDir(fsys, random, joins, former, func(*NodeFile) error { return nil })
 }
 
 // OpenToStart is Open for a node that is about to run. It returns corrupt if the directory has lost its log (LostLog).
 // Then it changes nothing, so that people can see what is missing.
-func OpenToStart(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
-	return openDir(fsys, random, joins, func(n NodeFile) error {
+func OpenToStart(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) (*Dir, error) {
+	return openDir(fsys, random, joins, former, func(n *NodeFile) (err error) {
+		if n.Returning() && !slices.ContainsFunc(former, func(f DiskFile) bool { return f.NodeID == n.NodeID }) {
+			*n, err = newIdentity(random, joins, former) // an earlier start was given the disks of another node
+			return err
+		}
 		if n.Abandoned && joins {
 			return nil // all data will be quarantined
 		}
 		if n.GaveUpLog != "" {
 			return nil // an interrupted start may have set a part of the log aside
 		}
-		return RefuseLostLog(fsys, n)
+		return RefuseLostLog(fsys, *n)
 	})
 }
 
-func openDir(fsys vfs.FS, random io.Reader, joins bool, judge func(NodeFile) error) (*Dir, error) {
+func openDir(fsys vfs.FS, random io.Reader, joins bool, former []DiskFile, judge func(*NodeFile) error) (*Dir, error) {
 	const op = "open data directory"
 	// Check before anything is written, so that a directory of another version stays unchanged.
 	if _, err := checkVersion(fsys); err != nil {
@@ -109,7 +115,7 @@ func openDir(fsys vfs.FS, random io.Reader, joins bool, judge func(NodeFile) err
 		return nil, files.Unavailable(err, op, "LOCK cannot be taken; make the data directory writable for this user")
 	}
 	d := &Dir{FS: fsys, lock: lock}
-	if err := d.prepare(random, joins, judge); err != nil {
+	if err := d.prepare(random, joins, former, judge); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return d, nil
@@ -127,22 +133,22 @@ func inUse(fsys vfs.FS, op string) error {
 }
 
 // prepare checks the directory, creates its layout and counts the start. It changes nothing if a check fails.
-func (d *Dir) prepare(random io.Reader, joins bool, judge func(NodeFile) error) error {
+func (d *Dir) prepare(random io.Reader, joins bool, former []DiskFile, judge func(*NodeFile) error) error {
 	const op = "open data directory"
 	fresh, err := checkVersion(d.FS)
 	if err != nil {
 		return err
 	}
-	if err := d.readNode(random, joins); err != nil {
+	if err := d.readNode(random, joins, former); err != nil {
 		return err
 	}
-	if err := judge(d.node); err != nil {
+	if err := judge(&d.node); err != nil {
 		return err
 	}
 	if err := d.FS.MkdirAll(files.TmpDir); err != nil {
 		return files.Unavailable(err, op, "tmp/ cannot be made")
 	}
-	if err := d.emptyTmp(); err != nil {
+	if err := emptyTmp(d.FS); err != nil {
 		return files.Unavailable(err, op, "tmp/ cannot be emptied")
 	}
 	if fresh {
@@ -253,8 +259,8 @@ func IsNew(fsys vfs.FS) (bool, error) {
 }
 
 // emptyTmp removes unfinished files of earlier starts.
-func (d *Dir) emptyTmp() error {
-	names, err := d.FS.List(files.TmpDir)
+func emptyTmp(fsys vfs.FS) error {
+	names, err := fsys.List(files.TmpDir)
 	if err != nil {
 		return err
 	}
@@ -262,7 +268,7 @@ func (d *Dir) emptyTmp() error {
 		if strings.HasSuffix(name, "/") {
 			continue // this program makes no directories there
 		}
-		if err := d.FS.Remove(path.Join(files.TmpDir, name)); err != nil {
+		if err := fsys.Remove(path.Join(files.TmpDir, name)); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,10 @@
 // Package datadir opens the data directory of a node: it locks it, checks its format version, creates its layout, and
-// keeps node.yaml, the identity of the node.
+// keeps node.yaml, the identity of the node. It does the same for the node's other disks, whose identity is disk.yaml.
 //
 // Open changes nothing in a directory of another version or with files of other programs. OpenToStart also refuses a
 // directory that has lost its log, because the node has forgotten its votes. UpdateNode makes a change of node.yaml
 // durable before Identity returns it. Nothing is deleted: unusable data is moved to quarantine/, together with the
 // reason.
 //
-// Read dir.go first (Open), then nodefile.go.
+// Read dir.go first (Open), then nodefile.go and disk.go.
 package datadir

@@ -21,7 +21,7 @@ import (
 
 const (
 	nodeFile      = "node.yaml"
-	maxNodeFile   = 64 << 10
+	maxNodeFile   = 256 << 10
 	maxRaftID     = math.MaxUint64 >> 1 // Raft reserves the highest ids
 	nodeFileTitle = "# Who this node is. Written by tiercel; the checksum covers every field.\n"
 )
@@ -70,6 +70,11 @@ type NodeFile struct {
 	// ReplacedFrom is the first entry that was committed in the log that was given up and is not in the cluster's log,
 	// or 0.
 	ReplacedFrom uint64 `yaml:"replaced_from,omitempty"`
+	// DisksOf is the cluster of the disks from which a new directory has taken NodeID. The node joins no other.
+	DisksOf model.ClusterID `yaml:"disks_of,omitempty"`
+	// Mounts and Disks are replaced, never changed in place. Disks is ascending by id.
+	Mounts []Mount     `yaml:"mounts,omitempty"`
+	Disks  []KnownDisk `yaml:"disks,omitempty"`
 }
 
 // nodeYAML is the content of node.yaml.
@@ -81,10 +86,10 @@ type nodeYAML struct {
 // checksum covers the values in a fixed order, so it does not depend on the form of the YAML. It also covers the
 // format, so that an edit of VERSION does not make a program open a directory of another format.
 func (n NodeFile) checksum() string {
-	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d", model.Format,
+	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d %q %v %v", model.Format,
 		n.NodeID, n.ClusterID, n.RaftID, n.Generation, n.Incarnation, n.HighestEpoch.Generation, n.HighestEpoch.Term,
 		n.Joined, n.Peers, n.Fork, n.TakenOverAt, n.SupersededBy, n.Superseded, n.HeldLog, n.Abandoned, n.StaleAt,
-		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom)
+		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.DisksOf, n.Mounts, n.Disks)
 	return fmt.Sprintf("%08x", crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
 }
 
@@ -162,8 +167,18 @@ func newNodeFile(random io.Reader, joins bool) (NodeFile, error) {
 	}
 }
 
+// newIdentity returns the identity for a directory without data.
+func newIdentity(random io.Reader, joins bool, former []DiskFile) (NodeFile, error) {
+	n, err := newNodeFile(random, joins)
+	if err != nil {
+		return n, files.Unavailable(err, "open data directory", "no random numbers for the node's identity")
+	}
+	err = n.adopt(former)
+	return n, err
+}
+
 // readNode reads node.yaml, or draws an identity for a directory without data. It writes nothing.
-func (d *Dir) readNode(random io.Reader, joins bool) error {
+func (d *Dir) readNode(random io.Reader, joins bool, former []DiskFile) error {
 	const op = "open data directory"
 	data, err := vfs.ReadFile(d.FS, nodeFile, maxNodeFile)
 	switch {
@@ -177,9 +192,8 @@ func (d *Dir) readNode(random io.Reader, joins bool) error {
 				"node.yaml is missing but %s is there; restore node.yaml from a backup (without it this would be "+
 					"another node)", held)
 		}
-		if d.node, err = newNodeFile(random, joins); err != nil {
-			return files.Unavailable(err, op, "no random numbers for the node's identity")
-		}
+		d.node, err = newIdentity(random, joins, former)
+		return err
 	case errors.Is(err, vfs.ErrTooLong):
 		return model.Errorf(model.CodeCorrupt, op,
 			"node.yaml is damaged: it has more than %d bytes; restore it from a backup", maxNodeFile)

@@ -60,7 +60,7 @@ func (d *Dir) setAside(random io.Reader) error {
 	if err != nil {
 		return files.Unavailable(err, op, "no random numbers for the node's identity")
 	}
-	next.Peers = old.Peers
+	next.Peers, next.Mounts = old.Peers, old.Mounts
 	d.node = next
 	d.aside, err = countAside(d.FS, target, old)
 	return err

@@ -51,7 +51,7 @@ func (n *Node) join(ctx context.Context, token access.JoinToken) error {
 	if err != nil {
 		return err
 	}
-	r := request{Token: token.Text(), Node: n.cfg.Identity.NodeID, Cluster: n.cfg.Identity.ClusterID}
+	r := request{Token: token.Text(), Node: n.cfg.Identity.NodeID, Cluster: n.cfg.Identity.Cluster()}
 	s := state{Redeemed: token.Hash()}
 	if r.PublicKey, err = x509.MarshalPKIXPublicKey(key.Public()); err != nil {
 		return err

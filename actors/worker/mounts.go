@@ -1,0 +1,205 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/disks"
+	"tiercel/cluster/model"
+	"tiercel/store/datadir"
+)
+
+const (
+	op = "use disk"
+	// examineEvery is the pause between two examinations of a path without an open disk.
+	examineEvery = 2 * time.Second
+	// hangsAfter is the time without progress after which an attempt counts as hung. Another attempt begins when the
+	// mount changes, or after a multiple of this time that doubles, because each hung call keeps a thread.
+	hangsAfter = 5 * time.Second
+	// maxClosing limits the handles that hang, and maxKnown the disks that the node remembers.
+	maxClosing = 32 * disks.MaxPerNode
+	maxKnown   = 2 * disks.MaxPerNode
+)
+
+// mount is a path that the node uses as a disk.
+type mount struct {
+	datadir.Mount
+	recorded bool // it has had a disk, so it belongs into node.yaml
+	unlisted bool // it is no longer in the configuration, and is not examined
+
+	handle    *handle // of the attempt in progress, or of the open disk
+	examining *job[disks.Found]
+	opening   *job[disks.Found]
+	began     time.Time // of that job
+	abandoned int       // hung attempts in a row
+	nextAt    time.Time // of the next attempt
+
+	examined bool  // an examination has ended or hangs
+	tried    bool  // a whole attempt has ended or hangs
+	problem  error // why it has no open disk
+	adding   *addition
+}
+
+func (s *State) mount(path string) *mount {
+	if i := slices.IndexFunc(s.mounts, func(m *mount) bool { return m.Path == path }); i >= 0 {
+		return s.mounts[i]
+	}
+	return nil
+}
+
+func (w *Worker) mountID(path string) string {
+	if w.cfg.MountID == nil {
+		return ""
+	}
+	return w.cfg.MountID(path)
+}
+
+// advance takes the next step towards an open disk at a path.
+func (w *Worker) advance(ctx *runtime.Context, m *mount) {
+	switch {
+	case m.examining != nil && m.examining.ended.Load():
+		w.onExamined(ctx, m, m.examining.result, m.examining.err)
+	case m.opening != nil && m.opening.ended.Load():
+		w.onOpened(ctx, m, m.opening.result, m.opening.err)
+	case m.examining != nil || m.opening != nil:
+		w.watch(ctx, m)
+	case m.handle == nil && !m.unlisted && !ctx.Now().Before(m.nextAt) && len(w.closing) < maxClosing:
+		path, inspect := m.Path, w.cfg.Inspect
+		h := &handle{Device: ctx.Runtime().Device(path), mountID: w.mountID(path)}
+		m.handle, m.began = h, ctx.Now()
+		m.examining = start(ctx, h, func() (disks.Found, error) { return h.examine(path, inspect) })
+	}
+}
+
+// watch reports an attempt that hangs, and abandons it if another one may succeed.
+func (w *Worker) watch(ctx *runtime.Context, m *mount) {
+	stall := m.handle.Progress().ReadStall(m.began, ctx.Now()) - ctx.Slack()
+	if stall < hangsAfter {
+		return
+	}
+	w.setProblem(ctx, m, model.Errorf(model.CodeUnavailable, op, "%s does not respond", m.Path))
+	if m.unlisted || stall > 2*hangsAfter<<m.abandoned || w.mountID(m.Path) != m.handle.mountID {
+		m.abandoned = min(m.abandoned+1, 20)
+		w.endAttempt(ctx, m, m.problem)
+	}
+}
+
+// endAttempt closes the directory, and schedules the next attempt. problem is nil if a disk only has to wait.
+func (w *Worker) endAttempt(ctx *runtime.Context, m *mount, problem error) {
+	w.discard(ctx, m.handle)
+	m.handle, m.examining, m.opening, m.nextAt = nil, nil, nil, ctx.Now().Add(examineEvery)
+	w.setProblem(ctx, m, problem)
+}
+
+func (w *Worker) setProblem(ctx *runtime.Context, m *mount, problem error) {
+	if problem != nil && text(problem) != text(m.problem) {
+		ctx.Log().Error("a directory cannot be used as a disk", "path", m.Path, "disk", w.lastAt(m.Path).ID,
+			"reason", text(problem))
+	}
+	m.problem, m.examined, m.tried = problem, true, true
+	if problem != nil {
+		m.answer(ctx, "", problem)
+	}
+}
+
+func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, err error) {
+	m.examined = true
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		w.noteAbsent(m.Path, found.Label.Disk)
+	}
+	if err != nil {
+		w.endAttempt(ctx, m, Explain(m.Path, err))
+		return
+	}
+	node, h, d := w.cfg.Dir.Identity(), m.handle, w.disk(found.Label.Disk)
+	known := disks.Known{
+		Cluster: node.ClusterID, Node: node.NodeID, Place: disks.Place{MountPoint: m.MountPoint, Subdir: m.Subdir},
+		Removed: w.isRemoved(found.Label.Disk),
+	}
+	if d != nil {
+		home := w.mount(d.Path)
+		listed := home != nil && !home.unlisted
+		if listed && !home.examined {
+			return // the original of a clone must win
+		}
+		known.Path, known.Incarnation = d.Path, d.Incarnation
+		known.StillThere = listed && !d.absent && d.report != nil
+	}
+	if other := w.holder(found.Label.Disk, m); other != nil {
+		known.Path, known.StillThere = other.Path, true
+	}
+	action, err := disks.Decide(found, known)
+	if err == nil && d == nil && len(w.disks) >= maxKnown {
+		err = model.Errorf(model.CodeConflict, op, "%s is not used, because the node knows %d disks; remove the "+
+			"missing ones", m.Path, maxKnown)
+	}
+	if err != nil || d != nil && w.mustWait(ctx, d, h) {
+		w.endAttempt(ctx, m, err)
+		return
+	}
+	h.id = found.Label.Disk
+	if action == disks.Format {
+		h.id = fmt.Sprintf("%s.%08x", ctx.Runtime().Node(), uint32(ctx.Rand()))
+	}
+	dir, mustWrite := w.cfg.Dir, d != nil && d.unused
+	m.examining, m.began = nil, ctx.Now()
+	m.opening = start(ctx, h, func() (disks.Found, error) { return found, h.open(dir, action, mustWrite) })
+}
+
+// holder returns the mount other than m at which a disk is open or being opened, or nil.
+func (w *Worker) holder(id string, m *mount) *mount {
+	for _, other := range w.mounts {
+		if id != "" && other != m && other.handle != nil && other.handle.id == id {
+			return other
+		}
+	}
+	return nil
+}
+
+func (w *Worker) onOpened(ctx *runtime.Context, m *mount, found disks.Found, err error) {
+	if err != nil {
+		w.endAttempt(ctx, m, Explain(m.Path, err))
+		return
+	}
+	m.opening, m.abandoned, m.problem, m.tried = nil, 0, nil, true
+	m.MountPoint, m.Subdir, m.recorded = found.Place.MountPoint, found.Place.Subdir, true
+	ctx.Log().Info("opened a disk", "disk", m.handle.id, "path", m.Path, "new", found.Label.Disk == "")
+	w.attach(ctx, m)
+}
+
+// Explain turns an error from opening or reading the directory of a disk into a message for operators.
+func Explain(path string, err error) error {
+	var coded *model.Error
+	switch {
+	case errors.As(err, &coded):
+		return model.Errorf(coded.Code, op, "%s: %s", path, text(err))
+	case errors.Is(err, fs.ErrNotExist):
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"%s does not exist, or its disk is not mounted; mount the disk, or create the directory", path)
+	case errors.Is(err, syscall.ENOTDIR):
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"%s is not a directory; name the directory at which the disk is mounted", path)
+	}
+	return model.Errorf(model.CodeUnavailable, op, "%s cannot be opened: %v", path, err)
+}
+
+// text returns the message of an error with its system error, and without its code. It returns "" for nil.
+func text(err error) string {
+	var coded *model.Error
+	var errno syscall.Errno
+	switch {
+	case err == nil:
+		return ""
+	case !errors.As(err, &coded):
+		return err.Error()
+	case errors.As(err, &errno) && !strings.Contains(coded.Message, errno.Error()):
+		return coded.Message + " (" + errno.Error() + ")"
+	}
+	return coded.Message
+}

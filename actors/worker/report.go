@@ -1,0 +1,122 @@
+package worker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/messages"
+)
+
+// onMasterReady reports to a new master at once.
+func (w *Worker) onMasterReady(ctx *runtime.Context, m *messages.MasterReady) {
+	if epoch := (model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}); w.epoch.Less(epoch) {
+		w.follow(m.Address, epoch)
+		w.urgent = true
+		w.report(ctx)
+	}
+}
+
+// follow directs the reports to a master, unless a newer one is known.
+func (w *Worker) follow(address string, epoch model.Epoch) {
+	if address != "" && !epoch.Less(w.epoch) {
+		w.master, w.epoch = address, epoch
+	}
+}
+
+// onDiskReport stores a report. Those of the data directory set the pace of the worker's own.
+func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
+	from, d := w.dataDir, w.disk(m.Capacity.GetDisk())
+	epoch := model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}
+	switch {
+	case from == nil:
+		return
+	case m.Capacity.GetDisk() == string(ctx.Runtime().Node()):
+		w.dirReport, w.urgent = m.Capacity, true
+	case d != nil && d.at != nil && d.child != nil && d.attachment == m.Capacity.Attachment:
+		w.urgent = w.urgent || m.Urgent || d.report == nil
+		d.emptied = m.Capacity.Volumes == 0 && (d.emptied || d.report.GetVolumes() > 0)
+		from, d.report = d.child, m.Capacity
+		if w.accepted.Less(epoch) {
+			w.accepted = epoch
+		}
+	default:
+		return
+	}
+	if from.fresh.Swap(false) && w.settings != nil {
+		ctx.Send(from.pid, w.settings)
+	}
+	w.follow(m.Master, epoch)
+	if w.urgent {
+		w.reconcile(ctx)
+	}
+}
+
+// report sends the state of all disks, if that is due.
+func (w *Worker) report(ctx *runtime.Context) {
+	untried := slices.ContainsFunc(w.mounts, func(m *mount) bool { return !m.tried && !m.unlisted })
+	opening := untried || slices.ContainsFunc(w.disks, func(d *disk) bool { return d.at != nil && d.report == nil })
+	if !opening && !w.started.Swap(true) {
+		w.urgent = true
+	}
+	if !w.urgent || w.dirReport == nil {
+		return
+	}
+	w.urgent = false
+	r := &messages.WorkerReport{DataDir: w.dirReport, Opening: opening, Incarnation: ctx.Runtime().Incarnation()}
+	for _, d := range w.disks {
+		switch {
+		case d.Removed:
+		case d.report != nil && !d.absent:
+			r.Disks = append(r.Disks, d.report)
+		case d.at == nil && w.Started(): // before, it may still be found at any path
+			r.Disks = append(r.Disks, &messages.CapacityReport{
+				Disk: d.ID, Path: d.Path, DiskType: cmp.Or(d.report.GetDiskType(), w.row(d.ID).GetDiskType()),
+				Missing: true, Unreadable: true, Failing: w.whyMissing(d),
+			})
+		}
+	}
+	if warnings := w.warnings(); len(warnings) > 0 {
+		r.DataDir = proto.CloneOf(r.DataDir)
+		warning.AddTo(r.DataDir, warnings)
+	}
+	if w.master != "" {
+		ctx.Send(actor.NewPID(w.master, messages.CoordinatorPath), r)
+	}
+	ctx.Send(ctx.Runtime().Local(messages.MemberPath), r)
+}
+
+func (w *Worker) whyMissing(d *disk) string {
+	m := w.mount(d.Path)
+	if m == nil || m.unlisted {
+		return "the node was started without --disk " + d.Path
+	}
+	return cmp.Or(text(m.problem), d.report.GetFailing(), "it is no longer at "+d.Path)
+}
+
+// warnings names the paths that cannot be used, and the first two that share a device.
+func (w *Worker) warnings() (out []*messages.Warning) {
+	for _, m := range w.mounts {
+		if m.problem != nil && !m.unlisted && !w.lastAt(m.Path).Removed {
+			out = append(out, warning.DiskRefused.Newf("%s", text(m.problem)))
+		}
+	}
+	pathOn := map[string]string{w.cfg.DirDevice: w.cfg.DirPath}
+	for _, d := range w.disks {
+		if d.at == nil || d.at.handle.hardware.Device == "" {
+			continue
+		}
+		device := d.at.handle.hardware.Device
+		if other, shared := pathOn[device]; shared {
+			return append(out, warning.DisksShareDevice.Newf("%s and %s are on the same device, so they share its "+
+				"speed and fail together; check that each disk is mounted", other, d.Path))
+		}
+		pathOn[device] = d.Path
+	}
+	return out
+}

@@ -1,0 +1,92 @@
+package disks
+
+import (
+	"strings"
+
+	"tiercel/cluster/model"
+)
+
+// Label is the identity that is stored on a disk.
+type Label struct {
+	Cluster     model.ClusterID
+	Node        model.NodeID
+	Disk        string
+	Incarnation uint64 // of the node when it last opened the disk
+}
+
+// Place says on which file system a directory is. Unlike a device number, it survives reboots and the replacement of a
+// disk. An empty field is not known.
+type Place struct {
+	MountPoint string
+	// Subdir is the path from the root of the file system. In a container, only this shows that the host has bound a
+	// bare mount point.
+	Subdir string
+}
+
+// lostMount reports whether a directory that was at before is now on the parent file system.
+func (p Place) lostMount(before Place) bool {
+	return p.MountPoint != before.MountPoint && contains(p.MountPoint, before.MountPoint) ||
+		before.Subdir != "" && len(p.Subdir) > len(before.Subdir) &&
+			strings.HasSuffix(p.Subdir, strings.TrimSuffix(before.Subdir, "/"))
+}
+
+// Found is the state of a directory.
+type Found struct {
+	Path    string
+	Place   Place
+	Label   Label    // zero if it has none
+	Foreign []string // its files, if it has no label
+}
+
+// Known is what a node knows about a path, and about the disk that was found there.
+type Known struct {
+	Cluster model.ClusterID
+	Node    model.NodeID
+	Place   Place // of the last disk at the path
+
+	Path        string // at which the disk was last opened; empty: the node does not know the disk
+	Incarnation uint64 // that was then stored on it
+	StillThere  bool   // the disk is open at Path, or was not seen to leave it
+	Removed     bool
+}
+
+// Action is what a node does with a directory.
+type Action uint8
+
+// The actions. Refuse writes and erases nothing.
+const (
+	Refuse Action = iota
+	Attach
+	Format
+)
+
+// Decide returns the action for a directory. With Refuse, it returns a conflict error that says what to do.
+func Decide(f Found, k Known) (Action, error) {
+	refuse := func(format string, args ...any) (Action, error) {
+		return Refuse, model.Errorf(model.CodeConflict, op, "%s "+format, append([]any{f.Path}, args...)...)
+	}
+	l, moved := f.Label, k.Path != "" && k.Path != f.Path
+	switch {
+	case l.Disk == "" && f.Place.lostMount(k.Place):
+		return refuse("is not mounted: it is now a directory of the parent file system. " +
+			"Mount its disk, or an empty file system to replace it")
+	case len(f.Foreign) > 0:
+		return refuse("is not empty and has no disk.yaml: it holds foreign files, such as %s. Use an empty directory",
+			strings.Join(f.Foreign[:min(len(f.Foreign), 3)], ", "))
+	case l.Disk == "":
+		return Format, nil
+	case l.Cluster != k.Cluster:
+		return refuse("is a disk of another cluster, %s. Return it, or erase it to use it here", l.Cluster)
+	case l.Node != k.Node:
+		return refuse("is a disk of another node, %s. Return it, or erase it to use it here", l.Node)
+	case k.Removed:
+		return refuse("has disk %s, which was removed from the cluster. Erase it to use it as a new disk", l.Disk)
+	case moved && k.StillThere:
+		return refuse("is a clone or a second mount of disk %s, which is at %s. Unmount it, or erase it if it is a "+
+			"clone", l.Disk, k.Path)
+	case moved && l.Incarnation < k.Incarnation:
+		return refuse("is an outdated clone of disk %s. Erase it, or mount it at %s if the original is lost",
+			l.Disk, k.Path)
+	}
+	return Attach, nil
+}

@@ -1,0 +1,183 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tiercel/actors"
+	"tiercel/actors/worker"
+	"tiercel/cluster/disks"
+	"tiercel/cluster/model"
+	"tiercel/internal/env"
+	"tiercel/messages"
+	"tiercel/store/datadir"
+	"tiercel/store/vfs"
+)
+
+const (
+	examineTimeout  = 20 * time.Second // long enough for a hard disk to spin up
+	registerTimeout = 5 * time.Second
+	closeTimeout    = 3 * time.Second
+)
+
+var errHangs = errors.New("it does not respond")
+
+// onEachDisk calls work n times in parallel, and returns the errors. A call that has not returned in time is left
+// running, and its error is errHangs.
+func onEachDisk(
+	ctx context.Context, e env.Env, n int, timeout time.Duration, work func(context.Context, int) error,
+) []error {
+	ctx, cancel := e.Timeout(ctx, timeout)
+	defer cancel()
+	errs := make([]error, n)
+	env.Each(e, n, n, func(i int) {
+		var err error
+		done := make(chan struct{})
+		e.Go(func() {
+			err = work(ctx, i)
+			close(done)
+		})
+		errs[i] = errHangs
+		if e.Wait(ctx, done) == nil {
+			errs[i] = err
+		}
+	})
+	return errs
+}
+
+// formerDisks returns the identities on the disks of a node that has lost its data directory. If there are none, this
+// is a first start, and any unusable --disk is an error. A known node starts without examining its disks.
+func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []datadir.DiskFile, _ error) {
+	if len(s.cfg.Disks) == 0 || !datadir.NeedsDisks(dataDir) {
+		return nil, nil
+	}
+	found := make([]*datadir.DiskFile, len(s.cfg.Disks))
+	errs := onEachDisk(ctx, s.env, len(found), examineTimeout, func(_ context.Context, i int) (err error) {
+		found[i], err = examineDisk(s.cfg.Disks[i].Path)
+		return err
+	})
+	for i, err := range errs {
+		switch {
+		case errors.Is(err, errHangs):
+			errs[i] = worker.Explain(s.cfg.Disks[i].Path, err)
+		case found[i] != nil:
+			former = append(former, *found[i])
+			s.log.Warn("the data directory is new, but a disk belongs to an existing node",
+				"path", s.cfg.Disks[i].Path, "disk", found[i].DiskID, "cluster", found[i].ClusterID)
+		}
+	}
+	if len(former) > 0 {
+		return former, nil
+	}
+	return nil, errors.Join(errs...)
+}
+
+// examineDisk returns the identity on a disk, or nil for a directory that can be formatted.
+func examineDisk(path string) (*datadir.DiskFile, error) {
+	fs, err := vfs.OpenDirFS(path)
+	if err != nil {
+		return nil, worker.Explain(path, err)
+	}
+	defer fs.Close()
+	content, err := datadir.ExamineDisk(fs)
+	if err != nil {
+		return nil, worker.Explain(path, err)
+	}
+	if content.Disk != nil {
+		return content.Disk, nil
+	}
+	if err := unix.Access(path, unix.W_OK); err != nil {
+		return nil, model.Errorf(model.CodeInvalidArgument, "use disk", "%s is not writable for this user: %w", path, err)
+	}
+	_, err = disks.Decide(disks.Found{Path: path, Foreign: content.Foreign}, disks.Known{})
+	return nil, err
+}
+
+// diskOptions describes the data directory and the disks.
+func (s *serving) diskOptions(opt *actors.Options) {
+	opt.DataDir, _ = filepath.Abs(s.cfg.DataDir) // it has been opened under this name
+	own := s.inspect(opt.DataDir)
+	opt.Worker.DiskType, opt.CapacityBytes = own.DiskType, uint64(s.cfg.Capacity)
+	opt.FileSystem, opt.DiskBusy, opt.DataDevice = own.FileSystem, own.Busy, own.Device
+	opt.InspectDisk = s.inspect
+	opt.MountID = func(path string) string {
+		m := currentMount(path)
+		return m.id + " " + m.device
+	}
+	for _, d := range s.cfg.Disks {
+		opt.Disks = append(opt.Disks, worker.Mount{Path: d.Path, DiskType: d.Type, CapacityBytes: uint64(d.Capacity)})
+	}
+}
+
+// inspect describes the hardware under a directory. Its type is --disk-type, or else that of the device, or else ssd.
+func (s *serving) inspect(path string) worker.Hardware {
+	device := diskUnder(sysBlock, path)
+	h := worker.Hardware{
+		DiskType: s.cfg.DiskType, Busy: device.busy, FileSystem: fileSystemUnder(machine{"/proc", sysBlock}, path),
+	}
+	h.Device = cmp.Or(device.sys, h.FileSystem)
+	if h.DiskType == "auto" {
+		h.DiskType = cmp.Or(device.kind(), "ssd")
+	}
+	if path, err := filepath.EvalSymlinks(path); err == nil {
+		if m := currentMount(path); m.root != "" {
+			h.Subdir = filepath.Join(m.root, strings.TrimPrefix(path, m.point))
+		}
+	}
+	return h
+}
+
+// currentMount returns the mount that contains a path, without following symbolic links, or the zero value.
+func currentMount(path string) mount {
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // empty on other systems
+	m, _ := mountUnder(string(mounts), path)
+	return m
+}
+
+// awaitDisks delays the ready line until the disks that work are open, and the log has them.
+func (s *serving) awaitDisks(ctx context.Context) {
+	node := string(s.node.Node())
+	if !s.poll(ctx, func() bool { return s.data.Worker.Started() || len(s.halted) > 0 }) {
+		return
+	}
+	ctx, cancel := s.env.Timeout(ctx, registerTimeout)
+	defer cancel()
+	waiting := slices.DeleteFunc(s.data.Disks.IDs(), func(id string) bool { return id == node })
+	s.poll(ctx, func() bool {
+		if len(waiting) == 0 {
+			return true
+		}
+		status, _ := s.client.Cluster(ctx) // nil after an error
+		if i := slices.Index(status.GetWorkerNodes(), node); i >= 0 {
+			waiting = slices.DeleteFunc(waiting, func(id string) bool {
+				row := status.Workers[i].Disk(id)
+				return row != nil && row.State <= messages.DiskState_DISK_FAILED
+			})
+		}
+		return len(waiting) == 0
+	})
+}
+
+// closeDisks closes the disks after the actors have stopped. A failed disk does not fail the shutdown.
+func (s *serving) closeDisks() {
+	closers := s.data.Worker.Closers()
+	errs := onEachDisk(context.Background(), s.env, len(closers), closeTimeout, func(ctx context.Context, i int) error {
+		var err error
+		s.poll(ctx, func() (closed bool) {
+			closed, err = closers[i]()
+			return closed
+		})
+		return err
+	})
+	if err := errors.Join(errs...); err != nil {
+		s.log.Warn("a disk was not closed cleanly", "error", err)
+	}
+}

@@ -1,0 +1,140 @@
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"tiercel/cluster/model"
+	"tiercel/store/internal/files"
+	"tiercel/store/vfs"
+)
+
+const (
+	diskFile      = "disk.yaml"
+	diskFileTitle = "# The identity of this disk. Written by tiercel; the checksum covers every field.\n"
+	opDisk        = "open disk"
+)
+
+// DiskFile is disk.yaml: the durable identity of a disk other than the data directory.
+type DiskFile struct {
+	ClusterID    model.ClusterID `yaml:"cluster_id"`
+	NodeID       model.NodeID    `yaml:"node_id"`
+	DiskID       string          `yaml:"disk_id"`
+	Incarnation  uint64          `yaml:"incarnation"`   // of the node when it last wrote this file
+	HighestEpoch model.Epoch     `yaml:"highest_epoch"` // the disk refuses orders of older epochs
+	// Mounts is a copy of NodeFile.Mounts, for a node that has lost its data directory.
+	Mounts []Mount `yaml:"mounts,omitempty"`
+}
+
+// Mount is a path at which a node has had a disk.
+type Mount struct {
+	Path string `yaml:"path"`
+	// MountPoint and Subdir are the disks.Place of the last disk at the path.
+	MountPoint string `yaml:"mount_point,omitempty"`
+	Subdir     string `yaml:"subdir,omitempty"`
+	// Added is true if the path was added to the running node, and is not in its configuration.
+	Added         bool   `yaml:"added,omitempty"`
+	DiskType      string `yaml:"disk_type,omitempty"`
+	CapacityBytes uint64 `yaml:"capacity_bytes,omitempty"`
+}
+
+// KnownDisk is a disk that a node has opened.
+type KnownDisk struct {
+	ID          string `yaml:"id"`
+	Path        string `yaml:"path"`              // at which it was last opened
+	Incarnation uint64 `yaml:"incarnation"`       // in its disk.yaml at that time
+	Removed     bool   `yaml:"removed,omitempty"` // from the cluster; it may still be mounted
+}
+
+// diskYAML is the content of disk.yaml.
+type diskYAML struct {
+	Format   int `yaml:"format"`
+	DiskFile `yaml:",inline"`
+	Checksum string `yaml:"checksum"`
+}
+
+func (f DiskFile) checksum() string {
+	return fmt.Sprintf("%08x", crc32.Checksum(fmt.Appendf(nil, "%d %q %q %q %d %d %d %v", model.Format, f.ClusterID,
+		f.NodeID, f.DiskID, f.Incarnation, f.HighestEpoch.Generation, f.HighestEpoch.Term, f.Mounts), castagnoli))
+}
+
+func (f DiskFile) write(fsys vfs.FS) error {
+	body, err := yaml.Marshal(diskYAML{Format: model.Format, DiskFile: f, Checksum: f.checksum()})
+	if err == nil {
+		err = fsys.MkdirAll(files.TmpDir)
+	}
+	if err == nil {
+		err = files.Replace(fsys, diskFile, append([]byte(diskFileTitle), body...))
+	}
+	return files.Unavailable(err, opDisk, "disk.yaml cannot be written")
+}
+
+func decodeDiskFile(data []byte) (*DiskFile, error) {
+	var y diskYAML
+	err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&y)
+	if y.Format != 0 {
+		if err := model.CheckFormat(opDisk, "the disk (file disk.yaml)", strconv.Itoa(y.Format)); err != nil {
+			return nil, err
+		}
+	}
+	if err != nil || y.Checksum != y.checksum() || y.DiskID == "" || !isID(string(y.NodeID), "n-") {
+		return nil, model.Errorf(model.CodeCorrupt, opDisk, "disk.yaml is damaged; replace the disk, or erase it")
+	}
+	return &y.DiskFile, nil
+}
+
+// Content is what a directory holds. If both fields are empty, it can become a new disk.
+type Content struct {
+	Disk    *DiskFile
+	Foreign []string // the entries of a directory without disk.yaml
+}
+
+// ExamineDisk reads a directory and changes nothing. It returns invalid_argument for a disk of another format, corrupt
+// for a damaged disk.yaml, and unavailable if reading fails.
+func ExamineDisk(fsys vfs.FS) (c Content, err error) {
+	f, err := fsys.OpenDirect(diskFile) // the page cache would hide a dead device
+	if errors.Is(err, fs.ErrNotExist) {
+		c.Foreign, err = foreignFiles(fsys, ".")
+		return c, files.Unavailable(err, opDisk, "the directory cannot be listed")
+	}
+	var data []byte
+	if err == nil {
+		data, err = io.ReadAll(io.NewSectionReader(f, 0, maxNodeFile))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return c, files.Unavailable(err, opDisk, "disk.yaml cannot be read")
+	}
+	c.Disk, err = decodeDiskFile(data)
+	return c, err
+}
+
+// foreignFiles lists the entries below dir, except for the remains of an emptied disk or of an interrupted FormatDisk.
+func foreignFiles(fsys vfs.FS, dir string) (foreign []string, err error) {
+	ownDirs := withTierDirs(files.TmpDir, files.VolumesDir, files.QuarantineDir)
+	harmless := []string{lockFile, dirLostFound, "tmp/" + diskFile, "tmp/probe", "tmp/sync"}
+	names, err := fsys.List(dir)
+	for _, name := range names {
+		switch p := path.Join(dir, name); {
+		case strings.HasSuffix(name, "/") && slices.Contains(ownDirs, p):
+			below, err := foreignFiles(fsys, p)
+			if err != nil {
+				return nil, err
+			}
+			foreign = append(foreign, below...)
+		case !slices.Contains(harmless, p):
+			foreign = append(foreign, p)
+		}
+	}
+	return foreign, err
+}
