@@ -21,8 +21,9 @@ const (
 // EmptyDataDir is the cause for a data directory that volumes name, but that has started without them.
 const EmptyDataDir = "the data directory has no volumes any more"
 
-// DiskGrace returns how long a worker must report a disk as failing or missing before that is logged.
-func DiskGrace(heartbeat time.Duration) time.Duration { return min(heartbeat/2, 15*time.Second) }
+// DiskGrace returns how long a worker must report a disk as failing or missing before that is logged. It is just
+// under one heartbeat interval, so that the next heartbeat can end it.
+func DiskGrace(heartbeat time.Duration) time.Duration { return min(heartbeat*9/10, 30*time.Second) }
 
 // DiskInput is a worker's newest report, and what the catalog has about the worker.
 type DiskInput struct {

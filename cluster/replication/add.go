@@ -11,26 +11,29 @@ import (
 	"tiercel/messages"
 )
 
+// maxChoices limits the volumes of one tier for which a plan finds a target, even a busy one, so that a plan is quick.
+const maxChoices = 512
+
 // reason is the job for which a volume is changed, and why.
 type reason struct {
 	key   JobKey
 	cause string
 }
 
-// reasons returns why a volume needs further copies, one reason for each missing copy: first copies on workers that are
-// away or gone or have a failed disk, then those on workers that are being drained or are in maintenance.
+// reasons returns why a volume needs further copies, one reason for each missing copy: first copies on disks that are
+// away, gone or failed, then those on disks that are being drained or are in maintenance.
 func (p *planner) reasons(v *volume, missing int) (out []reason) {
 	for _, m := range v.away {
-		out = append(out, reason{JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Disk}, p.awayCause(m.Disk)})
+		out = append(out, reason{workerJob(messages.JobKind_REPAIR, m.Disk), p.awayCause(m.Disk)})
 	}
 	for _, m := range v.gone {
 		out = append(out, p.goneReason(m.Disk))
 	}
 	for _, m := range v.failed {
-		out = append(out, failedReason(m.Disk))
+		out = append(out, p.failedReason(m.Disk))
 	}
 	for _, m := range v.leaving {
-		out = append(out, drainReason(m.Disk))
+		out = append(out, p.drainReason(m.Disk))
 	}
 	for _, m := range v.excused {
 		if len(v.sources("")) < leastReachable {
@@ -55,26 +58,34 @@ func adaptReason(v *volume, have string) reason {
 
 func (p *planner) awayCause(disk string) string {
 	if d := p.disks[disk]; d == nil || d.State != messages.WorkerState_UNREACHABLE {
-		return fmt.Sprintf("worker %s is not known", disk)
+		return fmt.Sprintf("disk %s is not known", disk)
 	}
-	return fmt.Sprintf("worker %s missed 5 heartbeats", disk)
+	return fmt.Sprintf("worker %s missed 5 heartbeats", messages.NodeOf(disk))
 }
 
 func (p *planner) goneReason(disk string) reason {
+	if p.disks[disk].Missing {
+		return reason{diskJob(messages.JobKind_EVACUATION, disk), fmt.Sprintf("disk %s was replaced", disk)}
+	}
 	return reason{
-		JobKey{Kind: messages.JobKind_EVACUATION, Subject: disk},
-		fmt.Sprintf("worker %s is %s", disk,
+		workerJob(messages.JobKind_EVACUATION, disk),
+		fmt.Sprintf("worker %s is %s", messages.NodeOf(disk),
 			strings.Replace(messages.StateName(p.disks[disk].State), "left", "permanently removed", 1)),
 	}
 }
 
-func drainReason(disk string) reason {
-	return reason{JobKey{Kind: messages.JobKind_DRAIN, Subject: disk}, fmt.Sprintf("worker %s is being drained", disk)}
+func (p *planner) drainReason(disk string) reason {
+	if p.disks[disk].DrainedAlone {
+		key := JobKey{Kind: messages.JobKind_DRAIN, Subject: disk, OneDisk: true}
+		return reason{key, fmt.Sprintf("disk %s is being drained", disk)}
+	}
+	key := workerJob(messages.JobKind_DRAIN, disk)
+	return reason{key, fmt.Sprintf("worker %s is being drained", key.Subject)}
 }
 
 // missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
 func (p *planner) missing(v *volume) int {
-	return p.wantedNow(v) - p.spread(nodesOf(v.good, v.pending)).hosts + one(p.sharesHost(v))
+	return p.wantedNow(v) - p.spread(disksOf(v.good, v.pending)).hosts + one(p.sharesHost(v))
 }
 
 // add plans at most one further copy of a volume.
@@ -86,7 +97,7 @@ func (p *planner) add(v *volume) {
 	reasons := p.reasons(v, missing)
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
-			p.block(drainReason(m.Disk).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
+			p.block(p.drainReason(m.Disk).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		}
 		return
 	}
@@ -102,11 +113,12 @@ func (p *planner) add(v *volume) {
 			continue
 		}
 		p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
-		if p.in.Total > 0 && p.total >= p.in.Total {
-			return // no worker can start another copy now
+		if p.in.Total > 0 && (p.total >= p.in.Total || p.choices[v.tier] >= maxChoices) {
+			return // a later plan continues
 		}
-		disk, decision, blocked := p.choose(v, r.key.Kind, nodesOf(v.good, v.pending), nil)
+		disk, decision, blocked := p.choose(v, r.key.Kind, disksOf(v.good, v.pending), nil)
 		p.block(r.key, blocked)
+		p.choices[v.tier] += one(blocked == "")
 		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
 			continue // the volume may also lack a copy that can use more space
 		}
@@ -125,20 +137,26 @@ func (p *planner) add(v *volume) {
 	}
 }
 
-// choose picks a worker for a copy in addition to those on holders. allowed, if not nil, limits the workers. decision
-// has the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for
+// choose picks a disk for a copy in addition to those on holders. among, if not nil, limits the disks. decision
+// has the scores. If there is no disk, blocked says why; if both are empty, the best disk is busy, and waiting for
 // it is better than a worse place.
 func (p *planner) choose(
-	v *volume, job messages.JobKind, holders []string, allowed func(*Disk) bool,
+	v *volume, job messages.JobKind, holders, among []string,
 ) (disk, decision, blocked string) {
 	if blocked = p.noHostFor(v); blocked != "" {
 		return "", "", blocked
 	}
-	all, lacks := p.candidates(v, p.yieldsSpace(v, job), allowed), len(holders) < v.wanted
+	yields, lacks := p.yieldsSpace(v, job), among == nil && len(holders) < v.wanted
 	holders = v.withOthers(holders)
+	if among == nil {
+		if among = p.shortlist(v, holders, yields); len(among) == 0 {
+			return "", "", p.whyNoTarget(v, holders, yields)
+		}
+	}
+	all := p.candidates(v, yields, among, holders)
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
-	if len(best) == 0 && allowed == nil && lacks {
+	if len(best) == 0 && lacks {
 		// A missing copy may use a host in maintenance. A lost one comes before the writes of clients, so it may also
 		// use the space that they must leave free.
 		req.Least = 1
@@ -148,13 +166,13 @@ func (p *planner) choose(
 		best, judged = placement.Pick(req, all, p.in.Ranking)
 	}
 	if len(best) == 0 {
-		return "", "", "no worker can take a further copy" + placement.Refusals(judged)
+		return "", "", noTarget + placement.Refusals(judged)
 	}
 	if p.room(best[0]) {
 		return best[0], placement.Decision(judged, 1), ""
 	}
-	// The best worker is busy. Take another one if it is as far from the other copies and has as good a disk. Pick
-	// still gets the nodes in holders, to know where the other copies are.
+	// The best disk is busy. Take another one if it is as far from the other copies and has as good a type. Pick
+	// still gets the disks in holders, to know where the other copies are.
 	free := slices.DeleteFunc(slices.Clone(all), func(d placement.Disk) bool {
 		return !p.room(d.ID) && !slices.Contains(holders, d.ID)
 	})
@@ -178,25 +196,32 @@ func (p *planner) yieldsSpace(v *volume, job messages.JobKind) bool {
 	return job == messages.JobKind_REBALANCE || job == messages.JobKind_DRAIN
 }
 
-// candidates returns the workers as they will be when all planned steps are done.
-func (p *planner) candidates(v *volume, yields bool, allowed func(*Disk) bool) []placement.Disk {
-	out := make([]placement.Disk, 0, len(p.nodes))
-	for _, disk := range p.nodes {
+// candidates returns the disks in among and in holders as they will be when all planned steps are done.
+func (p *planner) candidates(v *volume, yields bool, among, holders []string) []placement.Disk {
+	ids := slices.Concat(among, holders)
+	slices.Sort(ids)
+	out := make([]placement.Disk, 0, len(ids))
+	for _, disk := range slices.Compact(ids) {
 		d := p.disks[disk]
+		if d == nil {
+			continue
+		}
 		c := d.Disk
-		taken := float64(d.Free) - p.free[disk]
-		c.Writable = uint64(max(0, float64(d.Writable)-max(0, taken)))
+		c.Writable = p.writable(d)
 		c.Free = uint64(max(0, p.free[disk]))
 		c.Planned = float64(d.Free) - float64(min(c.Free, c.Total))
 		c.Open += p.incoming[disk] // copies that no report counts yet
 		c.KeptForClients = yields && int64(c.Free)-int64(v.row.SealedEnd) < d.ClientBytes
-		if allowed != nil && !allowed(d) {
-			c.Suspect = "a copy there would not help"
-		}
 		if d.Unswept && v.coded() && v.row.Recovered { // a new member would replace its fragment, which may be longer
 			c.Suspect = "it has not reported its copies yet"
 		}
 		out = append(out, c)
 	}
 	return out
+}
+
+// writable returns the space for new content on a disk when all planned steps are done.
+func (p *planner) writable(d *Disk) uint64 {
+	taken := float64(d.Free) - p.free[d.ID]
+	return uint64(max(0, float64(d.Writable)-max(0, taken)))
 }

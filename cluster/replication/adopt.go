@@ -2,7 +2,7 @@ package replication
 
 import "tiercel/messages"
 
-// Adoptable reports whether a copy that a worker has reported should join or rejoin its sealed volume. It must be from
+// Adoptable reports whether a copy that a disk has reported should join or rejoin its sealed volume. It must be from
 // before a recovery, or (lost) from a part of the log that is lost, so that the volume's row does not know it as it is.
 // It is not needed if a verified member has the same bytes. A damaged fragment is, for its good blocks. row and member
 // may be nil.
@@ -24,7 +24,7 @@ func Adoptable(
 	case member == nil:
 		return r.End > 0
 	case member.ReplicaGen >= cluster.GetAdoptBelow():
-		// else this worker is making a new copy already
+		// else this disk is making a new copy already
 		return lost && member.Damaged && member.ReplicaGen != r.ReplicaGen
 	case member.ReplicaGen != r.ReplicaGen:
 		return true

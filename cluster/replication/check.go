@@ -42,7 +42,7 @@ func (p *planner) check(d uncheckedRemoval) {
 			why = disk + ": " + reason
 			continue
 		case !p.disks[disk].Reached:
-			why = fmt.Sprintf("worker %s has not reported to this master", disk)
+			why = fmt.Sprintf("disk %s has not reported to this master", disk)
 			continue
 		case p.room(disk):
 			p.reserve(disk)

@@ -39,7 +39,7 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 	return tiers
 }
 
-// stateOf returns a worker's state as the catalog has it.
+// stateOf returns a disk's state as the catalog has it.
 func (p *planner) stateOf(disk string) messages.WorkerState {
 	if d := p.disks[disk]; d != nil {
 		return d.State

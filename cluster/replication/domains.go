@@ -3,9 +3,11 @@ package replication
 import (
 	"cmp"
 	"slices"
+
+	"tiercel/messages"
 )
 
-// spread is over how many hosts, datacenters and racks a set of nodes is spread.
+// spread is over how many hosts, datacenters and racks a set of disks is spread.
 type spread struct{ hosts, dcs, racks int }
 
 // compare orders by hosts, then datacenters, then racks.
@@ -36,6 +38,41 @@ func (p *planner) spread(disks []string) (s spread) {
 	return s
 }
 
+// domainsOf returns the number of datacenters and racks with disks.
+func domainsOf(disks []Disk) spread {
+	dcs, racks := make(map[string]bool), make(map[[2]string]bool)
+	for i := range disks {
+		dcs[disks[i].DC], racks[[2]string{disks[i].DC, disks[i].Rack}] = true, true
+	}
+	return spread{dcs: len(dcs), racks: len(racks)}
+}
+
+// gainOf returns 2 if a disk is in another datacenter than all others, 1 if it is in another rack, and else 0. ok is
+// false if it shares a host with one.
+func gainOf(d *Disk, others []*Disk) (gain int, ok bool) {
+	gain = 2
+	for _, o := range others {
+		if sameHost(d, o) {
+			return 0, false
+		}
+		if d.DC == o.DC {
+			gain = min(gain, one(d.Rack != o.Rack))
+		}
+	}
+	return gain, true
+}
+
+// known returns the disks among ids that the catalog has.
+func (p *planner) known(ids []string) []*Disk {
+	disks := make([]*Disk, 0, len(ids))
+	for _, id := range ids {
+		if d := p.disks[id]; d != nil {
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}
+
 func one(counts bool) int {
 	if counts {
 		return 1
@@ -43,10 +80,10 @@ func one(counts bool) int {
 	return 0
 }
 
-// sameHost reports whether two workers are on one host. A worker without a label counts as a separate host.
+// sameHost reports whether two disks are on one host. A node without a label counts as a separate host.
 func sameHost(a, b *Disk) bool {
 	if a.Host == "" || b.Host == "" {
-		return a.ID == b.ID
+		return messages.NodeOf(a.ID) == messages.NodeOf(b.ID)
 	}
 	return a.Host == b.Host
 }

@@ -9,17 +9,17 @@ import (
 )
 
 // DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
-// immediately. subjects are the workers to drain, all on one host, or "" for a rebalance.
-func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, bytes uint64, blockers []string) {
+// immediately. jobs are one or more drains on one host, or a rebalance.
+func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []string) {
 	in.PerDisk, in.Total, in.Settling, in.Failed = 0, 0, nil, nil
-	tried := func(key JobKey) bool { return key.Kind == kind && slices.Contains(subjects, key.Subject) }
-	for _, subject := range subjects {
-		in.Jobs = withTrialJob(in.Jobs, JobKey{Kind: kind, Subject: subject})
+	kind, tried := jobs[0].Kind, func(key JobKey) bool { return slices.Contains(jobs, key) }
+	for _, key := range jobs {
+		in.Jobs = withTrialJob(in.Jobs, key)
 	}
 	switch kind {
 	case messages.JobKind_DRAIN:
-		in = whileDraining(in, subjects)
-		moves, _ = newPlanner(in).toReplicas(subjects)
+		in = whileDraining(in, jobs)
+		moves, _ = newPlanner(in).toReplicas(jobs)
 	case messages.JobKind_REBALANCE:
 	default:
 		return nil, 0, []string{"only a drain or a rebalance has a dry run"}
@@ -44,8 +44,8 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 			}
 		}
 	}
-	for _, subject := range subjects { // a rebalance has no worker, and so no open volumes
-		moves = append(moves, openMoves(&in, JobKey{Kind: kind, Subject: subject})...)
+	for _, key := range jobs { // a rebalance has no disk, and so no open volumes
+		moves = append(moves, openMoves(&in, key)...)
 	}
 	for _, m := range moves {
 		bytes += m.Bytes
@@ -53,26 +53,32 @@ func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, 
 	return moves, bytes, blockers
 }
 
-// whileDraining returns the input as it would be during a drain of some workers.
-func whileDraining(in Input, subjects []string) Input {
+// whileDraining returns the input as it would be during some drains.
+func whileDraining(in Input, drains []JobKey) Input {
 	in.Rows, in.Disks = slices.Clone(in.Rows), slices.Clone(in.Disks)
 	for i := range in.Disks {
-		if d := &in.Disks[i]; slices.Contains(subjects, d.ID) {
-			d.Draining = true
+		d := &in.Disks[i]
+		if at := slices.IndexFunc(drains, func(k JobKey) bool { return k.Covers(d.ID) }); at >= 0 {
+			d.Draining, d.DrainedAlone = true, drains[at].OneDisk
 			in.Rows = append(in.Rows, in.restingOn(d.ID)...)
 		}
 	}
 	return in
 }
 
-// openMoves returns the open volumes with a copy on a worker to be drained. Each is sealed before it is moved, so the
+// holds reports whether the subject of a job has a member of a volume.
+func (k JobKey) holds(row *messages.VolumeRow) bool {
+	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return k.Covers(m.Disk) })
+}
+
+// openMoves returns the open volumes with a copy on a disk to be drained. Each is sealed before it is moved, so the
 // target is not known yet.
 func openMoves(in *Input, key JobKey) (moves []Move) {
 	for _, row := range in.Rows {
 		if row.State != messages.VolumeState_OPEN || row.CommittedEnd == 0 || len(moves) >= maxDryMoves {
 			continue
 		}
-		if movesElsewhere(in, row, key.Subject) {
+		if key.holds(row) && movesElsewhere(in, row) {
 			moves = append(moves, Move{
 				Volume: row.Id, Tier: model.Tier(row.Tier), Bytes: row.CommittedEnd, From: key.Subject, Job: key,
 				Why: "it is open: it is sealed first, and then goes where there is room",
@@ -82,18 +88,16 @@ func openMoves(in *Input, key JobKey) (moves []Move) {
 	return moves
 }
 
-// movesElsewhere reports whether a volume has a copy on a worker to be drained, needs that copy, and has another host
-// for it.
-func movesElsewhere(in *Input, row *messages.VolumeRow, leaves string) bool {
-	holds, hosts := false, make(map[string]bool)
+// movesElsewhere reports whether a volume needs the copy that is drained, and there is a host for it.
+func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
+	hosts := make(map[string]bool)
 	for _, m := range row.Members {
-		holds = holds || m.Disk == leaves
 		if i := slices.IndexFunc(in.Disks, func(d Disk) bool { return d.ID == m.Disk }); i >= 0 &&
 			canHold(&in.Disks[i]) {
 			hosts[in.Disks[i].Machine()] = true
 		}
 	}
-	return holds && len(hosts) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
+	return len(hosts) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
 		slices.ContainsFunc(in.Disks, func(d Disk) bool { return canHold(&d) && !hosts[d.Machine()] })
 }
 
@@ -107,6 +111,7 @@ func withTrialJob(jobs []*messages.JobRow, key JobKey) []*messages.JobRow {
 		id = max(id, j.Id+1)
 	}
 	return append(out, &messages.JobRow{
-		Id: id, Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, State: messages.JobState_RUNNING,
+		Id: id, Kind: key.Kind, Subject: key.Subject, OneDisk: key.OneDisk, Tier: key.Tier,
+		State: messages.JobState_RUNNING,
 	})
 }

@@ -2,53 +2,23 @@ package replication
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"tiercel/messages"
 )
 
-// FailedAfter is how long a worker must report its disk as failing before its copies are repaired elsewhere.
-const FailedAfter = 30 * time.Second
-
-// FailingDisks tracks the disks that are reported as failing, by node.
-type FailingDisks map[string]FailingDisk
-
-// FailingDisk is an uninterrupted series of reports that a disk is failing.
-type FailingDisk struct {
-	Since  time.Time
-	Index  uint64 // of the log at that time
-	Failed bool   // it has lasted for FailedAfter
-}
-
-// Update takes the newest report of each worker, and the current log index.
-func (d FailingDisks) Update(disks map[string]*messages.DiskView, now time.Time, index uint64) {
-	maps.DeleteFunc(d, func(node string, _ FailingDisk) bool { return disks[node].GetReport().GetFailing() == "" })
-	for node, w := range disks { // independent entries: the order does not matter
-		if w.GetReport().GetFailing() == "" {
-			continue
-		}
-		disk, known := d[node]
-		if !known {
-			disk = FailingDisk{Since: now, Index: index}
-		}
-		disk.Failed = now.Sub(disk.Since) >= FailedAfter
-		d[node] = disk
+func (p *planner) failedReason(disk string) reason {
+	key := diskJob(messages.JobKind_REPAIR, disk)
+	if p.disks[disk].Missing {
+		return reason{key, fmt.Sprintf("disk %s is missing", disk)}
 	}
-}
-
-func failedReason(disk string) reason {
-	return reason{
-		JobKey{Kind: messages.JobKind_REPAIR, Subject: disk}, fmt.Sprintf("the disk of worker %s has failed", disk),
-	}
+	return reason{key, fmt.Sprintf("disk %s has failed", disk)}
 }
 
 // needsRescue reports whether a volume can be copied or rebuilt only by reading a failed disk. The member there need
 // not be verified, because a read-only disk cannot seal its copy.
 func (v *volume) needsRescue() bool {
-	mayBeWhole := func(m *messages.VolumeMember) bool { return Filled(m) && !m.Damaged && !m.Absent && !m.Unreported }
-	available := func(f *volume) bool { return f.hasCopy() || slices.ContainsFunc(f.failed, mayBeWhole) }
+	available := func(f *volume) bool { return f.hasCopy() || f.rescuable }
 	return !v.hasSource() && v.count(available) >= v.row.Scheme().Data()
 }
 
@@ -58,7 +28,7 @@ func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
 	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || !Filled(m) && !v.hasSource())
 }
 
-// retryStalled settles stalled copies on the workers that receive nothing else.
+// retryStalled settles stalled copies on the disks that receive nothing else.
 func (p *planner) retryStalled(v *volume) {
 	for _, m := range v.pending {
 		if p.stalled(v, m) && p.incoming[m.Disk] == 0 {
@@ -67,7 +37,7 @@ func (p *planner) retryStalled(v *volume) {
 	}
 }
 
-// drained returns the members on present workers that are being drained, whether or not their disks work.
+// drained returns the members on disks that are being drained, including failed and missing ones.
 func (p *planner) drained(v *volume) []*messages.VolumeMember {
 	members := slices.Clip(v.leaving)
 	for _, m := range v.failed {
@@ -78,14 +48,14 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 	return members
 }
 
-// removeFailed gives up a copy on a failed disk once it has been replaced. With too few hosts for that, the copy stays,
-// because the disk may recover.
+// removeFailed gives up a copy on a failed or missing disk once it has been replaced. With too few hosts for that, the
+// copy stays, because the disk may recover.
 func (p *planner) removeFailed(v *volume) bool {
 	for _, m := range v.failed {
-		if p.disks[m.Disk].Draining || p.spread(nodesOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.spread(disksOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
 			continue
 		}
-		r := failedReason(m.Disk)
+		r := p.failedReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
 		if p.runs(r.key) && !p.heldByBrake(r.key) {
 			return p.giveUp(v, m, r.key, r.cause)
@@ -95,7 +65,7 @@ func (p *planner) removeFailed(v *volume) bool {
 }
 
 // reliesOnFailing reports whether a copy that would remain without m is on a failing disk that still counts as good.
-// That state ends within FailedAfter.
+// That state ends within health.DiskGrace.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
 	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool { return p.disks[disk].Failing != "" })
 }

@@ -2,12 +2,10 @@ package replication_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/replication"
-	"tiercel/messages"
 )
 
 func failing(w *replication.Disk) { w.Failing, w.Writable = "EIO", 0 }
@@ -48,19 +46,6 @@ func TestPlan_RepairsWhatAFailedDiskHeld(t *testing.T) {
 			steps: []string{"settle 1 b"}},
 	})
 	assert.EqualValues(t, gib, planWithoutRest(input(dead, volume(1, "a b"))).Tiers[1].DebtBytes)
-}
-
-func TestFailingDisks_OnlyAnUninterruptedFailureCounts(t *testing.T) {
-	disks := replication.FailingDisks{}
-	for _, c := range []struct {
-		second  int64
-		failing string
-		failed  bool
-	}{{0, "EIO", false}, {29, "EIO", false}, {30, "", false}, {31, "EIO", false}, {61, "EIO", true}, {62, "", false}} {
-		views := map[string]*messages.DiskView{"a": {Report: &messages.CapacityReport{Failing: c.failing}}}
-		disks.Update(views, time.Unix(c.second, 0), 1)
-		assert.Equal(t, c.failed, disks["a"].Failed, "at second %d", c.second)
-	}
 }
 
 func TestSoleHolder_IgnoresUnfinishedCopies(t *testing.T) {

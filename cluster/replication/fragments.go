@@ -57,9 +57,9 @@ func (v *volume) withOthers(disks []string) []string {
 		switch {
 		case f == v:
 		case len(f.good)+len(f.pending) > 0:
-			disks = append(disks, nodesOf(f.good, f.pending)...)
+			disks = append(disks, disksOf(f.good, f.pending)...)
 		default:
-			disks = append(disks, nodesOf(f.leaving, f.failed, f.away, f.excused, f.gone)...)
+			disks = append(disks, disksOf(f.leaving, f.failed, f.away, f.excused, f.gone)...)
 		}
 	}
 	return disks

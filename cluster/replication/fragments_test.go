@@ -110,13 +110,13 @@ func TestDryRun_CountsTheReplicasOfContentThatCannotStayCoded(t *testing.T) {
 		for n, bytes := range spare {
 			i.Disks[n].Spare = bytes
 		}
-		_, bytes, _ := replication.DryRun(ranked(i), drain, "d")
+		_, bytes, _ := replication.DryRun(ranked(i), keyOf(drain, "d"))
 		assert.EqualValues(t, 2*gib, bytes)
-		warnings := replication.DrainWarnings(i, "d")
+		warnings := replication.DrainWarnings(i, keyOf(drain, "d"))
 		assert.Contains(t, warnings[0], "6.0 GiB of disk instead of 4.0 GiB")
 		assert.Equal(t, fits, len(warnings) == 1, spare)
 
 		i.Disks = append(i.Disks, worker("e", in(unreachable)))
-		assert.Empty(t, replication.DrainWarnings(i, "d"))
+		assert.Empty(t, replication.DrainWarnings(i, keyOf(drain, "d")))
 	}
 }

@@ -26,7 +26,24 @@ type work struct {
 }
 
 // KeyOf returns the key of a logged job.
-func KeyOf(j *messages.JobRow) JobKey { return JobKey{Kind: j.Kind, Subject: j.Subject, Tier: j.Tier} }
+func KeyOf(j *messages.JobRow) JobKey {
+	return JobKey{Kind: j.Kind, Subject: j.Subject, OneDisk: j.OneDisk, Tier: j.Tier}
+}
+
+// Covers reports whether the subject of a job is this disk or its worker.
+func (k JobKey) Covers(disk string) bool {
+	return k.Subject == disk || !k.OneDisk && k.Subject == messages.NodeOf(disk)
+}
+
+// workerJob returns the key of a job for all disks of a disk's worker.
+func workerJob(kind messages.JobKind, disk string) JobKey {
+	return JobKey{Kind: kind, Subject: messages.NodeOf(disk)}
+}
+
+// diskJob returns the key of a repair or evacuation of one disk. A data directory shares those jobs with its worker.
+func diskJob(kind messages.JobKind, disk string) JobKey {
+	return JobKey{Kind: kind, Subject: disk, OneDisk: disk != messages.NodeOf(disk)}
+}
 
 // isPlanned reports whether this package plans jobs of a kind.
 func isPlanned(k messages.JobKind) bool {
@@ -67,8 +84,7 @@ func (p *planner) suppressed(key JobKey) bool {
 		return false
 	}
 	if key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION {
-		d := p.disks[key.Subject]
-		return d == nil || d.ChangedAt < id
+		return p.changedAt[key.Subject] < id
 	}
 	return true
 }
@@ -116,10 +132,13 @@ func (p *planner) runs(key JobKey) bool {
 }
 
 // heldByBrake reports whether the storm brake holds a job, and adds that to the job's blockers. It holds only repairs
-// and evacuations.
+// and evacuations, and not those of a failed or replaced disk, which no network fault can explain.
 func (p *planner) heldByBrake(key JobKey) bool {
 	mass := key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION
-	return mass && p.brakeHolds(key)
+	d := p.disks[key.Subject]
+	certain := d != nil &&
+		(d.DiskFailed && present(d.State) || d.Missing && d.State >= messages.WorkerState_DECOMMISSIONED)
+	return mass && !certain && p.brakeHolds(key)
 }
 
 // brakeHolds reports whether the storm brake is engaged, and adds that to the job's blockers.
@@ -168,5 +187,6 @@ func (p *planner) views() (views []JobView, done []uint64) {
 }
 
 func compareKeys(a, b JobKey) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Tier, b.Tier))
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Tier, b.Tier),
+		one(a.OneDisk)-one(b.OneDisk))
 }

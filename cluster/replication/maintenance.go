@@ -21,7 +21,7 @@ func (p *planner) wantedNow(v *volume) int {
 	if len(v.excused) == 0 {
 		return v.wanted
 	}
-	wanted := v.target - p.spread(nodesOf(v.excused)).hosts
+	wanted := v.target - p.spread(disksOf(v.excused)).hosts
 	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
 		// Each reachable fragment beyond k-1 is worth one copy.
 		others := v.count(func(f *volume) bool { return f != v && (f.hasCopy() || len(f.pending) > 0) })
@@ -32,15 +32,15 @@ func (p *planner) wantedNow(v *volume) int {
 
 func lastCopyReason(disk string) reason {
 	return reason{
-		JobKey{Kind: messages.JobKind_REPAIR, Subject: disk},
-		fmt.Sprintf("worker %s is in maintenance, and volumes are down to their last copy", disk),
+		workerJob(messages.JobKind_REPAIR, disk),
+		fmt.Sprintf("worker %s is in maintenance, and volumes are down to their last copy", messages.NodeOf(disk)),
 	}
 }
 
 // awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
 func (p *planner) awaitExcused(v *volume, key JobKey) {
-	if len(v.excused) > 0 && p.spread(nodesOf(v.good)).hosts < v.wanted {
-		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", v.excused[0].Disk))
+	if len(v.excused) > 0 && p.spread(disksOf(v.good)).hosts < v.wanted {
+		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", messages.NodeOf(v.excused[0].Disk)))
 	}
 }
 

@@ -8,13 +8,13 @@ import (
 	"tiercel/messages"
 )
 
-// openOnDraining counts open volumes on workers that are being drained as work that is left. cluster/volumes seals them
+// openOnDraining counts open volumes on disks that are being drained as work that is left. cluster/volumes seals them
 // when other volumes take the writes, and then they are moved.
 func (p *planner) openOnDraining() {
-	present := 0
-	for _, d := range p.disks { // a sum: the order does not matter
+	workers := make(map[string]bool)
+	for _, d := range p.disks { // a set: the order does not matter
 		if d.State < messages.WorkerState_DECOMMISSIONED {
-			present++
+			workers[messages.NodeOf(d.ID)] = true
 		}
 	}
 	type waiting struct{ volumes, least int }
@@ -23,13 +23,13 @@ func (p *planner) openOnDraining() {
 		if row.State != messages.VolumeState_OPEN {
 			continue
 		}
-		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), present)
+		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), len(workers))
 		if row.LicensedCopies > 0 {
 			least = min(least, int(row.LicensedCopies))
 		}
 		for _, m := range row.Members {
 			if d := p.disks[m.Disk]; d != nil && d.Draining && d.State < messages.WorkerState_DECOMMISSIONED {
-				r := drainReason(m.Disk)
+				r := p.drainReason(m.Disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
 				if open[m.Disk] == nil {
 					open[m.Disk] = make(map[model.Tier]waiting)
@@ -38,14 +38,16 @@ func (p *planner) openOnDraining() {
 			}
 		}
 	}
-	for _, disk := range p.nodes {
+	for _, disk := range p.ids {
 		for _, t := range model.Tiers {
 			o := open[disk][t]
 			if o.volumes == 0 {
 				continue
 			}
 			why := fmt.Sprintf("%d open volumes of the %s tier are to be sealed first", o.volumes, t.Name())
-			if !p.disks[disk].Reached {
+			if p.disks[disk].Missing {
+				why += ", but disk " + disk + " is missing; mount it, or see 'tiercel replication files'"
+			} else if !p.disks[disk].Reached {
 				why = awaitsDeadWorker(disk)
 			}
 			if p.hosts < o.least {
@@ -54,30 +56,45 @@ func (p *planner) openOnDraining() {
 					"add a worker, or lower min_copies of tier %d",
 					o.volumes, t.Name(), o.least, p.hosts, t)
 			}
-			p.block(drainReason(disk).key, why)
+			p.block(p.drainReason(disk).key, why)
 		}
 	}
 }
 
-// strandedOnDraining keeps the drain of a dead worker active while it has content that no running worker has, or
-// copies that are not replaced yet. The operator would otherwise conclude that its disk can be erased.
+// strandedOnDraining keeps the drain of a dead disk active while it has content that no running disk has, or
+// copies that are not replaced yet. The operator would otherwise conclude that the disk can be erased.
 func (p *planner) strandedOnDraining() {
-	for _, disk := range p.nodes {
+	for _, disk := range p.ids {
 		if d := p.disks[disk]; !d.Draining || d.State != messages.WorkerState_DECOMMISSIONED {
 			continue
 		}
 		if evacuation := p.jobs.found[p.goneReason(disk).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
-			r := drainReason(disk)
+			r := p.drainReason(disk)
 			p.noteWork(r.key, r.cause, 0, evacuation.RemainingBytes)
-			p.block(r.key, "it ends with the evacuation of the worker; 'tiercel jobs' shows that job")
+			p.block(r.key, "it ends with the evacuation of its copies; 'tiercel jobs' shows that job")
+		}
+		why := onlyOnBadDisk(disk)
+		if !p.disks[disk].Missing {
+			why = fmt.Sprintf("worker %s is down and has files that no running worker has; start it, "+
+				"or see 'tiercel replication files'", messages.NodeOf(disk))
 		}
 		for _, row := range p.in.Rows {
 			if row.LiveBytes != 0 && row.MemberOn(disk) != nil && !p.fragmentsOf(row)[0].readable() {
-				r := drainReason(disk)
+				r := p.drainReason(disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
-				p.block(r.key, fmt.Sprintf("worker %s is down and has files that no running worker has; start it, "+
-					"or see 'tiercel replication files'", disk))
+				p.block(r.key, why)
 			}
+		}
+	}
+}
+
+// awaitDiskDrains keeps the drain of a worker active until the separate drains of its disks have ended.
+func (p *planner) awaitDiskDrains() {
+	for _, disk := range p.ids {
+		key := workerJob(messages.JobKind_DRAIN, disk)
+		if p.disks[disk].DrainedAlone && p.jobs.active[key] != nil && p.jobs.found[p.drainReason(disk).key] != nil {
+			p.noteWork(key, "", 0, 0)
+			p.block(key, fmt.Sprintf("it ends with the drain of disk %s; 'tiercel jobs' shows that job", disk))
 		}
 	}
 }
@@ -93,7 +110,7 @@ func (p *planner) openToAdapt() {
 		}
 		v := p.fragmentsOf(row)[0]
 		r := adaptReason(v, "fewer")
-		switch have := p.spread(nodesOf(row.Members)).hosts; {
+		switch have := p.spread(disksOf(row.Members)).hosts; {
 		case have > v.target:
 			r = adaptReason(v, "more")
 		case have >= min(v.wanted, hosts):

@@ -1,6 +1,11 @@
 package replication
 
-import "slices"
+import (
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
 
 // Plan returns the steps to take now, and what is left for each job.
 func Plan(in Input) Output { return plan(in, maxMoves) }
@@ -26,6 +31,7 @@ func plan(in Input, ahead int) Output {
 	}
 	p.openOnDraining()
 	p.strandedOnDraining()
+	p.awaitDiskDrains()
 	p.openToAdapt()
 	for _, d := range p.uncheckedRemovals {
 		p.check(d)
@@ -39,18 +45,18 @@ func plan(in Input, ahead int) Output {
 type planner struct {
 	in      Input
 	disks   map[string]*Disk
-	nodes   []string // of workers, sorted
+	ids     []string // of disks, sorted
 	volumes []*volume
-	hosts   int                // of the workers that can hold copies
-	onHost  map[string]int     // how many of those workers each host has
-	listed  map[string]int     // like onHost, but with failed disks, which the catalog does not know
-	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
+	hosts   int                // of the disks that can hold copies
+	onHost  map[string]int     // how many of those disks each host has
+	domains spread             // of all disks
+	free    map[string]float64 // free bytes of each disk after all running and planned copies finish
 	spare   map[string]int64   // see spareByHost
 	jobs    jobs
-	// unfinished has the size of the copies that each worker is writing. free counts their written part twice, because
-	// the worker's report includes it already.
+	// unfinished has the size of the copies that each disk is writing. free counts their written part twice, because
+	// the disk's report includes it already.
 	unfinished map[string]float64
-	// incoming counts the copies that each worker receives, and total all of them. Both include copies that wait for
+	// incoming counts the copies that each disk receives, and total all of them. Both include copies that wait for
 	// their turn.
 	incoming               map[string]int
 	total                  int
@@ -58,27 +64,32 @@ type planner struct {
 	settles, removes, adds []Step
 	checks                 []Step
 	uncheckedRemovals      []uncheckedRemoval
+
+	changedAt map[string]uint64 // Disk.ChangedAt of each disk, and the newest for each worker
+	targets   map[model.Tier]*targets
+	choices   map[model.Tier]int // see maxChoices
 }
 
 func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, disks: make(map[string]*Disk, len(in.Disks)), free: make(map[string]float64),
 		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Disks),
+		onHost: make(map[string]int), changedAt: make(map[string]uint64), domains: domainsOf(in.Disks),
+		targets: make(map[model.Tier]*targets), choices: make(map[model.Tier]int),
 	}
 	p.jobs = newJobs(in.Jobs)
-	p.onHost, p.listed = make(map[string]int), make(map[string]int)
 	for i := range in.Disks {
 		d := &in.Disks[i]
 		p.disks[d.ID], p.free[d.ID] = d, float64(d.Free)
-		p.nodes = append(p.nodes, d.ID)
-		if isListed(d) {
-			p.listed[d.Machine()]++
+		p.ids = append(p.ids, d.ID)
+		for _, subject := range [...]string{d.ID, messages.NodeOf(d.ID)} {
+			p.changedAt[subject] = max(p.changedAt[subject], d.ChangedAt)
 		}
 		if canHold(d) {
 			p.onHost[d.Machine()]++
 		}
 	}
-	slices.Sort(p.nodes)
+	slices.Sort(p.ids)
 	p.hosts = len(p.onHost)
 	for c, on := range in.Settling { // sums: the order does not matter
 		if d := p.disks[c.Disk]; on && d != nil && present(d.State) && !d.DiskFailed { // others receive nothing
@@ -95,15 +106,12 @@ func newPlanner(in Input) *planner {
 	return p
 }
 
-// canHold reports whether a worker can hold copies in the long run, even if it takes none now.
-func canHold(d *Disk) bool { return isListed(d) && !d.DiskFailed }
+// canHold reports whether a disk can hold copies in the long run, even if it takes none now.
+func canHold(d *Disk) bool { return present(d.State) && !d.Draining && !d.DiskFailed }
 
-// isListed reports whether a worker can hold copies according to the catalog.
-func isListed(d *Disk) bool { return present(d.State) && !d.Draining }
-
-// Limits returns how many copies one worker, and all workers together, may receive concurrently. The total of a large
+// Limits returns how many copies one disk, and all disks together, may receive concurrently. The total of a large
 // cluster leaves a quarter of the slots free, so that a plan finds a target quickly and can choose among several.
-func Limits(disks []Disk) (perWorker, total int) {
+func Limits(disks []Disk) (perDisk, total int) {
 	holders := 0
 	for i := range disks {
 		holders += one(canHold(&disks[i]))
@@ -111,7 +119,7 @@ func Limits(disks []Disk) (perWorker, total int) {
 	return 2, max(32, holders*3/2)
 }
 
-// room reports whether a worker may receive another copy now.
+// room reports whether a disk may receive another copy now.
 func (p *planner) room(disk string) bool {
 	return (p.in.PerDisk <= 0 || p.incoming[disk] < p.in.PerDisk) && (p.in.Total <= 0 || p.total < p.in.Total)
 }
@@ -131,7 +139,7 @@ func (p *planner) underWay(v *volume) {
 		p.free[m.Disk] -= float64(v.row.SealedEnd)
 		p.unfinished[m.Disk] += float64(v.row.SealedEnd)
 		if p.isRebalance(m.Job) {
-			if from := p.surplus(v, append(nodesOf(v.good), m.Disk), m.Disk); from != "" {
+			if from := p.surplus(v, append(disksOf(v.good), m.Disk), m.Disk); from != "" {
 				p.free[from] += float64(v.row.SealedEnd)
 			}
 		}

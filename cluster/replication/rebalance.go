@@ -3,7 +3,9 @@ package replication
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -11,11 +13,13 @@ import (
 )
 
 const (
-	// defaultSpread is the difference between the used shares of the fullest and the emptiest worker that starts a
+	// defaultSpread is the difference between the used shares of the fullest and the emptiest disk that starts a
 	// rebalance.
 	defaultSpread = 0.10
 	// maxMoves limits the moves that are planned ahead, so that a plan is quick. maxDryMoves does so for a dry run.
 	maxMoves, maxDryMoves = 500, 10_000
+	// maxFruitless is about how many copies a plan tries to move in vain. The disks that are too full share it.
+	maxFruitless = 8192
 )
 
 var rebalanceKey = JobKey{Kind: messages.JobKind_REBALANCE}
@@ -44,27 +48,40 @@ func WantsRebalance(in Input) (bool, string) {
 	if full == "" || between < threshold(in.Settings) || p.disks[full].Outdated || p.disks[empty].Outdated {
 		return false, ""
 	}
-	p.in.PerDisk, p.in.Total = 0, 0 // a move helps even if all workers are busy now
-	if _, helps := p.nextMove(newHolders(p.volumes)); !helps {
+	p.in.PerDisk, p.in.Total = 0, 0 // a move helps even if all disks are busy now
+	if _, helps := p.nextMove(p.newHolders()); !helps {
 		return false, ""
 	}
-	return true, fmt.Sprintf("worker %s is %.0f%% full, worker %s %.0f%%", full, 100*p.used(full), empty,
+	return true, fmt.Sprintf("disk %s is %.0f%% full, disk %s %.0f%%", full, 100*p.used(full), empty,
 		100*p.used(empty))
 }
 
-// balanced returns the workers between which volumes may be moved, the fullest first.
+// balanced returns the disks between which volumes may be moved, the fullest first.
 func (p *planner) balanced() (disks []string) {
-	for _, disk := range p.nodes {
+	for _, disk := range p.ids {
 		d := p.disks[disk]
-		if d.State == messages.WorkerState_HEALTHY && !d.Draining && d.Reached && d.Known && d.Suspect == "" &&
-			d.Slow == "" && !d.Maintenance && !d.DiskFailed && d.Total > 0 {
+		if inService(d) && d.Slow == "" && !d.Maintenance && d.Total > 0 {
 			disks = append(disks, disk)
 		}
 	}
-	slices.SortFunc(disks, func(a, b string) int {
-		return cmp.Or(cmp.Compare(p.used(b), p.used(a)), strings.Compare(a, b))
-	})
+	slices.SortFunc(disks, p.fuller)
 	return disks
+}
+
+func (p *planner) fuller(a, b string) int {
+	return cmp.Or(cmp.Compare(p.used(b), p.used(a)), strings.Compare(a, b))
+}
+
+// addFree changes the planned free space of a disk, and keeps the lists of h in order.
+func (p *planner) addFree(h *holders, disk string, bytes float64) {
+	p.free[disk] += bytes
+	for _, list := range [...][]string{h.disks, h.byType[p.disks[disk].DiskType]} {
+		from := slices.Index(list, disk)
+		others := slices.Delete(list, from, from+1)
+		to, _ := slices.BinarySearchFunc(others, disk, p.fuller)
+		copy(list[to+1:], others[to:])
+		list[to] = disk
+	}
 }
 
 func (p *planner) extremes() (full, empty string) {
@@ -81,10 +98,10 @@ func (p *planner) rebalance() {
 	if j == nil {
 		return
 	}
-	perWorker, total := p.in.PerDisk, p.in.Total
+	perDisk, total := p.in.PerDisk, p.in.Total
 	p.in.PerDisk, p.in.Total = 0, 0
 	moves := p.allMoves()
-	p.in.PerDisk, p.in.Total = perWorker, total
+	p.in.PerDisk, p.in.Total = perDisk, total
 	for _, m := range moves {
 		p.noteWork(rebalanceKey, j.Cause, m.v.row.Id, m.v.row.SealedEnd)
 		if p.brakeHolds(rebalanceKey) || !p.runs(rebalanceKey) || !p.room(m.to) || p.disks[m.from].Outdated ||
@@ -99,67 +116,75 @@ func (p *planner) rebalance() {
 	}
 }
 
-// move is a copy that would be better on another worker.
+// move is a copy that would be better on another disk.
 type move struct {
 	v             *volume
 	from, to, why string
 }
 
 // allMoves plans ahead until no further move would help. This ends, because each move lowers the sum of size × used
-// share² over all workers.
+// share² over all disks.
 func (p *planner) allMoves() (moves []move) {
-	held := newHolders(p.volumes)
+	held := p.newHolders()
 	for len(moves) < p.ahead {
 		m, ok := p.nextMove(held)
 		if !ok {
 			break
 		}
 		bytes := float64(m.v.row.SealedEnd)
-		p.free[m.from] += bytes
-		p.free[m.to] -= bytes
+		p.addFree(held, m.from, bytes)
+		p.addFree(held, m.to, -bytes)
 		held.moved[m.v.row.Id] = true
 		moves = append(moves, m)
 	}
 	return moves
 }
 
-// holders has the stable volumes of each node, those that were moved, and the copies that no move would improve. It is
-// valid for one plan.
+// holders has the stable volumes of each disk that no move has tried yet. It is valid for one plan.
 type holders struct {
-	byNode   map[string][]*volume
-	complete map[string]bool // byNode also has the node's volumes at rest, and is sorted
-	moved    map[uint64]bool
-	fixed    map[Copy]bool
+	disks     []string            // balanced, the fullest first
+	byType    map[string][]string // likewise
+	byDisk    map[string][]*volume
+	complete  map[string]bool // byDisk also has the disk's volumes at rest, and is sorted
+	moved     map[uint64]bool
+	fruitless map[string]int // how many copies of each disk no move would improve
+	patience  int            // the limit of fruitless
 }
 
-func newHolders(volumes []*volume) *holders {
+func (p *planner) newHolders() *holders {
 	h := &holders{
-		byNode: make(map[string][]*volume), complete: make(map[string]bool), moved: make(map[uint64]bool),
-		fixed: make(map[Copy]bool),
+		byDisk: make(map[string][]*volume), complete: make(map[string]bool), moved: make(map[uint64]bool),
+		disks: p.balanced(), byType: make(map[string][]string), fruitless: make(map[string]int),
 	}
-	for _, v := range volumes {
+	tooFull := 1
+	for _, disk := range h.disks {
+		h.byType[p.disks[disk].DiskType] = append(h.byType[p.disks[disk].DiskType], disk)
+		tooFull += one(p.tooFull(h, disk))
+	}
+	h.patience = 1 + maxFruitless/tooFull
+	for _, v := range p.volumes {
 		if !v.isStable() {
 			continue
 		}
 		for _, m := range v.good {
-			h.byNode[m.Disk] = append(h.byNode[m.Disk], v)
+			h.byDisk[m.Disk] = append(h.byDisk[m.Disk], v)
 		}
 	}
 	return h
 }
 
-// movableOn returns the stable volumes of a node, the largest first.
+// movableOn returns the stable volumes of a disk, the largest first.
 func (p *planner) movableOn(h *holders, disk string) []*volume {
 	if !h.complete[disk] {
 		h.complete[disk] = true
 		for _, row := range p.in.restingOn(disk) {
-			h.byNode[disk] = append(h.byNode[disk], p.fragmentsOf(row)[row.MemberOn(disk).Fragment])
+			h.byDisk[disk] = append(h.byDisk[disk], p.fragmentsOf(row)[row.MemberOn(disk).Fragment])
 		}
-		slices.SortFunc(h.byNode[disk], func(a, b *volume) int {
+		slices.SortFunc(h.byDisk[disk], func(a, b *volume) int {
 			return cmp.Or(cmp.Compare(b.row.SealedEnd, a.row.SealedEnd), cmp.Compare(a.row.Id, b.row.Id))
 		})
 	}
-	return h.byNode[disk]
+	return h.byDisk[disk]
 }
 
 // isStable reports whether a volume needs no other change.
@@ -169,45 +194,67 @@ func (v *volume) isStable() bool {
 		v.count(func(f *volume) bool { return len(f.good) == f.wanted }) == len(v.all)
 }
 
-// nextMove returns the first move that improves the balance, trying the fullest worker and its largest volume first.
+// nextMove returns the first move that improves the balance, trying the fullest disk and its largest volume first.
 func (p *planner) nextMove(held *holders) (move, bool) {
-	disks := p.balanced()
-	for _, from := range disks {
-		emptiest := disks[len(disks)-1]
-		if p.used(from)-p.used(emptiest) < threshold(p.in.Settings)/2 {
+	for _, from := range held.disks {
+		if held.complete[from] && len(held.byDisk[from]) == 0 {
+			continue
+		}
+		if !p.tooFull(held, from) {
 			break
 		}
 		for _, v := range p.movableOn(held, from) {
-			if held.moved[v.row.Id] || held.fixed[Copy{v.row.Id, from}] {
+			held.byDisk[from] = held.byDisk[from][1:]
+			if held.moved[v.row.Id] || held.fruitless[from] >= held.patience {
 				continue
 			}
-			if to := p.betterFor(v, from, disks); to != "" {
-				return move{v: v, from: from, to: to, why: fmt.Sprintf("worker %s is %.0f%% full, worker %s %.0f%%",
+			if to := p.betterFor(held, v, from); to != "" {
+				return move{v: v, from: from, to: to, why: fmt.Sprintf("disk %s is %.0f%% full, disk %s %.0f%%",
 					from, 100*p.used(from), to, 100*p.used(to))}, true
 			}
-			held.fixed[Copy{v.row.Id, from}] = true
+			held.fruitless[from]++
 		}
 	}
 	return move{}, false
 }
 
-// betterFor returns a better worker for the copy on from, or "" if it should stay.
-func (p *planner) betterFor(v *volume, from string, disks []string) string {
-	helpful := make(map[string]bool)
-	for _, disk := range slices.Backward(disks) {
-		if p.leastUsed(from)-p.used(disk) < threshold(p.in.Settings)/2 {
-			break // the remaining nodes are fuller still
-		}
-		if disk != from && p.improvesBalance(v, from, disk) {
-			helpful[disk] = true
+// tooFull reports whether a disk is so much fuller than the emptiest one that it should lose copies.
+func (p *planner) tooFull(h *holders, disk string) bool {
+	return p.used(disk)-p.used(h.disks[len(h.disks)-1]) >= threshold(p.in.Settings)/2
+}
+
+// helpful returns disks to which moving a copy improves the balance, without bringing it closer to the other copies. It
+// tries the emptiest pickAmong such disks of each type.
+func (p *planner) helpful(h *holders, v *volume, from string, others []*Disk) (disks []string) {
+	least, _ := gainOf(p.disks[from], others)
+	for _, diskType := range slices.Sorted(maps.Keys(h.byType)) {
+		list, tried := h.byType[diskType], 0
+		limit := p.leastUsed(from) - threshold(p.in.Settings)/2
+		emptier := list[sort.Search(len(list), func(i int) bool { return p.used(list[i]) <= limit }):]
+		for _, disk := range slices.Backward(emptier) {
+			if gain, ok := gainOf(p.disks[disk], others); !ok || gain < least {
+				continue
+			}
+			if p.improvesBalance(v, from, disk) {
+				disks = append(disks, disk)
+			}
+			if tried++; tried == pickAmong {
+				break
+			}
 		}
 	}
+	return disks
+}
+
+// betterFor returns a better disk for the copy on from, or "" if it should stay. It may be on the same host.
+func (p *planner) betterFor(h *holders, v *volume, from string) string {
+	members := disksOf(v.good)
+	rest := without(members, from)
+	helpful := p.helpful(h, v, from, p.known(v.withOthers(rest)))
 	if len(helpful) == 0 {
 		return ""
 	}
-	members := nodesOf(v.good)
-	rest := without(members, from)
-	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, func(d *Disk) bool { return helpful[d.ID] })
+	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, helpful)
 	if to == "" || slices.Contains(members, to) ||
 		p.spread(v.withOthers(append(rest, to))).compare(p.spread(v.withOthers(members))) < 0 {
 		return ""
@@ -218,7 +265,7 @@ func (p *planner) betterFor(v *volume, from string, disks []string) string {
 	return to
 }
 
-// improvesBalance reports whether a move brings the used shares of two workers closer together, and the new disk
+// improvesBalance reports whether a move brings the used shares of two disks closer together, and the new disk
 // suits the tier as well as the old one.
 func (p *planner) improvesBalance(v *volume, from, to string) bool {
 	a, b, bytes := p.disks[from], p.disks[to], float64(v.row.SealedEnd)

@@ -155,7 +155,7 @@ func TestWantsRebalance_WhenTheFullestAndTheEmptiestAreFarApart(t *testing.T) {
 func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	i := fullAndEmpty()
 	i.PerDisk, i.Total = 1, 1
-	moves, bytes, blockers := replication.DryRun(ranked(i), drain, "a")
+	moves, bytes, blockers := replication.DryRun(ranked(i), keyOf(drain, "a"))
 	assert.Len(t, moves, 40)
 	assert.EqualValues(t, 400*gib, bytes)
 	assert.Empty(t, blockers)
@@ -165,14 +165,14 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	}
 	assert.False(t, i.Disks[0].Draining, "nothing is changed")
 
-	moves, _, _ = replication.DryRun(ranked(i), rebalance, "")
+	moves, _, _ = replication.DryRun(ranked(i), keyOf(rebalance, ""))
 	assert.Greater(t, len(moves), 30)
 	i.Disks = i.Disks[:2]
-	moves, _, blockers = replication.DryRun(ranked(i), drain, "a")
+	moves, _, blockers = replication.DryRun(ranked(i), keyOf(drain, "a"))
 	assert.Empty(t, moves, "with two workers the other copy is enough")
 	assert.Empty(t, blockers)
 	i.Rows = append(i.Rows, volume(99, "a?", func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN }))
-	moves, bytes, blockers = replication.DryRun(ranked(i), drain, "a")
+	moves, bytes, blockers = replication.DryRun(ranked(i), keyOf(drain, "a"))
 	assert.NotEmpty(t, blockers)
 	require.Len(t, moves, 1, "what is open is counted too")
 	assert.Equal(t, replication.Move{
@@ -181,10 +181,10 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	}, moves[0])
 	assert.EqualValues(t, gib, bytes)
 	i.Rows[len(i.Rows)-1].Members = volume(98, "a? b?").Members
-	moves, _, blockers = replication.DryRun(ranked(i), drain, "a")
+	moves, _, blockers = replication.DryRun(ranked(i), keyOf(drain, "a"))
 	assert.Empty(t, moves, "b has it, and nobody else could take it")
 	assert.NotEmpty(t, blockers, "it is sealed all the same")
-	_, _, blockers = replication.DryRun(ranked(i), repair, "a")
+	_, _, blockers = replication.DryRun(ranked(i), keyOf(repair, "a"))
 	assert.NotEmpty(t, blockers)
 }
 

@@ -18,16 +18,16 @@ func (p *planner) remove(v *volume) {
 		}
 	}
 	for _, m := range p.drained(v) {
-		r := drainReason(m.Disk)
+		r := p.drainReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
-		if p.disks[m.Disk].DiskFailed && !v.hasSource() {
-			p.block(r.key, fmt.Sprintf("volume %d has no intact copy on a working disk", v.row.Id))
+		if slices.Contains(v.failed, m) && !v.hasSource() {
+			p.block(r.key, onlyOnBadDisk(m.Disk))
 		}
 		p.awaitExcused(v, r.key)
 	}
 	for _, m := range slices.Concat(v.away, v.excused) {
 		if d := p.disks[m.Disk]; d != nil && d.Draining {
-			r := drainReason(m.Disk)
+			r := p.drainReason(m.Disk)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
 			p.block(r.key, awaitsDeadWorker(m.Disk))
 		}
@@ -35,7 +35,7 @@ func (p *planner) remove(v *volume) {
 	if v.changing() {
 		return
 	}
-	if p.removeCancelled(v) || p.spread(nodesOf(v.good)).hosts < v.wanted {
+	if p.removeCancelled(v) || p.spread(disksOf(v.good)).hosts < v.wanted {
 		return
 	}
 	if !p.removeLeaving(v) && !p.removeFailed(v) && !p.removeUnfinished(v) {
@@ -46,7 +46,13 @@ func (p *planner) remove(v *volume) {
 // awaitsDeadWorker is the blocker of a drain whose worker does not answer. Its copies are kept while it may return.
 func awaitsDeadWorker(disk string) string {
 	return fmt.Sprintf("worker %s cannot be reached: the drain ends only after it returns, or is decommissioned "+
-		"(10 missed heartbeats, outside maintenance)", disk)
+		"(10 missed heartbeats, outside maintenance)", messages.NodeOf(disk))
+}
+
+// onlyOnBadDisk is the blocker of a drain that needs a failed or missing disk.
+func onlyOnBadDisk(disk string) string {
+	return fmt.Sprintf("disk %s has files with no intact copy on a working disk; see 'tiercel replication files', "+
+		"or give them up with 'tiercel disks remove %[1]s --force'", disk)
 }
 
 // removeCancelled gives up a copy that a cancelled or failed job has not finished.
@@ -59,10 +65,10 @@ func (p *planner) removeCancelled(v *volume) bool {
 	return false
 }
 
-// removeLeaving gives up a copy on a worker that is gone or being drained.
+// removeLeaving gives up a copy on a disk that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
 	for _, m := range slices.Concat(v.gone, p.drained(v)) {
-		r := drainReason(m.Disk)
+		r := p.drainReason(m.Disk)
 		if slices.Contains(v.gone, m) {
 			r = p.goneReason(m.Disk)
 		}
@@ -104,7 +110,7 @@ func (p *planner) removeSurplus(v *volume) {
 	if len(v.good) <= v.wanted {
 		return
 	}
-	r, disks, brought, newest := adaptReason(v, "more"), nodesOf(v.good), "", uint64(0)
+	r, disks, brought, newest := adaptReason(v, "more"), disksOf(v.good), "", uint64(0)
 	for _, m := range v.good {
 		if j := p.jobs.byID[m.Job]; p.isRebalance(m.Job) && m.ReplicaGen > newest { // it may have been moved before
 			r, brought, newest = reason{KeyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Disk, m.ReplicaGen
@@ -124,8 +130,8 @@ func (p *planner) removeSurplus(v *volume) {
 	}
 }
 
-// surplus returns the node whose copy a volume needs least: the remaining copies are spread as widely as possible, and
-// the node is the fullest of those. It returns "" if there is none. It never returns keep, to which a rebalance has
+// surplus returns the disk whose copy a volume needs least: the remaining copies are spread as widely as possible, and
+// the disk is the fullest of those. It returns "" if there is none. It never returns keep, to which a rebalance has
 // just moved a copy.
 func (p *planner) surplus(v *volume, disks []string, keep string) (best string) {
 	var widest spread
@@ -145,7 +151,7 @@ func (p *planner) surplus(v *volume, disks []string, keep string) (best string) 
 	return best
 }
 
-// used returns the used share of a worker when all planned steps are done.
+// used returns the used share of a disk when all planned steps are done.
 func (p *planner) used(disk string) float64 {
 	if d := p.disks[disk]; d != nil {
 		return usedShare(p.free[disk], d.Total)
@@ -153,7 +159,7 @@ func (p *planner) used(disk string) float64 {
 	return 0
 }
 
-// leastUsed returns a lower bound of used. Only a worker that is too full by this bound should lose a copy, or each
+// leastUsed returns a lower bound of used. Only a disk that is too full by this bound should lose a copy, or each
 // copy that it receives would cause a move in the other direction.
 func (p *planner) leastUsed(disk string) float64 {
 	if d := p.disks[disk]; d != nil {
@@ -183,8 +189,8 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
-	hosts := len(p.listed)
-	if d := p.disks[m.Disk]; d != nil && isListed(d) && p.listed[d.Machine()] == 1 {
+	hosts := p.hosts
+	if d := p.disks[m.Disk]; d != nil && canHold(d) && p.onHost[d.Machine()] == 1 {
 		hosts--
 	}
 	return max(1, min(v.byTier, hosts))

@@ -11,10 +11,10 @@ import (
 
 // If fewer hosts stay than a scheme needs, cluster/compaction moves its content to replicas. This file forecasts that.
 
-// stays reports whether a worker remains in the cluster, even if it is unreachable now.
+// stays reports whether a disk remains in the cluster, even if it is unreachable now.
 func stays(d *Disk) bool { return d.State < messages.WorkerState_DECOMMISSIONED && !d.Draining }
 
-// spareByHost returns the sum of Worker.Spare for each host that stays.
+// spareByHost returns the sum of Disk.Spare for each host that stays.
 func spareByHost(disks []Disk) map[string]int64 {
 	spare := make(map[string]int64)
 	for i := range disks {
@@ -39,13 +39,13 @@ func (p *planner) roomForReplicas(row *messages.VolumeRow) bool {
 	return roomy >= p.replicasOf(row)
 }
 
-// toReplicas returns the coded volumes whose content a drain of subjects moves to replicas, and warnings about the
+// toReplicas returns the coded volumes whose content some drains move to replicas, and warnings about the
 // space that this takes.
-func (p *planner) toReplicas(subjects []string) (moves []Move, warnings []string) {
+func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) {
 	var content, before, after, room int64
 	freed, starts := make(map[string]int64), true
 	for _, row := range p.in.Rows {
-		from := slices.IndexFunc(subjects, func(disk string) bool { return row.MemberOn(disk) != nil })
+		from := slices.IndexFunc(drains, func(k JobKey) bool { return k.holds(row) })
 		if from < 0 || !row.Scheme().Coded() || row.Scheme().Fragments() <= len(p.spare) || row.LiveBytes <= 0 {
 			continue
 		}
@@ -59,8 +59,8 @@ func (p *planner) toReplicas(subjects []string) (moves []Move, warnings []string
 			}
 		}
 		moves = append(moves, Move{
-			Volume: row.Id, Tier: model.Tier(row.Tier), Bytes: uint64(bytes), From: subjects[from],
-			Job: drainReason(subjects[from]).key,
+			Volume: row.Id, Tier: model.Tier(row.Tier), Bytes: uint64(bytes), From: drains[from].Subject,
+			Job: drains[from],
 			Why: fmt.Sprintf("too few hosts remain for %v: its content moves to replicas", row.Scheme()),
 		})
 	}
@@ -87,8 +87,8 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
 }
 
-// DrainWarnings says what a drain of the workers of one host does to coded content, if it cannot stay coded.
-func DrainWarnings(in Input, subjects ...string) []string {
-	_, warnings := newPlanner(whileDraining(in, subjects)).toReplicas(subjects)
+// DrainWarnings says what a drain of the disks of one host does to coded content, if it cannot stay coded.
+func DrainWarnings(in Input, drains ...JobKey) []string {
+	_, warnings := newPlanner(whileDraining(in, drains)).toReplicas(drains)
 	return warnings
 }

@@ -13,10 +13,10 @@ import (
 type Rest struct {
 	ByTier  [3]int // volumes at rest, by tier
 	cluster *messages.ClusterRow
-	hosts   map[string]string // of the workers that can hold copies; "" without a label
+	hosts   map[string]string // of the disks that can hold copies; "" without a label
 }
 
-// NewRest returns the rule for the tiers of a cluster. It knows no workers yet.
+// NewRest returns the rule for the tiers of a cluster. It knows no disks yet.
 func NewRest(cluster *messages.ClusterRow) *Rest {
 	return &Rest{cluster: cluster, hosts: make(map[string]string)}
 }
@@ -29,11 +29,12 @@ func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
 	})
 }
 
-// Learn takes the rows and disks of all workers, and returns the workers whose volumes must be checked again.
-func (r *Rest) Learn(nodes []string, rows []*messages.WorkerRow, disks FailingDisks) (changed []string) {
-	for i, disk := range nodes {
+// Learn takes the result of messages.DisksOf, and returns the disks whose volumes must be checked again.
+func (r *Rest) Learn(disks []string, rows []*messages.WorkerRow) (changed []string) {
+	for i, disk := range disks {
 		host, held := r.hosts[disk]
-		switch holds := present(rows[i].State) && !rows[i].Draining && !disks[disk].Failed; {
+		works := rows[i].Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY
+		switch holds := present(rows[i].State) && !rows[i].Draining && works; {
 		case holds && (!held || host != rows[i].Host):
 			r.hosts[disk], changed = rows[i].Host, append(changed, disk)
 		case !holds && held:
@@ -64,7 +65,7 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 // Count adds a volume at rest to the count of its tier, or subtracts it.
 func (r *Rest) Count(row *messages.VolumeRow, sign int64) { r.ByTier[tierIndex(row)] += int(sign) }
 
-// restingOn returns the volumes at rest with a copy on a node.
+// restingOn returns the volumes at rest with a copy on a disk.
 func (in *Input) restingOn(disk string) []*messages.VolumeRow {
 	if in.AtRestOn == nil {
 		return nil

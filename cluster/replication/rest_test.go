@@ -14,8 +14,12 @@ func planWithoutRest(all replication.Input) replication.Output {
 		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
 	})
 	for _, w := range all.Disks {
-		rest.Learn([]string{w.ID}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}},
-			replication.FailingDisks{w.ID: {Failed: w.DiskFailed}})
+		own := &messages.DiskRow{Id: w.ID}
+		if w.DiskFailed {
+			own.State = messages.DiskState_DISK_FAILED
+		}
+		row := &messages.WorkerRow{State: w.State, Draining: w.Draining, Host: w.Host}
+		rest.Learn([]string{w.ID}, []*messages.WorkerRow{row.ForDisk(own)})
 	}
 	due := all
 	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), rest.AtRest)

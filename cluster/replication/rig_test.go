@@ -161,3 +161,7 @@ func sayJobs(views []replication.JobView) []string {
 	}
 	return out
 }
+
+func keyOf(k kind, subject string) replication.JobKey {
+	return replication.JobKey{Kind: k, Subject: subject}
+}

@@ -7,7 +7,7 @@ import (
 )
 
 // settleAll settles the copies that are not known to be whole: those added by jobs, damaged ones, and those whose
-// workers were offline when the volume was sealed. To settle a copy is to make it match the volume's row.
+// disks were offline when the volume was sealed. To settle a copy is to make it match the volume's row.
 func (p *planner) settleAll(v *volume) {
 	for _, m := range v.pending {
 		if !p.stalled(v, m) {
@@ -30,13 +30,13 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
 	at, rescue := Copy{v.row.Id, m.Disk}, v.needsRescue()
 	if !v.hasSource() && !rescue && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
-		// Without a source, only a copy that may be whole already can be settled: that of a worker that was offline, or
+		// Without a source, only a copy that may be whole already can be settled: that of a disk that was offline, or
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
 	}
 	key, why := p.jobOf(m), "its copy is not known to be whole"
 	if damaged {
-		key, why = JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Disk}, "its copy is damaged"
+		key, why = diskJob(messages.JobKind_REPAIR, m.Disk), "its copy is damaged"
 		if m.DamagedAt > p.jobs.cancelled[key] {
 			delete(p.jobs.cancelled, key) // the damage was found after the job was cancelled
 		}
@@ -46,7 +46,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	}
 	var quarantine *work
 	if key != (JobKey{}) {
-		quarantine = p.noteWork(key, fmt.Sprintf("worker %s has damaged copies", m.Disk), v.row.Id, v.row.SealedEnd)
+		quarantine = p.noteWork(key, fmt.Sprintf("disk %s has damaged copies", m.Disk), v.row.Id, v.row.SealedEnd)
 		if quarantine == nil {
 			return
 		}
@@ -64,7 +64,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	case !p.runs(key), !damaged && p.heldByBrake(key):
 		return
 	case !p.disks[m.Disk].Reached:
-		p.block(key, fmt.Sprintf("worker %s has not reported to this master", m.Disk))
+		p.block(key, fmt.Sprintf("disk %s has not reported to this master", m.Disk))
 		return
 	}
 	room := p.room(m.Disk)

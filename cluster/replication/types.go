@@ -8,22 +8,46 @@ import (
 	"tiercel/messages"
 )
 
-// Worker is a node that may hold copies.
+// Disk is a disk that may hold copies. Its State is the worse of its own and its worker's.
 type Disk struct {
 	placement.Disk
-	// ChangedAt is the log index of its newest transition (WorkerRow.transitions) or disk failure; 0: none.
+	// ChangedAt is the log index of the newest change of its state or its worker's; 0: none.
 	ChangedAt uint64
-	// DiskFailed is true if its disk has been failing for FailedAfter. Its copies are then only a last resort.
+	// DiskFailed is true if the log has it as failed. Its copies are then only a last resort.
 	DiskFailed bool
-	// Outdated is true if the free space was reported before the newest change of the worker's copies. A rebalance
+	// Missing is true if its worker does not have it, unless that worker is decommissioned.
+	Missing bool
+	// DrainedAlone is true if a drain names this disk, and not only its worker.
+	DrainedAlone bool
+	// Outdated is true if the free space was reported before the newest change of the disk's copies. A rebalance
 	// waits for a newer report. Otherwise it would move too much, and then back again.
 	Outdated bool
 	// Unswept is true until this master has compared its copies with the catalog.
 	Unswept bool
-	// Spare is the result of placement.Spare for its disk.
+	// Spare is the result of placement.Spare.
 	Spare int64
 	// ClientBytes is the part of its free space beyond placement.JobRoom.
 	ClientBytes int64
+}
+
+// DiskOf describes a disk by a row of messages.DisksOf, the state of its worker, and its view, which may be nil.
+func DiskOf(row *messages.WorkerRow, worker messages.WorkerState, v *messages.DiskView, c *messages.ClusterRow) Disk {
+	own, fullShare := row.Disks[0], c.GetSettings().GetFullUsedShare()
+	d := Disk{
+		Disk: placement.DiskOf(own.Id, row, v, c), ChangedAt: own.ChangedAt, DrainedAlone: own.Draining,
+		DiskFailed: own.State == messages.DiskState_DISK_FAILED, Spare: placement.Spare(v.GetReport(), fullShare),
+		Missing: own.State >= messages.DiskState_DISK_MISSING && worker < messages.WorkerState_DECOMMISSIONED,
+	}
+	if r := v.GetReport(); r != nil {
+		d.ClientBytes = int64(r.FreeBytes) - placement.JobRoom(r, fullShare)
+	}
+	if t := row.Transitions; len(t) > 0 {
+		d.ChangedAt = max(d.ChangedAt, t[len(t)-1].Index)
+	}
+	if d.DiskFailed {
+		d.Failing = cmp.Or(d.Failing, "it has failed")
+	}
+	return d
 }
 
 // Copy names one member of one volume.
@@ -35,12 +59,12 @@ type Copy struct {
 // Input is what a plan is made from.
 type Input struct {
 	// Rows has the volumes in all states. It may leave out those at Rest: AtRest then counts them by tier, and AtRestOn
-	// returns those with a copy on a node.
+	// returns those with a copy on a disk.
 	Rows     []*messages.VolumeRow
 	AtRest   [3]int
-	AtRestOn func(node string) []*messages.VolumeRow
+	AtRestOn func(disk string) []*messages.VolumeRow
 
-	Disks             []Disk // all workers in the catalog
+	Disks             []Disk // all disks in the catalog
 	Pins              []*messages.BackupPin
 	Tiers             []*messages.TierRow
 	ReplicationFactor int
@@ -49,7 +73,7 @@ type Input struct {
 	Brake             bool               // mass repair is held
 	BrakeReason       string
 	Settings          *messages.Settings // may be nil
-	// Settling has the copies that workers are making or checking now. Failed has those that failed lately, with the
+	// Settling has the copies that disks are making or checking now. Failed has those that failed lately, with the
 	// reason; this plan does not try them again.
 	Settling map[Copy]bool
 	Failed   map[Copy]string
@@ -57,7 +81,7 @@ type Input struct {
 	Tried map[Copy]bool
 	// JustVerified has the copies that were read or written completely a moment ago and are equal to the sealed volume.
 	JustVerified map[Copy]bool
-	// PerWorker limits the concurrent copies to one worker, and Total those to all workers; 0 means no limit.
+	// PerDisk limits the concurrent copies to one disk, and Total those to all disks; 0 means no limit.
 	PerDisk, Total int
 }
 
@@ -66,10 +90,10 @@ type Kind uint8
 
 // The kinds of Step.
 const (
-	AddReplica    Kind = iota + 1 // log ChangeMembers with Node added
-	Settle                        // order the worker to make its copy equal to the volume's row, then log VerifyMember
-	RemoveReplica                 // log ChangeMembers with Node removed
-	Check                         // order the worker to read its verified copy, because another one is to be given up
+	AddReplica    Kind = iota + 1 // log ChangeMembers with Disk added
+	Settle                        // order the disk to make its copy equal to the volume's row, then log VerifyMember
+	RemoveReplica                 // log ChangeMembers with Disk removed
+	Check                         // order the disk to read its verified copy, because another one is to be given up
 )
 
 var kindNames = map[Kind]string{
@@ -82,7 +106,8 @@ func (k Kind) String() string { return cmp.Or(kindNames[k], "unknown") }
 // JobKey names a job by what it does. The zero key means that no job is needed.
 type JobKey struct {
 	Kind    messages.JobKind
-	Subject string // a worker, or "" for the whole cluster
+	Subject string // a worker or a disk, or "" for the whole cluster
+	OneDisk bool   // Subject is a disk
 	Tier    uint32 // ADAPT only
 }
 
@@ -112,7 +137,7 @@ type JobView struct {
 	Quarantined    []*messages.JobQuarantine // the caller fills in since_unix_ms
 }
 
-// TierDebt is what a tier lacks. Missing copies count even if there are not enough workers to hold them.
+// TierDebt is what a tier lacks. Missing copies count even if there are not enough disks to hold them.
 type TierDebt struct {
 	Open, Sealed, Retiring int    // volumes
 	Degraded               int    // volumes with fewer good copies than wanted

@@ -20,19 +20,20 @@ type volume struct {
 	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of
 	// target as there are hosts.
 	byTier, target, wanted int
-	good                   []*messages.VolumeMember // verified, on a present worker that stays
-	leaving                []*messages.VolumeMember // on a present worker that is being drained
-	pending                []*messages.VolumeMember // not verified, on a present worker that stays
-	failed                 []*messages.VolumeMember // on a present worker whose disk has failed
+	good                   []*messages.VolumeMember // verified, on a present disk that stays
+	leaving                []*messages.VolumeMember // on a present disk that is being drained
+	pending                []*messages.VolumeMember // not verified, on a present disk that stays
+	failed                 []*messages.VolumeMember // on a disk that has failed or is missing
 	away                   []*messages.VolumeMember // on a worker that may come back
-	excused                []*messages.VolumeMember // on a worker that is down for maintenance
-	gone                   []*messages.VolumeMember // on a worker that is decommissioned or has left
-	added                  string                   // node of the copy that this plan adds
-	// node of the copy that this plan gives up, now or when another copy was read
+	excused                []*messages.VolumeMember // on a disk that is down for maintenance
+	gone                   []*messages.VolumeMember // on a replaced disk, or a decommissioned worker
+	rescuable              bool                     // a failed disk may have a whole copy
+	added                  string                   // disk of the copy that this plan adds
+	// disk of the copy that this plan gives up, now or when another copy was read
 	removed string
 }
 
-// present reports whether a worker answers, or did so a moment ago.
+// present reports whether a disk answers, or did so a moment ago.
 func present(s messages.WorkerState) bool {
 	return s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED
 }
@@ -47,7 +48,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 	}
 	v.good = make([]*messages.VolumeMember, 0, v.target)
 	v.wanted = max(1, min(v.target, p.hosts))
-	for _, m := range byNode(row.Members) {
+	for _, m := range byDisk(row.Members) {
 		if m.Fragment != fragment {
 			continue
 		}
@@ -59,12 +60,15 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 			v.gone = append(v.gone, m)
 		case !present(d.State) && isExcused(d, m):
 			v.excused = append(v.excused, m)
+		case d.Missing:
+			v.failed = append(v.failed, m)
 		case !present(d.State):
 			v.away = append(v.away, m)
 		case d.DiskFailed && isExcused(d, m) && !d.Draining:
 			v.excused = append(v.excused, m)
 		case d.DiskFailed:
 			v.failed = append(v.failed, m)
+			v.rescuable = v.rescuable || Filled(m) && !m.Damaged && !m.Absent && !m.Unreported
 		case d.Draining:
 			v.leaving = append(v.leaving, m)
 		case m.Verified && !m.Damaged:
@@ -76,7 +80,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 	return v
 }
 
-func byNode(members []*messages.VolumeMember) []*messages.VolumeMember {
+func byDisk(members []*messages.VolumeMember) []*messages.VolumeMember {
 	order := func(a, b *messages.VolumeMember) int { return strings.Compare(a.Disk, b.Disk) }
 	if slices.IsSortedFunc(members, order) {
 		return members
@@ -84,7 +88,7 @@ func byNode(members []*messages.VolumeMember) []*messages.VolumeMember {
 	return slices.SortedFunc(slices.Values(members), order)
 }
 
-// sources returns the nodes, without except, that have an intact copy which can be read now. Nodes that are being
+// sources returns the disks, without except, that have an intact copy which can be read now. Disks that are being
 // drained come last.
 func (v *volume) sources(except string) (disks []string) {
 	for _, m := range slices.Concat(v.good, v.leaving) {
@@ -96,7 +100,7 @@ func (v *volume) sources(except string) (disks []string) {
 }
 
 // hasSource reports whether a volume can be copied or rebuilt now. If not, it is no work for a repair or an evacuation,
-// which could wait for ever. The status warns of it instead, and a new job starts if a worker returns with an intact
+// which could wait for ever. The status warns of it instead, and a new job starts if a disk returns with an intact
 // copy. Failed disks do not count; see needsRescue.
 func (v *volume) hasSource() bool { return v.hasCopy() || v.readable() }
 
@@ -123,7 +127,7 @@ func (v *volume) spare() int {
 	return v.count(func(f *volume) bool { return len(f.good) > 0 }) - v.row.Scheme().Data()
 }
 
-func nodesOf(lists ...[]*messages.VolumeMember) []string {
+func disksOf(lists ...[]*messages.VolumeMember) []string {
 	disks := make([]string, 0, 8)
 	for _, list := range lists {
 		for _, m := range list {

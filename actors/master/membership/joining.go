@@ -55,10 +55,6 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
 			&messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
 	}
-	if m.Capacity.GetFailing() != "" {
-		// The worker may be unable to send its report itself, because it cannot make this master's epoch durable.
-		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), m.Capacity)
-	}
 	// A heartbeat does not say whether its list of disks is complete.
 	ms.onDisks(ctx, m.Node,
 		&messages.WorkerReport{DataDir: m.Capacity, Disks: m.Disks, Opening: true, Incarnation: m.Incarnation}, false)

@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// assignment is a step that orders a worker. It counts against the limits of the plan until its job reports its end.
+// assignment is a step that orders a disk. It counts against the limits of the plan until its job reports its end.
 type assignment struct {
 	replication.Step
 	id, replicaGen uint64
@@ -80,13 +80,13 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 }
 
 // fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
-// worker does not count as a failure.
+// disk does not count as a failure.
 func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, err error) {
 	switch model.CodeOf(err) {
 	case model.CodeOverloaded:
 		return
 	case model.CodeStaleEpoch:
-		ctx.Log().Warn("a worker follows a newer master", "worker", key.Disk, "error", err)
+		ctx.Log().Warn("a worker follows a newer master", "disk", key.Disk, "error", err)
 		return
 	}
 	x := r.failed[key]
@@ -97,7 +97,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, er
 	x.times++
 	pause := min(settlePause.Get(ctx)<<min(x.times-1, 5), settlePauseMax)
 	x.reason, x.until, x.check = err.Error(), ctx.Now().Add(pause), check
-	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Disk, "error", err, "again_in", pause)
+	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "disk", key.Disk, "error", err, "again_in", pause)
 }
 
 // isSuspended reports whether a job is paused or aborted. Its copies stop where they are, and that is no failure.

@@ -114,9 +114,13 @@ func (r *Repair) yieldToRepair(ctx *runtime.Context, q bandwidthRequest) {
 func (r *Repair) receivers(m *messages.AskBandwidth, bytes uint64) map[string]uint64 {
 	switch {
 	case m.Disk != "":
-		return map[string]uint64{m.Disk: bytes}
+		return map[string]uint64{messages.NodeOf(m.Disk): bytes}
 	case !m.AnyNode:
-		return m.MemberBytes
+		byNode := make(map[string]uint64, len(m.MemberBytes))
+		for disk, n := range m.MemberBytes { // sums: the order does not matter
+			byNode[messages.NodeOf(disk)] += n
+		}
+		return byNode
 	}
 	all := make(map[string]uint64, len(r.status.WorkerNodes))
 	for _, node := range r.status.WorkerNodes {

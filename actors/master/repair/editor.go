@@ -58,30 +58,30 @@ func took(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
 	return propose.TookEffect(ctx, what, o)
 }
 
-// markDamaged marks a copy as damaged. If the volume is busy, the worker or the next sweep reports the damage again.
+// markDamaged marks a copy as damaged. If the volume is busy, the disk or the next sweep reports the damage again.
 func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, cause string) {
 	e.edit(ctx, row.Id, "mark a copy as damaged", &messages.Command{Kind: &messages.Command_MarkDamaged{
 		MarkDamaged: &messages.MarkDamaged{
 			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, Cause: clipText(cause),
 		},
 	}}, func(ctx *runtime.Context) {
-		ctx.Log().Error("a copy is damaged", "volume", row.Id, "worker", m.Disk, "cause", cause)
+		ctx.Log().Error("a copy is damaged", "volume", row.Id, "disk", m.Disk, "cause", cause)
 	})
 }
 
 // clipText shortens a text to fit into a row.
 func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
 
-// drop orders a worker to delete a copy that no row has.
-func (e *editor) drop(ctx *runtime.Context, node string, volume, replicaGen uint64, setAside bool, cause string) {
-	ctx.Request(e.worker(ctx, node), &messages.DropCopy{
+// drop orders a disk to delete a copy that no row has.
+func (e *editor) drop(ctx *runtime.Context, disk string, volume, replicaGen uint64, setAside bool, cause string) {
+	ctx.Request(e.diskActor(ctx, disk), &messages.DropCopy{
 		Header: e.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
 	})
 }
 
 func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 	if m.Error != nil {
-		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Disk,
+		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "disk", m.Disk,
 			"error", m.Error.Message)
 		return
 	}
@@ -95,11 +95,11 @@ func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
 // remote reports whether a message lacks a sender on this node. The messages of jobs.proto are ignored then.
 func remote(ctx *runtime.Context) bool { return ctx.Sender().GetAddress() != ctx.Self().Address }
 
-func (e *editor) worker(ctx *runtime.Context, node string) *actor.PID {
-	return runtime.DiskActor(ctx.Runtime(), node)
+func (e *editor) diskActor(ctx *runtime.Context, disk string) *actor.PID {
+	return runtime.DiskActor(ctx.Runtime(), disk)
 }
 
-// header carries the epoch with every order to a worker.
+// header carries the epoch with every order to a disk.
 func (e *editor) header() *messages.Header {
 	return &messages.Header{EpochGeneration: e.cfg.Generation, EpochTerm: e.cfg.Term}
 }

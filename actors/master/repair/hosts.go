@@ -29,20 +29,24 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 		r.replyJob(ctx, to, m.Header, 0, nil, err)
 		return
 	}
+	var drains []replication.JobKey
+	for _, node := range host.Nodes {
+		drains = append(drains, replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: node})
+	}
 	if m.DryRun {
-		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, 0, host.Nodes...)
+		r.draft(ctx, to, m.Header, 0, drains...)
 		return
 	}
 	reply, left := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}, len(host.Nodes)
 	if !m.Cancel {
-		reply.Warnings = r.lacksWithout(ctx, host.Nodes...)
+		reply.Warnings = r.lacksWithout(ctx, drains...)
 	}
-	for _, node := range host.Nodes {
-		cmd := cancelDrain(node)
+	for _, key := range drains {
+		cmd := cancelDrain(key)
 		if !m.Cancel {
-			cmd = operatorJob(&messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: node})
+			cmd = operatorJob(&messages.CreateJob{Kind: key.Kind, Subject: key.Subject})
 		}
-		active := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: node})
+		active := r.jobID(key)
 		r.change(ctx, "drain", cmd, func(ctx *runtime.Context, id uint64, err error) {
 			reply.Error = cmp.Or(reply.Error, messages.FromError(err))
 			if j := r.job(cmp.Or(id, active)); j != nil {

@@ -18,7 +18,7 @@ type job struct {
 	editor
 	work     *messages.JobWork // the newest; nil before the first
 	copies   map[replication.Copy]*copying
-	scrubbed map[string]*messages.ScrubCopiesReply // the newest of each worker
+	scrubbed map[string]*messages.ScrubCopiesReply // the newest of each disk
 	mover    *actor.PID                            // until it has terminated; nil: none
 	moved    *messages.MoverReport                 // the newest; nil for a job without a mover
 
@@ -81,7 +81,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION: // the compactor works; a decrease counts as done
 		j.totalBytes, j.totalItems = max(j.totalBytes, w.RemainingBytes), max(j.totalItems, w.RemainingItems)
 		j.doneBytes, j.doneItems = j.totalBytes-w.RemainingBytes, j.totalItems-w.RemainingItems
-	default: // work that became unnecessary, for example because a worker returned, does not count as done
+	default: // work that became unnecessary, for example because a disk returned, does not count as done
 		j.totalBytes, j.totalItems = j.doneBytes+w.RemainingBytes, j.doneItems+w.RemainingItems
 	}
 	j.logProgress(ctx, firstOf(blockers, 16), done)

@@ -68,12 +68,12 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 }
 
 func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
-	for i, node := range r.status.WorkerNodes {
-		if state := r.status.Workers[i].State; state != messages.WorkerState_LEFT {
-			if r.disks[node].Failed {
+	for i, disk := range r.disks {
+		if state := r.diskRows[i].State; state != messages.WorkerState_LEFT {
+			if r.diskRows[i].Disk(disk).State == messages.DiskState_DISK_FAILED {
 				state = messages.WorkerState_UNREACHABLE // the scrub must not wait for it
 			}
-			out = append(out, &messages.ScrubTarget{Disk: node, State: state, Reporting: r.reached(node)})
+			out = append(out, &messages.ScrubTarget{Disk: disk, State: state, Reporting: r.reached(disk)})
 		}
 	}
 	return out
@@ -115,7 +115,7 @@ func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause s
 	r.creating[key] = ctx.Now()
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: &messages.CreateJob{
 		Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, Cause: clipText(cause), TotalBytes: bytes,
-		TotalItems: items,
+		TotalItems: items, OneDisk: key.OneDisk,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		delete(r.creating, key)
 		if propose.TookEffect(ctx, "create a job", o) {

@@ -15,7 +15,7 @@ var (
 	decisionTimeout = runtime.NewKnob("repair.decisionTimeout", 5*time.Second, 50*time.Millisecond)
 	// maxScans limits the volumes that are scanned concurrently.
 	maxScans = runtime.NewKnob("repair.maxScans", 4, 1)
-	// sweepEveryTicks is the pause between two sweeps of a worker. A sweep finds copies that are left over because a
+	// sweepEveryTicks is the pause between two sweeps of a disk. A sweep finds copies that are left over because a
 	// message was lost, the master changed, or the disk was offline.
 	sweepEveryTicks = runtime.NewKnob("repair.sweepEveryTicks", 30, 1)
 )

@@ -27,24 +27,25 @@ type Config struct {
 // Repair is the planner: the actor that decides which jobs exist and which steps they take.
 type Repair struct {
 	editor
-	step   uint64                       // id of the newest assignment
-	lookup uint64                       // number of the newest lookup in the catalog
-	status *messages.ClusterStatusReply // its newest answer; nil before the first
-	view   *inventory.View
-	rest   *replication.Rest              // the rule of view
-	rows   map[uint64]*messages.VolumeRow // of view
-	due    []*messages.VolumeRow          // not at rest, as of the newest plan
-	output replication.Output             // of the newest plan
-	scores *messages.ScoreDisksReply      // the newest; nil before the first
-	disks  replication.FailingDisks
-	behind map[string]time.Time // by node: when its copies changed, until its report surely shows that
+	step     uint64                       // id of the newest assignment
+	lookup   uint64                       // number of the newest lookup in the catalog
+	status   *messages.ClusterStatusReply // its newest answer; nil before the first
+	view     *inventory.View
+	rest     *replication.Rest              // the rule of view
+	rows     map[uint64]*messages.VolumeRow // of view
+	due      []*messages.VolumeRow          // not at rest, as of the newest plan
+	output   replication.Output             // of the newest plan
+	scores   *messages.ScoreDisksReply      // the newest; nil before the first
+	disks    []string                       // ascending
+	diskRows []*messages.WorkerRow          // of disks; see messages.DisksOf
+	behind   map[string]time.Time           // by disk: when its copies changed, until its report surely shows that
 
 	copies           map[replication.Copy]*assignment // being settled or checked
 	failed           map[replication.Copy]*failure
 	verified         map[replication.Copy]verifiedCopy
 	creating         map[replication.JobKey]time.Time
 	granted          map[uint64][]grant // by job, within rateOver
-	sweeps           map[string]*sweep  // by node
+	sweeps           map[string]*sweep  // by disk
 	sweepTurn        sweepTurn
 	scans            map[uint64]*scan  // by volume
 	operatorRequests []operatorRequest // of operators, that wait for the catalog
@@ -92,7 +93,7 @@ const (
 func New(cfg Config) *Repair {
 	view := inventory.NewView()
 	return &Repair{
-		view: view, rows: view.Rows(), disks: replication.FailingDisks{},
+		view: view, rows: view.Rows(),
 		editor: newEditor(cfg), behind: make(map[string]time.Time),
 		copies: make(map[replication.Copy]*assignment), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), creating: make(map[replication.JobKey]time.Time),
@@ -158,8 +159,8 @@ func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreDisksReply) {
 		return
 	}
 	r.scores = m
-	maps.DeleteFunc(r.behind, func(node string, changed time.Time) bool {
-		age := time.Duration(m.Disks[node].GetReportAgeMicros()) * time.Microsecond
+	maps.DeleteFunc(r.behind, func(disk string, changed time.Time) bool {
+		age := time.Duration(m.Disks[disk].GetReportAgeMicros()) * time.Microsecond
 		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
 	})
 	r.readChanges(ctx)
@@ -171,21 +172,32 @@ func (r *Repair) readChanges(ctx *runtime.Context) {
 
 // follow updates the view, and reports whether it has caught up with the catalog.
 func (r *Repair) follow(s *messages.ClusterStatusReply) bool {
+	r.disks, r.diskRows = messages.DisksOf(s.WorkerNodes, s.Workers)
 	if r.rest.Fits(s.Cluster) {
-		r.view.Recheck(r.rest.Learn(s.WorkerNodes, s.Workers, r.disks))
+		r.view.Recheck(r.rest.Learn(r.disks, r.diskRows))
 	} else {
 		r.rest = replication.NewRest(s.Cluster)
-		r.rest.Learn(s.WorkerNodes, s.Workers, r.disks)
+		r.rest.Learn(r.disks, r.diskRows)
 		r.view.Judge(r.rest)
 	}
 	return r.view.Apply(s)
 }
 
-// reached reports whether a worker has reported its disk recently.
-func (r *Repair) reached(node string) bool { return r.scores.GetDisks()[node].GetReached() }
+// reached reports whether a disk, or the data directory of a node, has been reported recently and is not missing.
+func (r *Repair) reached(disk string) bool { return r.scores.GetDisks()[disk].GetReached() }
 
-// serves reports whether a worker is reached and its disk has not failed. Other workers are read last.
-func (r *Repair) serves(node string) bool { return r.reached(node) && !r.disks[node].Failed }
+// serves reports whether a disk is reached and has not failed. Other disks are read last.
+func (r *Repair) serves(disk string) bool {
+	return r.reached(disk) && r.workerOf(disk).Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY
+}
+
+// workerOf returns the row of a disk's worker, or nil.
+func (r *Repair) workerOf(disk string) *messages.WorkerRow {
+	if i, found := slices.BinarySearch(r.status.WorkerNodes, messages.NodeOf(disk)); found {
+		return r.status.Workers[i]
+	}
+	return nil
+}
 
 // readCatalog starts a plan. It requests the scores first, so that the rows are current when the plan is made.
 func (r *Repair) readCatalog(ctx *runtime.Context) {
@@ -207,11 +219,11 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
-	r.disks.Update(r.scores.GetDisks(), ctx.Now(), s.Applied)
 	if !r.follow(s) {
 		r.readChanges(ctx)
 		return
 	}
+	r.forgetDetached()
 	idle := r.status.GetApplied() == s.Applied &&
 		len(r.copies)+len(r.failed)+len(r.verified)+len(r.operatorRequests) == 0 &&
 		!slices.ContainsFunc(s.Jobs, (*messages.JobRow).Active)
@@ -277,22 +289,12 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	for key, x := range r.verified {
 		in.JustVerified[key] = r.rows[key.Volume].MemberOn(key.Disk).GetReplicaGen() == x.replicaGen
 	}
-	for i, node := range r.status.WorkerNodes {
-		row := r.status.Workers[i]
-		w := replication.Disk{Disk: placement.DiskOf(node, row, r.scores.GetDisks()[node], r.cluster())}
-		_, w.Outdated = r.behind[node]
-		w.Spare = placement.Spare(r.scores.GetDisks()[node].GetReport(), in.Settings.GetFullUsedShare())
-		if disk := r.scores.GetDisks()[node].GetReport(); disk != nil {
-			w.ClientBytes = int64(disk.FreeBytes) - placement.JobRoom(disk, in.Settings.GetFullUsedShare())
-		}
-		w.Unswept = !r.swept(node, now)
-		if t := row.Transitions; len(t) > 0 {
-			w.ChangedAt = t[len(t)-1].Index
-		}
-		if disk := r.disks[node]; disk.Failed {
-			w.DiskFailed, w.ChangedAt = true, max(w.ChangedAt, disk.Index)
-		}
-		in.Disks = append(in.Disks, w)
+	in.Disks = make([]replication.Disk, len(r.disks))
+	for i, id := range r.disks {
+		d := replication.DiskOf(r.diskRows[i], r.workerOf(id).GetState(), r.scores.GetDisks()[id], r.cluster())
+		_, d.Outdated = r.behind[id]
+		d.Unswept = !r.swept(id, now)
+		in.Disks[i] = d
 	}
 	in.PerDisk, in.Total = replication.Limits(in.Disks)
 	return in

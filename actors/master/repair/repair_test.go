@@ -114,7 +114,7 @@ func (y *repairRig) send(node string, msg proto.Message) {
 	case *messages.SettleVolumeReply, *messages.VerifyCopyReply:
 		to = cmp.Or(y.ordered[node], to)
 	}
-	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local(messages.WorkerPath))
+	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local(messages.DiskPath(node)))
 }
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -104,7 +105,7 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 		return
 	}
 	if m.DryRun {
-		r.draft(ctx, to, m.Header, messages.JobKind_REBALANCE, m.BytesPerSecond, "")
+		r.draft(ctx, to, m.Header, m.BytesPerSecond, replication.JobKey{Kind: messages.JobKind_REBALANCE})
 		return
 	}
 	job := &messages.CreateJob{Kind: messages.JobKind_REBALANCE, BytesPerSecond: m.BytesPerSecond}
@@ -113,13 +114,12 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 
 // draft answers a dry run: what a job would do, and how long that takes at its limit.
 func (r *Repair) draft(
-	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64,
-	subjects ...string,
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, bytesPerSecond uint64, jobs ...replication.JobKey,
 ) {
-	moves, bytes, blockers := replication.DryRun(r.input(ctx), kind, subjects...)
+	moves, bytes, blockers := replication.DryRun(r.input(ctx), jobs...)
 	reply := &messages.StartJobReply{
 		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)),
-		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(ctx, subjects...),
+		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(ctx, jobs...),
 	}
 	for _, mv := range firstOf(moves, maxPlanShown) {
 		reply.Plan = append(reply.Plan, &messages.PlannedMove{
@@ -136,17 +136,21 @@ func (r *Repair) draft(
 	ctx.SendBulk(to, reply)
 }
 
-// lacksWithout returns the additional shortages that draining workers would cause.
-func (r *Repair) lacksWithout(ctx *runtime.Context, nodes ...string) []string {
+// lacksWithout returns the additional shortages that drains would cause.
+func (r *Repair) lacksWithout(ctx *runtime.Context, drains ...replication.JobKey) []string {
 	workers := slices.Clone(r.status.Workers)
-	for i, node := range r.status.WorkerNodes {
-		if slices.Contains(nodes, node) {
-			workers[i] = proto.CloneOf(workers[i])
-			workers[i].Draining = true
+	for _, key := range drains {
+		node := messages.NodeOf(key.Subject)
+		if i := slices.Index(r.status.WorkerNodes, node); i >= 0 {
+			w := proto.CloneOf(workers[i])
+			workers[i], w.Disks, w.Draining = w, w.ContentDisks(node), w.Draining || !key.OneDisk
+			for _, d := range w.Disks {
+				d.Draining = d.Draining || key.Covers(d.Id)
+			}
 		}
 	}
 	return append(shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers))),
-		replication.DrainWarnings(r.input(ctx), nodes...)...)
+		replication.DrainWarnings(r.input(ctx), drains...)...)
 }
 
 // lacks returns the cluster's current shortages.
@@ -155,22 +159,31 @@ func (r *Repair) lacks() []string {
 }
 
 func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainWorker) {
-	switch i := slices.Index(r.status.WorkerNodes, m.Node); {
-	case i < 0:
-		r.replyJob(ctx, to, m.Header, 0, nil,
-			model.Errorf(model.CodeNotFound, "drain", "there is no worker %s", m.Node))
+	key := replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: cmp.Or(m.Disk, m.Node), OneDisk: m.Disk != ""}
+	w := r.workerOf(key.Subject)
+	noun, known, draining := "worker", slices.Contains(r.status.WorkerNodes, m.Node), w.GetDraining()
+	if key.OneDisk {
+		noun, known, draining = "disk", w.Disk(m.Disk) != nil, w.Disk(m.Disk).GetDraining()
+	}
+	refuse := func(code model.Code, format string, args ...any) {
+		r.replyJob(ctx, to, m.Header, 0, nil, model.Errorf(code, "drain", format, args...))
+	}
+	switch {
+	case !known:
+		refuse(model.CodeNotFound, "there is no %s %s", noun, key.Subject)
 	case m.DryRun:
-		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, 0, m.Node)
-	case m.Cancel && !r.status.Workers[i].Draining:
-		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
-			model.Errorf(model.CodeConflict, "drain", "%s is not being drained", m.Node))})
+		r.draft(ctx, to, m.Header, 0, key)
+	case m.Cancel && !draining && w.Draining:
+		refuse(model.CodeConflict, "%s is drained with its worker; cancel that drain", key.Subject)
+	case m.Cancel && !draining:
+		refuse(model.CodeConflict, "%s is not being drained", key.Subject)
 	case m.Cancel:
-		id := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: m.Node})
-		r.change(ctx, "start a job", cancelDrain(m.Node),
+		id := r.jobID(key)
+		r.change(ctx, "start a job", cancelDrain(key),
 			func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })
 	default:
-		job := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node}
-		r.logJob(ctx, to, m.Header, job, r.lacksWithout(ctx, m.Node))
+		job := &messages.CreateJob{Kind: key.Kind, Subject: key.Subject, OneDisk: key.OneDisk}
+		r.logJob(ctx, to, m.Header, job, r.lacksWithout(ctx, key))
 	}
 }
 
@@ -196,10 +209,12 @@ func operatorJob(job *messages.CreateJob) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}}
 }
 
-func cancelDrain(node string) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_SetDraining{
-		SetDraining: &messages.SetDraining{Node: node, Cause: "cancelled by an operator"},
-	}}
+func cancelDrain(key replication.JobKey) *messages.Command {
+	set := &messages.SetDraining{Node: messages.NodeOf(key.Subject), Cause: "cancelled by an operator"}
+	if key.OneDisk {
+		set.Disk = key.Subject
+	}
+	return &messages.Command{Kind: &messages.Command_SetDraining{SetDraining: set}}
 }
 
 // replyJob answers with a job, or with err if that is not nil.

@@ -29,9 +29,9 @@ func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
 // adoptRecovered handles a copy of a volume that may hold records newer than the recovered catalog, and reports whether
 // it did. unknown says that this log never created the copy.
 func (r *Repair) adoptRecovered(
-	ctx *runtime.Context, node string, row *messages.VolumeRow, report *messages.VolumeReport, unknown bool,
+	ctx *runtime.Context, disk string, row *messages.VolumeRow, report *messages.VolumeReport, unknown bool,
 ) bool {
-	cluster, m := r.cluster(), row.MemberOn(node)
+	cluster, m := r.cluster(), row.MemberOn(disk)
 	switch {
 	case report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
 		return false
@@ -39,7 +39,7 @@ func (r *Repair) adoptRecovered(
 		if row != nil || unknown || report.ReplicaGen == 0 || !storage.MayBeData(cluster, report.Volume) {
 			return false
 		}
-		r.drop(ctx, node, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")
+		r.drop(ctx, disk, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")
 		return true
 	case row == nil:
 	case row.Scheme().Coded() && m != nil:
@@ -54,32 +54,32 @@ func (r *Repair) adoptRecovered(
 	case m != nil && !m.Unreported && !archive.Extends(row, report.Generation, report.End):
 		return false
 	}
-	r.Propose(ctx, adoption(node, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
+	r.Propose(ctx, adoption(disk, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if took(ctx, "adopt a volume", o) && !o.Result.Created {
-			r.drop(ctx, node, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
+			r.drop(ctx, disk, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
 	})
 	return true
 }
 
-func adoption(node string, report *messages.VolumeReport, end uint64) *messages.Command {
+func adoption(disk string, report *messages.VolumeReport, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: end,
-		Copies: []*messages.MemberRef{{Disk: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
+		Copies: []*messages.MemberRef{{Disk: disk, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
 		Erasure: report.Erasure, Fragment: report.Fragment,
 	}}}
 }
 
-// awaitFragments is how long a volume with fewer than k members waits for workers that the catalog does not know.
+// awaitFragments is how long a volume with fewer than k members waits for disks that the catalog does not know.
 const awaitFragments = 24 * time.Hour
 
-// giveUpTail stops waiting for the other fragments of a member's last records, once every worker has reported. It
+// giveUpTail stops waiting for the other fragments of a member's last records, once every disk has reported. It
 // reports whether it did.
 func (r *Repair) giveUpTail(
 	ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
-	for i, node := range r.status.WorkerNodes {
-		if r.status.Workers[i].State != messages.WorkerState_LEFT && !r.swept(node, r.sweeps[m.Disk].requestedAt) {
+	for i, disk := range r.disks {
+		if r.diskRows[i].State != messages.WorkerState_LEFT && !r.swept(disk, r.sweeps[m.Disk].requestedAt) {
 			return false
 		}
 	}
@@ -93,16 +93,16 @@ func (r *Repair) giveUpTail(
 		return false
 	}
 	ctx.Log().Warn("records with too few fragments cannot be stored under /lost+found", "volume", row.Id,
-		"worker", m.Disk, "from", row.SealedEnd, "to", m.FencedEnd)
+		"disk", m.Disk, "from", row.SealedEnd, "to", m.FencedEnd)
 	return true
 }
 
-// reportAbsent records which of the copies that a recovered catalog expects on a worker are not there.
-func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
-	for _, row := range r.due {
-		if row.MemberOn(node).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
+// reportAbsent records which of the copies that a recovered catalog expects on a disk are not there.
+func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
+	for _, row := range r.view.On(disk) {
+		if row.MemberOn(disk).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
-				Volume: row.Id, Copies: []*messages.MemberRef{{Disk: node}},
+				Volume: row.Id, Copies: []*messages.MemberRef{{Disk: disk}},
 			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report an absent copy", o) })
 		}
 	}
@@ -116,7 +116,7 @@ func undecided(m *messages.VolumeMember) bool {
 // How long after the start of a master a copied record waits for the volume of its original.
 const (
 	awaitWorkers      = 10 * time.Minute
-	awaitVerification = 24 * time.Hour // on workers that have joined
+	awaitVerification = 24 * time.Hour // on disks that have joined
 )
 
 // awaitsOriginal reports whether the original of a copied record, which may be nil, is yet to be verified or scanned.
@@ -164,7 +164,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		s := &scan{request: ctx.Rand() | 1, from: from, since: now}
 		r.scans[row.Id] = s
 		source := sources[ctx.Rand()%uint64(len(sources))]
-		ctx.Request(r.worker(ctx, source.Disk), &messages.ScanVolume{
+		ctx.Request(r.diskActor(ctx, source.Disk), &messages.ScanVolume{
 			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below,
 			SkipDamaged: damaged,
 		})

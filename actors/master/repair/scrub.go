@@ -7,7 +7,7 @@ import (
 	"tiercel/messages"
 )
 
-// scrub orders all reachable workers to check their copies. It returns the findings so far, and whether all are done.
+// scrub orders all reachable disks to check their copies. It returns the findings so far, and whether all are done.
 func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 	var total, done, waiting uint64
 	for _, w := range j.work.Targets {
@@ -21,29 +21,29 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 		switch {
 		case reply.GetFinished():
 		case w.State >= messages.WorkerState_UNREACHABLE:
-			found = append(found, w.Disk+" is offline or its disk has failed; its copies are skipped")
+			found = append(found, w.Disk+" is offline or has failed; its copies are skipped")
 		case !w.Reporting:
 			waiting++
 			found = append(found, w.Disk+" has not reported to this master yet")
 		default:
 			waiting++
-			ctx.Request(j.worker(ctx, w.Disk), &messages.ScrubCopies{
+			ctx.Request(j.diskActor(ctx, w.Disk), &messages.ScrubCopies{
 				Header: j.header(), Job: j.id(), BytesPerSecond: j.work.Job.BytesPerSecond,
 				Pause: j.work.Job.State == messages.JobState_PAUSED,
 			})
 		}
 	}
-	nodes := uint64(len(j.work.Targets))
+	disks := uint64(len(j.work.Targets))
 	j.totalBytes, j.doneBytes = max(j.totalBytes, total), done
-	j.totalItems, j.doneItems = max(j.totalItems, nodes), nodes-waiting
+	j.totalItems, j.doneItems = max(j.totalItems, disks), disks-waiting
 	return found, waiting == 0
 }
 
-// stopScrub pauses the workers that still check copies. If the job is still active, the next master resumes them.
+// stopScrub pauses the disks that still check copies. If the job is still active, the next master resumes them.
 func (j *job) stopScrub(ctx *runtime.Context) {
 	for _, w := range j.work.GetTargets() {
 		if reply := j.scrubbed[w.Disk]; reply != nil && !reply.Finished {
-			ctx.Request(j.worker(ctx, w.Disk), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
+			ctx.Request(j.diskActor(ctx, w.Disk), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
 		}
 	}
 }

@@ -12,19 +12,19 @@ import (
 	"tiercel/messages"
 )
 
-// copying is a copy that a worker has the order to settle or to verify.
+// copying is a copy that a disk has the order to settle or to verify.
 type copying struct {
 	step    uint64
 	check   bool      // the order is VerifyCopy, for an already verified copy
 	sent    time.Time // when the order was last sent
 	ended   bool      // the planner may list the step until the report arrives
 	row     *messages.VolumeRow
-	node    string
+	disk    string
 	offline []string // members that do not report, or whose disk has failed
 	job     uint64   // whose bandwidth it uses; 0 if the copy was written in place
 }
 
-func (c *copying) isOffline(node string) bool { return slices.Contains(c.offline, node) }
+func (c *copying) isOffline(disk string) bool { return slices.Contains(c.offline, disk) }
 
 // takeSteps starts the new steps, repeats unanswered orders, and forgets the steps that the planner has withdrawn.
 func (j *job) takeSteps(ctx *runtime.Context) {
@@ -40,7 +40,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 		c := before[key]
 		if c == nil || c.step != s.Id {
 			// The step's job, if any, replaces the one that created the copy.
-			c = &copying{step: s.Id, check: kind == replication.Check, node: s.Disk, job: cmp.Or(j.id(), m.Job)}
+			c = &copying{step: s.Id, check: kind == replication.Check, disk: s.Disk, job: cmp.Or(j.id(), m.Job)}
 		}
 		j.copies[key], c.row, c.offline = c, s.Volume, s.Offline
 		switch {
@@ -71,7 +71,7 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	}
 	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}}
 	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
-		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "worker", s.Disk,
+		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "disk", s.Disk,
 			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
 		if change.Remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
 			j.drop(ctx, s.Disk, row.Id, remove.ReplicaGen, false, s.Why)
@@ -79,13 +79,13 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	})
 }
 
-// order tells a worker to complete its copy, or to read and verify one that the catalog has as complete. A repeated
+// order tells a disk to complete its copy, or to read and verify one that the catalog has as complete. A repeated
 // order does not restart the work.
 func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) {
 	row := c.row
 	c.sent = ctx.Now()
 	if c.check {
-		ctx.Request(j.worker(ctx, m.Disk), &messages.VerifyCopy{
+		ctx.Request(j.diskActor(ctx, m.Disk), &messages.VerifyCopy{
 			Header: j.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 			SealedEnd: row.SealedEnd,
 		})
@@ -100,12 +100,12 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	if row.Recovered {
 		order.KeepTailBelow = j.work.AdoptBelow
 	}
-	ctx.Request(j.worker(ctx, m.Disk), order)
+	ctx.Request(j.diskActor(ctx, m.Disk), order)
 }
 
-// sources returns the workers from which a copy may be fetched: complete copies first, never a damaged one. If the
+// sources returns the disks from which a copy may be fetched: complete copies first, never a damaged one. If the
 // volume was sealed without a digest, any member may hold a part. A fragment is rebuilt instead of waiting for an
-// offline worker.
+// offline disk.
 func (c *copying) sources(of *messages.VolumeMember) []string {
 	var whole, lastResort, others []string
 	for _, m := range c.row.Members {
@@ -120,12 +120,16 @@ func (c *copying) sources(of *messages.VolumeMember) []string {
 			others = append(others, m.Disk)
 		}
 	}
+	if len(whole) > 1 { // take turns, so that all disks with a copy share the reads
+		first := int(c.row.Id % uint64(len(whole)))
+		whole = slices.Concat(whole[first:], whole[:first])
+	}
 	return slices.Concat(whole, lastResort, others)
 }
 
 // end reports the end of a step to the planner.
 func (j *job) end(ctx *runtime.Context, c *copying, m *messages.StepReport) {
-	c.ended, m.EndedStep, m.Volume, m.Disk = true, c.step, c.row.Id, c.node
+	c.ended, m.EndedStep, m.Volume, m.Disk = true, c.step, c.row.Id, c.disk
 	j.report(ctx, m)
 }
 
@@ -138,7 +142,7 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
 		if c.row.Scheme().Coded() {
 			j.cutTail(ctx, c, m)
-		} else if !slices.ContainsFunc(c.offline, func(node string) bool { return node != m.Disk }) {
+		} else if !slices.ContainsFunc(c.offline, func(disk string) bool { return disk != m.Disk }) {
 			j.truncate(ctx, c.row, m)
 		}
 		j.missing(ctx, c.row, m)
@@ -198,7 +202,7 @@ func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *message
 		},
 	}}, func(ctx *runtime.Context) {
 		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
-			"worker", m.Disk, "from", m.End, "to", row.CommittedEnd)
+			"disk", m.Disk, "from", m.End, "to", row.CommittedEnd)
 		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
 	})
 }
@@ -206,7 +210,7 @@ func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *message
 // cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.
 func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolumeReply) {
 	row := c.row
-	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Disk), func(node string) bool { return !c.isOffline(node) })
+	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Disk), func(disk string) bool { return !c.isOffline(disk) })
 	if !ok || !m.Intact || m.End < end || m.End >= row.SealedEnd {
 		return
 	}
@@ -220,7 +224,7 @@ func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolume
 	})
 }
 
-// missing marks a copy as damaged if its worker has no file for it although it had taken appends, or if it is a
+// missing marks a copy as damaged if its disk has no file for it although it had taken appends, or if it is a
 // fragment without a record that it had synced. Compaction then saves the other records.
 func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	member := row.MemberOn(m.Disk)

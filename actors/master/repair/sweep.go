@@ -9,57 +9,59 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
-// sweep compares all copies on one worker with the catalog.
+// sweep compares all copies on one disk with the catalog.
 type sweep struct {
+	attachment  uint64 // of the disk
 	requestedAt time.Time
 	request     uint64                            // of the page in flight; 0: none
 	reports     map[uint64]*messages.VolumeReport // so far
-	before      map[uint64]*messages.VolumeMember // verified members on this worker when it was asked
+	before      map[uint64]*messages.VolumeMember // verified members on this disk when it was asked
 	after       uint64                            // compare only with a lookup whose number is higher
 	whole       bool                              // every page has come
 	next        time.Time                         // not asked before
-	finishedAt  time.Time                         // when the first sweep of this worker finished
+	finishedAt  time.Time                         // when the first sweep of this disk finished
 }
 
 // sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
-// as many copies, the pause between two sweeps of a worker grows instead of the master's load.
+// as many copies, the pause between two sweeps of a disk grows instead of the master's load.
 const sweptPerTick = 4000
 
-// sweepTurn shares sweptPerTick among the workers.
+// sweepTurn shares sweptPerTick among the disks.
 type sweepTurn struct {
 	at    time.Time // no sweep begins before
-	first int       // index of the worker that has waited longest
+	first int       // index of the disk that has waited longest
 }
 
-// sweepCopies asks one worker after the other for all its copies. It compares them with a read of the catalog that
+// sweepCopies asks one disk after the other for all its copies. It compares them with a read of the catalog that
 // began after the answer.
 func (r *Repair) sweepCopies(ctx *runtime.Context) {
-	now, turn, nodes := ctx.Now(), &r.sweepTurn, r.status.WorkerNodes
+	now, turn, disks := ctx.Now(), &r.sweepTurn, r.disks
 	if earliest := now.Add(-r.cfg.ReconcileTick); turn.at.Before(earliest) {
 		turn.at = earliest
 	}
 	first, waits := turn.first, false
 	turn.first = 0
-	for n := range nodes {
-		i := (first + n) % len(nodes)
-		node, state := nodes[i], r.status.Workers[i].State
-		if state != messages.WorkerState_HEALTHY || !r.reached(node) {
+	for n := range disks {
+		i := (first + n) % len(disks)
+		disk, state := disks[i], r.diskRows[i].State
+		if state != messages.WorkerState_HEALTHY || !r.reached(disk) {
 			continue
 		}
-		s := r.sweeps[node]
+		s := r.sweeps[disk]
 		if s == nil {
-			s = &sweep{}
-			r.sweeps[node] = s
+			s = &sweep{attachment: r.attachment(disk)}
+			r.sweeps[disk] = s
 		}
 		switch {
 		case s.whole && r.lookup > s.after:
-			r.reconcileSweep(ctx, node, s)
+			r.reconcileSweep(ctx, disk, s)
 			*s = sweep{
 				next:       now.Add(time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick),
-				finishedAt: cmp.Or(s.finishedAt, now),
+				finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment,
 			}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
@@ -68,29 +70,46 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			turn.first, waits = i, true
 		default:
 			*s = sweep{
-				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(node), finishedAt: s.finishedAt,
+				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(disk), finishedAt: s.finishedAt,
+				attachment: s.attachment,
 			}
 			turn.at = turn.at.Add(time.Duration(len(s.before)) * r.cfg.ReconcileTick / sweptPerTick)
-			r.requestPage(ctx, node, s, 0)
+			r.requestPage(ctx, disk, s, 0)
 		}
 	}
 }
 
-func (r *Repair) verifiedOn(node string) map[uint64]*messages.VolumeMember {
+func (r *Repair) attachment(disk string) uint64 {
+	return r.scores.GetDisks()[disk].GetReport().GetAttachment()
+}
+
+// forgetDetached discards what this master knows about the copies on disks that are gone, or were opened again. A disk
+// may return with old content, so it is swept without a pause.
+func (r *Repair) forgetDetached() {
+	maps.DeleteFunc(r.sweeps, func(disk string, s *sweep) bool {
+		if _, known := slices.BinarySearch(r.disks, disk); known && s.attachment == r.attachment(disk) {
+			return false
+		}
+		maps.DeleteFunc(r.verified, func(c replication.Copy, _ verifiedCopy) bool { return c.Disk == disk })
+		return true
+	})
+}
+
+func (r *Repair) verifiedOn(disk string) map[uint64]*messages.VolumeMember {
 	out := make(map[uint64]*messages.VolumeMember)
-	for _, row := range r.view.On(node) {
-		if m := row.MemberOn(node); m != nil && m.Verified && row.State != messages.VolumeState_OPEN {
+	for _, row := range r.view.On(disk) {
+		if m := row.MemberOn(disk); m != nil && m.Verified && row.State != messages.VolumeState_OPEN {
 			out[row.Id] = m
 		}
 	}
 	return out
 }
 
-func (r *Repair) requestPage(ctx *runtime.Context, node string, s *sweep, after uint64) {
+func (r *Repair) requestPage(ctx *runtime.Context, disk string, s *sweep, after uint64) {
 	s.request, s.requestedAt = ctx.Rand()|1, ctx.Now()
 	m := &messages.ReportVolumes{Header: r.header(), After: after}
 	m.Header.Request = s.request
-	ctx.Request(r.worker(ctx, node), m)
+	ctx.Request(r.diskActor(ctx, disk), m)
 }
 
 func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
@@ -114,34 +133,34 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	s.whole, s.after = true, r.lookup // the read of the next tick is new enough
 }
 
-// reconcileSweep acts on the differences between a worker's copies and the catalog. The rows are newer than the
+// reconcileSweep acts on the differences between a disk's copies and the catalog. The rows are newer than the
 // reports, so a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log
 // never created may be newer than the rows, so it is adopted or quarantined, never deleted.
-func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
-	r.reportAbsent(ctx, node, s)
+func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
+	r.reportAbsent(ctx, disk, s)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
-		m := row.MemberOn(node)
+		m := row.MemberOn(disk)
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
-		case r.adoptRecovered(ctx, node, row, report, unknown):
-		case r.adopt(ctx, node, row, m, report):
+		case r.adoptRecovered(ctx, disk, row, report, unknown):
+		case r.adopt(ctx, disk, row, m, report):
 		case row == nil && storage.MayBeData(r.cluster(), id):
-			r.drop(ctx, node, id, report.ReplicaGen, true,
+			r.drop(ctx, disk, id, report.ReplicaGen, true,
 				fmt.Sprintf("volume %d was never made here, as far as the catalog knows; the counter is at %d", id,
 					r.cluster().NextVolume))
 		case row == nil && unknown:
-			r.drop(ctx, node, id, report.ReplicaGen, true, lostPart)
+			r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 		case row == nil:
-			r.drop(ctx, node, id, report.ReplicaGen, false, "its volume was dropped")
+			r.drop(ctx, disk, id, report.ReplicaGen, false, "its volume was dropped")
 		case row.State == messages.VolumeState_OPEN:
 		case unknown && !m.GetVerified():
-			if r.seenElsewhere(row, node, s.requestedAt) {
-				r.drop(ctx, node, id, report.ReplicaGen, true, lostPart)
+			if r.seenElsewhere(row, disk, s.requestedAt) {
+				r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 			}
 		case m == nil:
-			r.drop(ctx, node, id, report.ReplicaGen, false, "the catalog does not list it as a replica of its volume")
+			r.drop(ctx, disk, id, report.ReplicaGen, false, "the catalog does not list it as a replica of its volume")
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
 			if why := wrongCopy(row, m, report); why != "" {
 				r.markDamaged(ctx, row, m, why)
@@ -151,7 +170,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 	maps.DeleteFunc(s.before, func(id uint64, _ *messages.VolumeMember) bool { return s.reports[id] != nil })
 	for _, id := range slices.Sorted(maps.Keys(s.before)) {
 		row := r.rows[id]
-		if m := row.MemberOn(node); m != nil && m.Verified && m.ReplicaGen == s.before[id].ReplicaGen &&
+		if m := row.MemberOn(disk); m != nil && m.Verified && m.ReplicaGen == s.before[id].ReplicaGen &&
 			row.State != messages.VolumeState_OPEN {
 			r.markDamaged(ctx, row, m, "its file is gone")
 		}
@@ -162,16 +181,16 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 const lostPart = "it was made in a part of the log that the cluster has lost: " +
 	"the disks of voters had been restored from an older state"
 
-// seenElsewhere reports whether sweeps before the given time confirmed that the volume can be read from other workers.
+// seenElsewhere reports whether sweeps before the given time confirmed that the volume can be read from other disks.
 // Until then, a copy that the catalog does not know may be needed.
-func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time.Time) bool {
+func (r *Repair) seenElsewhere(row *messages.VolumeRow, disk string, before time.Time) bool {
 	return row.Tolerates(func(m *messages.VolumeMember) bool {
-		return m.Disk != node && m.Whole() && r.swept(m.Disk, before)
+		return m.Disk != disk && m.Whole() && r.swept(m.Disk, before)
 	}) >= 0
 }
 
-func (r *Repair) swept(node string, before time.Time) bool {
-	s := r.sweeps[node]
+func (r *Repair) swept(disk string, before time.Time) bool {
+	s := r.sweeps[disk]
 	return s != nil && !s.finishedAt.IsZero() && s.finishedAt.Before(before)
 }
 
