@@ -43,13 +43,20 @@ const firstTerm = 1
 // volumes cause no error here; the worker reports them later. A directory that has lost its log is refused as corrupt
 // and left unchanged. For former, see datadir.Open.
 func OpenData(fs vfs.FS, random io.Reader, joins bool, former ...datadir.DiskFile) (*Data, error) {
+	return OpenDataWithDisks(fs, nil, random, joins, former...)
+}
+
+// OpenDataWithDisks is OpenData for a node that may have other disks. It opens them only to give up a log.
+func OpenDataWithDisks(
+	fs vfs.FS, open recovery.OpenPath, random io.Reader, joins bool, former ...datadir.DiskFile,
+) (*Data, error) {
 	dir, err := datadir.OpenToStart(fs, random, joins, former...)
 	if err != nil {
 		return nil, err
 	}
 	d := &Data{Dir: dir}
 	if dir.Identity().GaveUpLog != "" {
-		d.GaveUp, err = recovery.GiveUpLog(dir, random)
+		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)
 	}
 	if err == nil {
 		err = d.prepare()

@@ -40,7 +40,7 @@ type Takeover struct {
 //
 // Errors are model.Error: unavailable when the directory is in use, corrupt when it is
 // damaged, conflict when there is nothing to take over or this node may not.
-func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) {
+func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, apply bool) (_ *Takeover, err error) {
 	dir, err := datadir.Open(fs, random, false)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) 
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	id := dir.Identity()
 	t := &Takeover{Node: id.NodeID, ClusterID: id.ClusterID, Generation: id.Generation + 1}
-	if err := t.read(dir, apply); err != nil {
+	if err := t.read(dir, open, apply); err != nil {
 		return nil, err
 	}
 	if !apply {
@@ -64,7 +64,7 @@ func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) 
 
 // read finds the end of the directory's log and the log's members at that point. If apply is set it also makes the log
 // durable; otherwise it changes nothing.
-func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
+func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) error {
 	const op = "take over"
 	node := dir.Identity()
 	switch {
@@ -83,7 +83,12 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 		return err
 	}
 	// Best effort: a failure to count the loss must not block the takeover.
-	if t.Left, err = recovery.LeftBehind(op, dir.FS, node.RaftID, t.Superseded); err != nil {
+	disks, err := recovery.OpenDisks(dir, open)
+	if err == nil {
+		defer disks.Close()
+		t.Left, err = recovery.LeftBehind(op, dir.FS, disks.Open, node.RaftID, t.Superseded)
+	}
+	if err != nil {
 		t.LeftUnknown = err.Error()
 	}
 	return nil

@@ -191,7 +191,8 @@ func (s *serving) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.data, err = actors.OpenData(fs, rand.Reader, len(s.cfg.Join) > 0, former...); err != nil {
+	s.data, err = actors.OpenDataWithDisks(fs, recovery.OpenLive, rand.Reader, len(s.cfg.Join) > 0, former...)
+	if err != nil {
 		return err
 	}
 	s.indexes = s.newIndexes()

@@ -73,6 +73,7 @@ type Client struct {
 	rules    ruleCache
 	pins     atomic.Uint64 // id of the newest
 
+	diskReads  sync.Pool   // completed ones, for reuse; the garbage collector frees abandoned ones
 	singleNode atomic.Bool // parts do not cross the network, as of the last upload
 }
 
@@ -81,7 +82,7 @@ func New(cfg Config) *Client {
 	cfg.Env, cfg.Disks = env.OrLive(cfg.Env), cmp.Or(cfg.Disks, &volume.Disks{})
 	cfg.Reads.Env, cfg.Reads.Waits = cfg.Env, cfg.Waits
 	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
-	c.credit.shrink = cfg.Shrink
+	c.credit.shrink, c.diskReads.New = cfg.Shrink, newDiskRead
 	c.fetcher = fetch.New(cfg.Reads, c.askDisk)
 	return c
 }

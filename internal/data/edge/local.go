@@ -73,8 +73,7 @@ type diskRead struct {
 	over atomic.Bool   // it has ended or was abandoned
 }
 
-// diskReads holds completed reads for reuse. The garbage collector frees abandoned ones.
-var diskReads = sync.Pool{New: func() any { return &diskRead{done: make(chan struct{}, 1)} }}
+func newDiskRead() any { return &diskRead{done: make(chan struct{}, 1)} }
 
 // localDisk is an attached disk, and what its readers have seen of it.
 type localDisk struct {
@@ -114,7 +113,7 @@ func (c *Client) readHere(id string, read extentRead, dst []byte, others bool) (
 	if r == nil {
 		return dst, model.Errorf(model.CodeUnavailable, "read", "disk %s does not answer", id)
 	}
-	defer diskReads.Put(r)
+	defer c.diskReads.Put(r)
 	if r.err != nil {
 		return dst, r.err
 	}
@@ -127,7 +126,7 @@ func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration)
 	if d.abandoned.Load() >= maxAbandoned || d.reads.hangs(began, d.Progress(), timeout) {
 		return nil
 	}
-	slot, r := d.reads.begin(began), diskReads.Get().(*diskRead)
+	slot, r := d.reads.begin(began), c.diskReads.Get().(*diskRead)
 	r.over.Store(false)
 	d.pending.Add(1)
 	c.cfg.Env.Go(func() {

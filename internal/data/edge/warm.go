@@ -43,8 +43,8 @@ func (r *rangeReader) warm(bytes uint64, began time.Time) {
 		w.started = append(w.started, next.offset)
 		c.cfg.Env.Go(func() {
 			defer d.pending.Add(-1)
-			scratch := diskReads.Get().(*diskRead)
-			defer diskReads.Put(scratch)
+			scratch := c.diskReads.Get().(*diskRead)
+			defer c.diskReads.Put(scratch)
 			var err error // the download meets it again
 			for at := uint64(0); at < end && err == nil && !w.closed.Load(); at += reads.BlockBytes {
 				scratch.body, err = d.readBody(e, at, min(at+reads.BlockBytes, end), scratch.body[:0])

@@ -44,11 +44,11 @@ func (g *GivenUp) Notice() string {
 // GiveUpLog makes a worker of a node whose log is given up (datadir.NodeFile.GaveUpLog). It first keeps the files that
 // only this log knows (see Redo). Then it sets the log aside and gives the node a new Raft id. The volumes stay in use.
 // It deletes nothing. If it is interrupted, the next start continues.
-func GiveUpLog(dir *datadir.Dir, random io.Reader) (*GivenUp, error) {
+func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, error) {
 	id := dir.Identity()
 	out := &GivenUp{Reason: id.GaveUpLog}
 	if id.ReplacedFrom != 0 {
-		if err := keepReplaced(dir.FS, id); err != nil {
+		if err := keepReplaced(dir, open); err != nil {
 			return nil, err
 		}
 	}
@@ -65,16 +65,17 @@ func GiveUpLog(dir *datadir.Dir, random io.Reader) (*GivenUp, error) {
 
 // keepReplaced keeps the files that were committed from ReplacedFrom on. It writes their list last: if the list exists,
 // all files are kept, and neither the log nor the volumes of that time are needed any more.
-func keepReplaced(fs vfs.FS, id datadir.NodeFile) error {
+func keepReplaced(data *datadir.Dir, open OpenPath) error {
+	fs, id := data.FS, data.Identity()
 	dir := fmt.Sprintf("%s%016x-%d", keptPrefix, id.RaftID, id.ReplacedFrom)
-	volumes, _, err := volume.Open(fs, volume.Options{})
+	disks, err := OpenDisks(data, open)
 	if err != nil {
 		return err
 	}
-	defer volumes.Close()
+	defer disks.Close()
 	part, err := readLostPart(fs, dir)
 	if model.CodeOf(err) == model.CodeNotFound {
-		k := &fileSaver{fs: fs, volumes: volumes, from: id.ReplacedFrom, dir: dir}
+		k := &fileSaver{fs: fs, disks: disks.Open, from: id.ReplacedFrom, dir: dir}
 		if part, err = k.keep(); err == nil {
 			err = writeLostPart(fs, dir, part)
 		}
@@ -82,7 +83,10 @@ func keepReplaced(fs vfs.FS, id datadir.NodeFile) error {
 	if err != nil {
 		return err
 	}
-	return setAsideVolumes(volumes, part.Volumes)
+	for _, d := range disks.Open[1:] {
+		_ = setAsideVolumes(d.Volumes, part.Volumes) // the node must start without a disk that rejects writes
+	}
+	return setAsideVolumes(disks.Open[0].Volumes, part.Volumes)
 }
 
 // setAsideVolumes quarantines the copies of volumes that were created in the replaced part of the log. The cluster may
@@ -105,12 +109,12 @@ func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 
 // fileSaver copies files out of the volumes, and lists all files of that time.
 type fileSaver struct {
-	fs      vfs.FS
-	cat     *catalog.Catalog
-	volumes *volume.Store
-	from    uint64
-	dir     string
-	unsure  bool // the entries read now may not have been committed
+	fs     vfs.FS
+	cat    *catalog.Catalog
+	disks  []*Disk
+	from   uint64
+	dir    string
+	unsure bool // the entries read now may not have been committed
 	// written maps a volume to the offset from which it was written in those entries, by compaction or because the
 	// volume is new. A log without them looks for the content in volumes that were dropped since.
 	written map[uint64]uint64
@@ -298,8 +302,7 @@ func (k *fileSaver) copyContent(out io.Writer, row *messages.FileRow) error {
 	extents := k.cat.Extents(row)
 	asStored := verbatim(row, extents)
 	for _, e := range extents {
-		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
-			e.BodyBytes, nil)
+		body, err := k.readBody(e)
 		if err == nil {
 			body, err = keptForm(body, e, asStored)
 		}
@@ -311,4 +314,15 @@ func (k *fileSaver) copyContent(out io.Writer, row *messages.FileRow) error {
 		}
 	}
 	return nil
+}
+
+// readBody reads a record from any disk that has it intact.
+func (k *fileSaver) readBody(e *messages.Extent) (body []byte, err error) {
+	id := model.VolumeID(e.Volume)
+	for _, d := range k.disks {
+		if body, err = d.Volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil); err == nil {
+			break
+		}
+	}
+	return body, err
 }

@@ -24,8 +24,8 @@ const chunkBytes = 1 << 20
 // directory, and makes workers of the others; of all, if b is nil. The first directory comes last: until then no node
 // serves the new generation.
 func (s *sources) install(opt Options, b *base) (err error) {
-	report := &s.report
-	for i, d := range s.dirs {
+	report, dirs := &s.report, s.dirs[:len(opt.Dirs)] // the others are in memory
+	for i, d := range dirs {
 		report.Dirs = append(report.Dirs,
 			DirReport{Name: d.name, Node: d.id, Voter: i == 0 && b != nil, Volumes: len(d.states)})
 	}
@@ -33,7 +33,7 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		return nil
 	}
 	s.step("writing the new log")
-	for i, d := range slices.Backward(s.dirs) {
+	for i, d := range slices.Backward(dirs) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}

@@ -23,18 +23,18 @@ type Left struct {
 // gone are Raft ids, as when the takeover is applied. It reads the log to its end and changes nothing. This node's copy
 // of a volume may be shorter than the catalog says, after its disk was restored or while it catches up. Copies on other
 // nodes that stay count as complete.
-func LeftBehind(op string, fs vfs.FS, raftID uint64, gone []uint64) (left *Left, err error) {
+func LeftBehind(op string, fs vfs.FS, disks []*Disk, raftID uint64, gone []uint64) (left *Left, err error) {
 	err = withNewestSnapshot(op, fs, func(b *base) error {
 		err := b.applyLog(fs, math.MaxUint64, nil) // also the entries that are not known to be committed
 		if err == nil {
-			left = b.leftBehind(fs, raftID, gone)
+			left = b.leftBehind(disks, raftID, gone)
 		}
 		return err
 	})
 	return left, err
 }
 
-func (b *base) leftBehind(fs vfs.FS, raftID uint64, gone []uint64) *Left {
+func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 	self, lost := "", make(map[string]bool)
 	nodes, rows := b.cat.Workers()
 	for i, node := range nodes {
@@ -43,13 +43,20 @@ func (b *base) leftBehind(fs vfs.FS, raftID uint64, gone []uint64) *Left {
 			self = node
 		}
 	}
+	here := func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == self }
 	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
-		elsewhere := func(m *messages.VolumeMember) bool { return m.Disk != self && !lost[m.Disk] }
+		elsewhere := func(m *messages.VolumeMember) bool { return !here(m) && !lost[messages.NodeOf(m.Disk)] }
 		switch spare := row.Tolerates(elsewhere); {
 		case row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 || spare >= 0:
 			return math.MaxUint64
-		case row.Tolerates(func(m *messages.VolumeMember) bool { return m.Disk == self || elsewhere(m) }) >= 0:
-			return volume.Size(fs, model.Tier(row.Tier), model.VolumeID(row.Id))
+		case row.Tolerates(func(m *messages.VolumeMember) bool { return here(m) || elsewhere(m) }) >= 0:
+			var end uint64
+			for _, d := range disks {
+				if d.Path == "" || row.MemberOn(d.DiskID) != nil {
+					end = max(end, volume.Size(d.FS, model.Tier(row.Tier), model.VolumeID(row.Id)))
+				}
+			}
+			return end
 		}
 		return 0
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLeftBehind_WithoutASnapshotThereIsNoCount(t *testing.T) {
-	_, err := LeftBehind("take over", vfs.NewMemFS(1), 2, []uint64{1})
+	_, err := LeftBehind("take over", vfs.NewMemFS(1), nil, 2, []uint64{1})
 	require.Error(t, err)
 	assert.ErrorContains(t, err, "take over")
 }

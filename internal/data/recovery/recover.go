@@ -27,6 +27,11 @@ type Options struct {
 	// Dirs are the data directories of stopped nodes. The first becomes the only voter
 	// of the new log; the others become workers, which keep their volumes.
 	Dirs []Dir
+	// Disks are the paths of disks that have moved, or whose data directory is lost. If Dirs is one empty directory, it
+	// replaces that of the first disk's node.
+	Disks []string
+	// OpenDisk opens these, and the paths that the directories have used. It may be nil if Disks is empty.
+	OpenDisk OpenPath
 	// Backup is a file of `tiercel backup` to use instead of a checkpoint in the volumes. Its Name is the file's name
 	// in its FS, or "" if there is none.
 	Backup Dir
@@ -66,6 +71,8 @@ type Report struct {
 	Dirs        []DirReport     `json:"dirs"`
 	Notes       []string        `json:"notes,omitempty"` // damage that was skipped, and risks
 	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
+
+	DisksOnly []model.NodeID `json:"disks_only,omitempty"` // nodes with named disks, but without a directory here
 
 	NeedsSealingFile bool `json:"needs_sealing_keys,omitempty"` // after a restore
 	NewCA            bool `json:"new_ca,omitempty"`             // the other nodes need a rejoin token
@@ -111,7 +118,7 @@ func (s *sources) recover(opt Options) error {
 	if err != nil {
 		return err
 	}
-	report.NeedsSealingFile = opt.restore && base.needsSealingFile()
+	report.NeedsSealingFile = (opt.restore || s.dirs[0].node.Returning()) && base.needsSealingFile()
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
 	report.ClusterID, report.Backup = model.ClusterID(base.cat.Cluster().GetClusterId()), opt.Backup.Name != ""
 	report.Generation = max(opt.Generation, s.nextGeneration(base.generation()))
@@ -127,7 +134,7 @@ func (s *sources) recover(opt Options) error {
 			return err
 		}
 	}
-	if id := s.dirs[0].node.ClusterID; id != "" && id != report.ClusterID {
+	if id := s.dirs[0].node.Cluster(); id != "" && id != report.ClusterID {
 		return model.Errorf(model.CodeConflict, s.op,
 			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
 	}
@@ -160,8 +167,8 @@ func (s *sources) beginChanges() {
 func AsWorker(opt Options) (*Report, error) {
 	opt.worker = true
 	return withSources(opt, func(s *sources) error {
-		s.report.ClusterID = s.dirs[0].node.ClusterID
-		for _, d := range s.dirs {
+		s.report.ClusterID = s.dirs[0].node.Cluster()
+		for _, d := range s.dirs[:len(opt.Dirs)] {
 			if d.node.SupersededBy == 0 {
 				s.report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also "+
 					"rejoin the original cluster with its volumes: it catches up and votes again under its new Raft "+
@@ -177,6 +184,9 @@ func AsWorker(opt Options) (*Report, error) {
 func (s *sources) nextGeneration(known uint64) uint64 {
 	for _, d := range s.dirs {
 		known = max(known, d.node.Generation, d.node.HighestEpoch.Generation, d.node.SupersededBy)
+		for _, disk := range d.disks {
+			known = max(known, disk.HighestEpoch.Generation)
+		}
 	}
 	for item := range s.items {
 		known = max(known, item.Generation)

@@ -32,7 +32,7 @@ type Cluster interface {
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ChangeAccess(ctx context.Context, change *messages.ChangeAccess) error
 	ProbeExtent(ctx context.Context, e *messages.Extent) error
-	ReadAside(ctx context.Context, node string, m *messages.ReadExtent) (*messages.ReadExtentReply, error)
+	ReadAside(ctx context.Context, disk string, m *messages.ReadExtent) (*messages.ReadExtentReply, error)
 	CopyVersion(
 		ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
 	) (*messages.PutReply, error)
@@ -105,8 +105,8 @@ type redoing struct {
 	dir        string
 	part       *messages.LostPart
 	gap        archive.Gap
-	nodes      []string // workers that can be reached
-	away       []string // workers that cannot be reached
+	disks      []string // that can be reached
+	away       []string // disks that cannot be reached
 	generation uint64   // of the cluster, for paths under LostFound
 	done       Redone
 	named      []string
@@ -117,7 +117,7 @@ type redoing struct {
 	failed     error                       // why content could not be fetched
 	gone       map[uint64]bool             // volumes that could not be read
 
-	decommissioned []string // workers
+	decommissioned []string // disks
 	bucketNotes    []string // changes of buckets that are not replayed, for named
 }
 
@@ -133,14 +133,15 @@ func (r *redoing) redoAll(ctx context.Context) error {
 		return model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
 	}
 	r.generation = status.Cluster.GetGeneration()
-	for i, node := range status.WorkerNodes {
-		switch status.Workers[i].State {
+	disks, rows := messages.DisksOf(status.WorkerNodes, status.Workers)
+	for i, disk := range disks {
+		switch rows[i].ReadState(disk) {
 		case messages.WorkerState_HEALTHY, messages.WorkerState_DEGRADED:
-			r.nodes = append(r.nodes, node)
+			r.disks = append(r.disks, disk)
 		case messages.WorkerState_UNREACHABLE:
-			r.away = append(r.away, node)
+			r.away = append(r.away, disk)
 		case messages.WorkerState_DECOMMISSIONED:
-			r.decommissioned = append(r.decommissioned, node)
+			r.decommissioned = append(r.decommissioned, disk)
 		}
 	}
 	r.gap = archive.Gap{

@@ -80,23 +80,23 @@ func (r *redoing) readBody(ctx context.Context, e *messages.Extent) ([]byte, err
 		return r.readFragments(ctx, row, e)
 	}
 	failed := mayBeOn(r.away)
-	for _, node := range r.nodes {
-		reply, err := r.cluster.ReadAside(ctx, node, &messages.ReadExtent{Extent: e, To: e.BodyBytes})
+	for _, disk := range r.disks {
+		reply, err := r.cluster.ReadAside(ctx, disk, &messages.ReadExtent{Extent: e, To: e.BodyBytes})
 		if err == nil {
 			return reply.Body, nil
 		}
 		if model.CodeOf(err) != model.CodeNotFound {
-			failed = err // this node may have the content
+			failed = err // this disk may have the content
 		}
 	}
 	return nil, failed
 }
 
-// mayBeOn returns the error for content that only these unreachable nodes may have.
-func mayBeOn(nodes []string) error {
-	if len(nodes) == 0 {
+// mayBeOn returns the error for content that only these unreachable disks may have.
+func mayBeOn(disks []string) error {
+	if len(disks) == 0 {
 		return errNowhere
 	}
 	return model.Errorf(model.CodeUnavailable, "replay changes",
-		"content may be on %s, which cannot be reached", strings.Join(nodes, ", "))
+		"content may be on %s, which cannot be reached", strings.Join(disks, ", "))
 }

@@ -76,13 +76,13 @@ func codedRow(part *messages.LostPart, volume uint64) *messages.VolumeRow {
 }
 
 // readFragments reads the body of a coded record from the members of that time. Repair may have moved the fragments
-// since, so it then asks every node for those that are missing.
+// since, so it then asks every disk for those that are missing.
 func (r *redoing) readFragments(ctx context.Context, row *messages.VolumeRow, e *messages.Extent) ([]byte, error) {
 	var members, others []erasure.Holder
 	for fragment := range row.Scheme().Fragments() {
-		for _, node := range r.nodes {
-			h := erasure.Holder{Node: node, Fragment: fragment}
-			if m := row.MemberOn(node); m != nil && int(m.Fragment) == fragment {
+		for _, disk := range r.disks {
+			h := erasure.Holder{Node: disk, Fragment: fragment}
+			if m := row.MemberOn(disk); m != nil && int(m.Fragment) == fragment {
 				members = append(members, h)
 			} else {
 				others = append(others, h)
@@ -109,9 +109,9 @@ func (r *redoing) readFragments(ctx context.Context, row *messages.VolumeRow, e 
 		return read.Append(nil, 0, e.BodyBytes), nil
 	}
 	awaited := slices.Concat(slices.Sorted(maps.Keys(silent)), r.away)
-	for _, node := range r.decommissioned {
-		if row.MemberOn(node) != nil {
-			awaited = append(awaited, node)
+	for _, disk := range r.decommissioned {
+		if row.MemberOn(disk) != nil {
+			awaited = append(awaited, disk)
 		}
 	}
 	if found+len(awaited) < row.Scheme().Data() {

@@ -43,10 +43,11 @@ func (b *base) authorities() (rows []*messages.AccessRow) {
 }
 
 // retireAuthorities leaves the catalog of a backup without a signer, because it may lack withdrawals and removals.
-// Nodes trust no authority of such a catalog, and the first one replaces them all.
+// Nodes trust no authority of such a catalog, and the first one replaces them all. The same applies if the first
+// node's data directory was lost, and with it the key of the signer.
 func (s *sources) retireAuthorities(b *base, now time.Time) error {
 	rows := b.authorities()
-	if !s.report.Backup {
+	if !s.report.Backup && !s.dirs[0].node.Returning() {
 		if len(rows) > 0 {
 			s.report.note("a CA that was withdrawn after the last change is trusted again, and so is a node that " +
 				"was removed. Block such nodes before you start; see docs/operations/certificates.md#recovery")

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -19,13 +18,14 @@ import (
 
 // source is an opened data directory.
 type source struct {
-	name    string
-	dir     *datadir.Dir
-	node    datadir.NodeFile
-	id      model.NodeID // in the catalog
-	volumes *volume.Store
-	states  []volume.State
-	end     logconf.End // of its log, if that is intact
+	name   string
+	dir    *datadir.Dir
+	node   datadir.NodeFile
+	id     model.NodeID // in the catalog
+	named  []string     // its paths in Options.Disks
+	disks  []*Disk
+	states []volume.State // of all its disks
+	end    logconf.End    // of its log, if that is intact
 }
 
 // piece reads one copy of a part of the archive, from a volume or from an exported file.
@@ -78,22 +78,18 @@ func (s *sources) openAll(opt Options) error {
 	if err := s.readInputs(opt); err != nil {
 		return err
 	}
-	for _, d := range opt.Dirs {
-		if err := s.open(d, opt); err != nil {
-			return err
-		}
+	if err := s.openNodes(opt); err != nil {
+		return err
 	}
 	if !opt.DiscardLog {
 		if err := s.refuseIntact(opt.worker); err != nil {
 			return err
 		}
 	}
-	for i, d := range s.dirs {
-		var err error
-		if d.volumes, d.states, err = volume.Open(opt.Dirs[i].FS, volume.Options{}); err != nil {
-			return fmt.Errorf("%s: %w", d.name, err)
+	for _, d := range s.dirs {
+		if err := s.openDisks(d, opt.OpenDisk); err != nil {
+			return err
 		}
-		s.opened = append(s.opened, d.volumes)
 	}
 	return nil
 }
@@ -106,7 +102,7 @@ func (s *sources) readInputs(opt Options) error {
 		if err != nil {
 			return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, text(err))
 		}
-		if isNew {
+		if isNew && !opt.replacesLostDir() {
 			return model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name)
 		}
 	}
@@ -135,8 +131,8 @@ func (s *sources) refuseUsed(dirs []Dir) error {
 	return nil
 }
 
-func (s *sources) open(d Dir, opt Options) error {
-	dir, err := datadir.Open(d.FS, opt.Random, opt.restore)
+func (s *sources) open(d Dir, opt Options, former ...datadir.DiskFile) error {
+	dir, err := datadir.Open(d.FS, opt.Random, opt.restore || len(former) > 0, former...)
 	if err != nil {
 		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, text(err))
 	}
@@ -144,9 +140,9 @@ func (s *sources) open(d Dir, opt Options) error {
 	s.dirs, s.opened = append(s.dirs, src), append(s.opened, dir)
 	first := s.dirs[0].node
 	switch {
-	case src.node.ClusterID != first.ClusterID:
+	case src.node.Cluster() != first.Cluster():
 		return model.Errorf(model.CodeConflict, op,
-			"%s is of cluster %s, and %s of cluster %s", d.Name, src.node.ClusterID, s.dirs[0].name, first.ClusterID)
+			"%s is of cluster %s, and %s of cluster %s", d.Name, src.node.Cluster(), s.dirs[0].name, first.Cluster())
 	case slices.ContainsFunc(s.dirs[:len(s.dirs)-1], func(o *source) bool { return o.node.NodeID == src.node.NodeID }):
 		return model.Errorf(model.CodeConflict, op,
 			"%s is a copy of another of the directories: both are of node %s", d.Name, src.node.NodeID)
@@ -158,27 +154,33 @@ func (s *sources) open(d Dir, opt Options) error {
 func (s *sources) survey() {
 	s.step("searching the volumes for checkpoints and the journal")
 	for _, d := range s.dirs {
-		for _, v := range d.states {
-			if v.Damage != "" {
-				s.report.note("%s: volume %d: %s", d.name, v.ID, v.Damage)
-			}
-			if v.Tier != model.TierCritical || v.Broken || v.Fragment.Scheme.Coded() {
-				continue
-			}
-			err := d.volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
-				if s.scratch.Poll(); rec.Tenant != model.SystemTenant {
-					return nil
-				}
-				if item, ok := archive.Parse(rec.Path); ok {
-					s.items[item] = append(s.items[item], func() ([]byte, error) {
-						return d.volumes.ReadBody(v.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
-					})
-				}
+		for _, disk := range d.disks {
+			s.surveyDisk(cmp.Or(disk.Path, d.name), disk.Volumes)
+		}
+	}
+}
+
+func (s *sources) surveyDisk(name string, volumes *volume.Store) {
+	for _, v := range volumes.States() {
+		if v.Damage != "" {
+			s.report.note("%s: volume %d: %s", name, v.ID, v.Damage)
+		}
+		if v.Tier != model.TierCritical || v.Broken || v.Fragment.Scheme.Coded() {
+			continue
+		}
+		err := volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
+			if s.scratch.Poll(); rec.Tenant != model.SystemTenant {
 				return nil
-			})
-			if err != nil {
-				s.report.note("%s: %s", d.name, text(err))
 			}
+			if item, ok := archive.Parse(rec.Path); ok {
+				s.items[item] = append(s.items[item], func() ([]byte, error) {
+					return volumes.ReadBody(v.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+				})
+			}
+			return nil
+		})
+		if err != nil {
+			s.report.note("%s: %s", name, text(err))
 		}
 	}
 }

@@ -6,18 +6,18 @@ import (
 	"tiercel/store/volume"
 )
 
-// noteBehind counts this node's copy of a volume if it is catching up.
-func (c *check) noteBehind(row *messages.VolumeRow) {
+// noteBehind counts the disk's copy of a volume if it is catching up.
+func (c *diskCheck) noteBehind(row *messages.VolumeRow) {
 	id := model.VolumeID(row.Id)
 	state, exists := c.states[id]
 	missing := payload(fullEnd(row)) - payload(state.End)
-	if missing <= 0 || !catchesUp(row, string(c.node.NodeID), state) {
+	if missing <= 0 || !catchesUp(row, c.disk.DiskID, state) {
 		return
 	}
 	if exists {
 		// A damaged record also ends the intact ones, so the copy would only seem to be behind.
-		if err := c.volumes.CheckTail(id); err != nil {
-			c.report.add(Problem{Kind: KindRecord, Volume: id, Message: message(err)})
+		if err := c.disk.Volumes.CheckTail(id); err != nil {
+			c.add(Problem{Kind: KindRecord, Volume: id, Message: message(err)})
 			return
 		}
 	}
@@ -28,8 +28,8 @@ func (c *check) noteBehind(row *messages.VolumeRow) {
 
 // catchesUp reports whether a copy that ends before its volume does is in a normal state: it has everything that its
 // node has confirmed, and other members have confirmed the rest. state is the zero value if there is no file.
-func catchesUp(row *messages.VolumeRow, node string, state volume.State) bool {
-	own := row.MemberOn(node)
+func catchesUp(row *messages.VolumeRow, disk string, state volume.State) bool {
+	own := row.MemberOn(disk)
 	receiving := state.Partial && !own.Verified // a new copy, or the successor of a lost one
 	// The original members create their files before the first write.
 	opened := state.End > 0 || own.Job != 0 || own.Cause != "" || row.CommittedEnd <= volume.DataStart

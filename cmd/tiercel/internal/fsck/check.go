@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/recovery"
 	"tiercel/internal/trust/authority"
 	"tiercel/internal/trust/sealing"
 	"tiercel/messages"
@@ -17,7 +18,6 @@ import (
 	"tiercel/store/kv"
 	"tiercel/store/kv/lsm"
 	"tiercel/store/vfs"
-	"tiercel/store/volume"
 	"tiercel/store/wal"
 )
 
@@ -42,6 +42,9 @@ type Options struct {
 	Quick bool // leave the content unread
 	Watch Watch
 	Step  func(doing string) // is told what the check does next; may be nil
+	// OpenDisk opens the paths that the node has used as disks, and those in Disks.
+	OpenDisk recovery.OpenPath
+	Disks    []string
 }
 
 // Check checks the data directory dir. An error means that it could not be checked at all: not_found if it is not a
@@ -88,7 +91,7 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
 
-	c := &check{ctx: ctx, fs: over, o: o, node: dir.Identity(), report: newReport()}
+	c := &check{ctx: ctx, fs: over, dir: dir, o: o, node: dir.Identity(), report: newReport()}
 	c.report.NodeID, c.report.ClusterID, c.report.Quick = c.node.NodeID, c.node.ClusterID, o.Quick
 	if err := lsm.WithScratch(catalog.LargeTables, c.run); err != nil && !errors.Is(err, lsm.ErrInterrupted) {
 		return nil, err
@@ -119,6 +122,7 @@ func mustHoldData(below vfs.FS) error {
 type check struct {
 	ctx    context.Context
 	fs     vfs.FS
+	dir    *datadir.Dir
 	o      Options
 	node   datadir.NodeFile
 	report *Report
@@ -126,13 +130,10 @@ type check struct {
 	scratch *lsm.Scratch
 	index   kv.Stored
 	catalog *catalog.Catalog
-	volumes *volume.Store
+	disks   []*diskCheck
 	rows    map[uint64]*messages.VolumeRow
-	states  map[model.VolumeID]volume.State
-	behind  map[model.VolumeID]bool   // copies that are catching up
-	removed map[uint64]bool           // copies that the newest log entries remove
-	newest  []wal.Entry               // those entries, which the catalog has not applied
-	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
+	removed map[uint64]bool // copies that the newest log entries remove
+	newest  []wal.Entry     // those entries, which the catalog has not applied
 }
 
 func (c *check) run(scratch *lsm.Scratch) (err error) {
@@ -142,15 +143,16 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 		return err
 	}
 	c.o.Step("opening the volumes")
-	if c.volumes, err = c.openVolumes(); err != nil {
+	disks, err := c.openDisks()
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.volumes.Close()) }()
+	defer func() { err = errors.Join(err, disks.Close()) }()
 	if c.catalog == nil {
 		if c.report.HoldsLog {
 			c.report.Incomplete = "without a catalog, files could not be checked"
 		}
-		c.scanVolumes()
+		c.eachDisk((*diskCheck).scanVolumes)
 		return nil
 	}
 	c.o.Step("checking the catalog")
@@ -158,12 +160,16 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 		c.report.add(Problem{Kind: KindCatalog, Message: problem})
 	}
 	c.o.Step("checking the files")
-	c.checkVolumes()
+	c.rows = map[uint64]*messages.VolumeRow{}
+	for _, row := range c.catalog.Volumes() {
+		c.rows[row.Id] = row
+	}
+	c.eachDisk((*diskCheck).checkVolumes)
 	c.checkFiles()
 	if err := c.index.Err(); err != nil { // it would look like damaged files
 		return fmt.Errorf("%w: %w", lsm.ErrScratch, err)
 	}
-	c.scanVolumes()
+	c.eachDisk((*diskCheck).scanVolumes)
 	c.confirmRemovals()
 	return nil
 }

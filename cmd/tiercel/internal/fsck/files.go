@@ -176,16 +176,17 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	}
 	id := model.VolumeID(e.Volume)
 	row := c.rows[e.Volume]
+	d := c.holderOf(row)
 	switch state := storage.ExtentState(row, e); {
 	case state == storage.ExtentLost:
 		return errLost
 	case state == storage.ExtentDropped:
 		return fmt.Errorf("it names volume %d, which is gone", id)
-	case !c.holdsReplica(row):
+	case d == nil:
 		return errElsewhere
 	}
-	end := c.states[id].End
-	if c.behind[id] && e.Offset+e.RecordBytes > end && e.Offset+e.RecordBytes <= fullEnd(row) {
+	end := d.states[id].End
+	if d.behind[id] && e.Offset+e.RecordBytes > end && e.Offset+e.RecordBytes <= fullEnd(row) {
 		sum.partial = true
 		return nil // the file's other extents are still checked
 	}
@@ -197,23 +198,23 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	if c.o.Quick {
 		return nil
 	}
-	crc, err := r.record(row, e)
+	crc, err := r.record(d, row, e)
 	if err != nil {
 		return err
 	}
 	sum.crc = model.JoinChecksums(sum.crc, crc, e.ContentBytes())
 	atomic.AddInt64(&c.report.CheckedBytes, int64(e.ContentBytes()))
-	atomic.AddInt64(c.covered[id], int64(e.RecordBytes))
+	atomic.AddInt64(d.covered[id], int64(e.RecordBytes))
 	c.o.Watch.Moved(int64(e.ContentBytes()))
 	return nil
 }
 
 // record verifies what this node stores of a record, and returns the checksum of its content. That of a fragment or of
 // an encoded body comes from the record's header, so neither keys nor other nodes are needed.
-func (r *reader) record(row *messages.VolumeRow, e *messages.Extent) (crc uint32, err error) {
-	volumes, id, coded := r.c.volumes, model.VolumeID(e.Volume), row.Scheme().Coded()
+func (r *reader) record(d *diskCheck, row *messages.VolumeRow, e *messages.Extent) (crc uint32, err error) {
+	volumes, id, coded := d.disk.Volumes, model.VolumeID(e.Volume), row.Scheme().Coded()
 	if coded {
-		err = r.fragment(row, e)
+		err = d.fragment(row, e)
 	} else {
 		r.buffer, err = volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, r.buffer[:0])
 	}
@@ -230,11 +231,11 @@ func (r *reader) record(row *messages.VolumeRow, e *messages.Extent) (crc uint32
 	return header.ContentCRC(), err
 }
 
-func (r *reader) fragment(row *messages.VolumeRow, e *messages.Extent) error {
+func (d *diskCheck) fragment(row *messages.VolumeRow, e *messages.Extent) error {
 	id := model.VolumeID(e.Volume)
 	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
-	p, err := r.c.volumes.ReadFragment(id, at, r.c.states[id].Fragment.Index, 0, row.Scheme().MemberBytes(e.BodyBytes),
-		nil)
+	p, err := d.disk.Volumes.ReadFragment(id, at, d.states[id].Fragment.Index, 0,
+		row.Scheme().MemberBytes(e.BodyBytes), nil)
 	if len(p.Damaged) > 0 {
 		return fmt.Errorf(
 			"its fragment at byte %d of volume %d is damaged; a running cluster rebuilds it from %d others",

@@ -19,6 +19,7 @@ const (
 	KindSnapshot Kind = "snapshot" // a catalog snapshot is damaged
 	KindLog      Kind = "log"      // the write-ahead log is damaged or incomplete
 	KindCatalog  Kind = "catalog"  // the catalog contradicts itself
+	KindDisk     Kind = "disk"     // a disk is missing or cannot be opened
 	KindVolume   Kind = "volume"   // a volume file is damaged, short, missing or unknown
 	KindRecord   Kind = "record"   // damage in a volume outside of any file
 	KindFile     Kind = "file"     // a file's content cannot be read with the right checksum
@@ -26,7 +27,7 @@ const (
 	KindKey      Kind = "key"      // a file with sealing keys or TLS keys is damaged or unprotected
 )
 
-var kinds = [...]Kind{KindSnapshot, KindLog, KindCatalog, KindVolume, KindRecord, KindFile, KindLost, KindKey}
+var kinds = [...]Kind{KindSnapshot, KindLog, KindCatalog, KindDisk, KindVolume, KindRecord, KindFile, KindLost, KindKey}
 
 // Problem is one thing that is wrong. Tenant and Path are those of a file.
 type Problem struct {
@@ -34,6 +35,7 @@ type Problem struct {
 	Tenant  string         `json:"tenant,omitempty"`
 	Path    string         `json:"path,omitempty"`
 	Volume  model.VolumeID `json:"volume,omitempty"`
+	Disk    string         `json:"disk,omitempty"` // its path; empty for the data directory
 	Message string         `json:"message"`
 }
 
@@ -41,7 +43,8 @@ type Problem struct {
 type Report struct {
 	NodeID    model.NodeID    `json:"node_id"`
 	ClusterID model.ClusterID `json:"cluster_id"`
-	Quick     bool            `json:"quick"` // content was not read
+	Quick     bool            `json:"quick"`           // content was not read
+	Disks     []string        `json:"disks,omitempty"` // the paths of those that were checked
 
 	// HoldsLog: false for a worker that never voted. The catalog is on the voters then, and
 	// records are checked, not files.
@@ -104,6 +107,8 @@ func (p Problem) String() string {
 	switch {
 	case p.Path != "":
 		return fmt.Sprintf("%s: %s%q: %s", p.Kind, tenantPrefix(p.Tenant), p.Path, p.Message)
+	case p.Disk != "":
+		return fmt.Sprintf("%s %d on %s: %s", p.Kind, p.Volume, p.Disk, p.Message)
 	case p.Volume != 0:
 		return fmt.Sprintf("%s %d: %s", p.Kind, p.Volume, p.Message)
 	}

@@ -199,7 +199,7 @@ func (c *check) noteRemovals(w *wal.Log, first, last uint64) error {
 				c.removed[drop.Volume] = true
 			}
 			for _, member := range cmd.GetChangeMembers().GetRemove() {
-				if member.GetDisk() == string(c.node.NodeID) {
+				if messages.NodeOf(member.GetDisk()) == string(c.node.NodeID) {
 					c.removed[cmd.GetChangeMembers().Volume] = true
 				}
 			}
@@ -223,9 +223,13 @@ func (c *check) confirmRemovals() {
 		}
 	}
 	c.catalog.End()
+	c.eachDisk((*diskCheck).reportUnremoved)
+}
+
+func (c *diskCheck) reportUnremoved() {
 	for _, row := range c.catalog.Volumes() {
 		_, exists := c.states[model.VolumeID(row.Id)]
-		if c.removed[row.Id] && !exists && row.MemberOn(string(c.node.NodeID)) != nil {
+		if c.removed[row.Id] && !exists && row.MemberOn(c.disk.DiskID) != nil {
 			c.noteBehind(row)
 			c.reportMissing(row)
 		}

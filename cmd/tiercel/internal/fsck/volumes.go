@@ -10,27 +10,22 @@ import (
 	"tiercel/store/volume"
 )
 
-func (c *check) openVolumes() (*volume.Store, error) {
-	volumes, states, err := volume.Open(c.fs, volume.Options{})
-	if err != nil {
-		return nil, err
-	}
+func (c *diskCheck) countVolumes() {
 	c.states, c.covered = map[model.VolumeID]volume.State{}, map[model.VolumeID]*int64{}
-	for _, s := range states {
+	for _, s := range c.disk.Volumes.States() {
 		c.states[s.ID], c.covered[s.ID] = s, new(int64)
 		c.report.Volumes++
 		c.report.VolumeBytes += int64(s.End)
 		if s.Damage != "" {
-			c.report.add(Problem{Kind: KindVolume, Volume: s.ID, Message: s.Damage})
+			c.add(Problem{Kind: KindVolume, Volume: s.ID, Message: s.Damage})
 		}
 		c.report.TailBytes += c.tail(s)
 	}
-	return volumes, nil
 }
 
 // tail returns the number of bytes after the last intact record.
-func (c *check) tail(s volume.State) int64 {
-	info, err := c.fs.Stat(path.Join("volumes", fmt.Sprintf("t%d", s.Tier), s.ID.String()+".vol"))
+func (c *diskCheck) tail(s volume.State) int64 {
+	info, err := c.disk.FS.Stat(path.Join("volumes", fmt.Sprintf("t%d", s.Tier), s.ID.String()+".vol"))
 	if err != nil || s.End == 0 {
 		return 0
 	}
@@ -38,10 +33,9 @@ func (c *check) tail(s volume.State) int64 {
 }
 
 // checkVolumes compares the volumes on disk with the catalog's rows.
-func (c *check) checkVolumes() {
-	c.rows, c.behind = map[uint64]*messages.VolumeRow{}, map[model.VolumeID]bool{}
+func (c *diskCheck) checkVolumes() {
+	c.behind = map[model.VolumeID]bool{}
 	for _, row := range c.catalog.Volumes() {
-		c.rows[row.Id] = row
 		if !c.holdsReplica(row) {
 			continue
 		}
@@ -61,17 +55,17 @@ func (c *check) checkVolumes() {
 		}
 		c.report.OrphanedBytes += payload(state.End)
 		if uint64(id) >= next && state.End > volume.DataStart {
-			c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
+			c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 				"it has %d bytes on disk, but the catalog has never made it: the catalog is older than the data",
 				state.End)})
 		}
 	}
 }
 
-func (c *check) compare(row *messages.VolumeRow, state volume.State) {
+func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 	id := model.VolumeID(row.Id)
 	wrong := func(format string, args ...any) {
-		c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(format, args...)})
+		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(format, args...)})
 	}
 	if want := fullEnd(row); state.Damage == "" && state.End < want && !c.behind[id] {
 		wrong("its intact records end at byte %d, but %d are committed; if the volume has another copy, "+
@@ -80,7 +74,7 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 	if uint32(state.Tier) != row.Tier {
 		wrong("it is stored under tier %d but belongs to tier %d", state.Tier, row.Tier)
 	}
-	f := model.Fragment{Scheme: row.Scheme(), Index: int(row.MemberOn(string(c.node.NodeID)).Fragment)}
+	f := model.Fragment{Scheme: row.Scheme(), Index: int(row.MemberOn(c.disk.DiskID).Fragment)}
 	if !state.Broken && state.Fragment != f {
 		wrong("it has another fragment than the catalog says; a running cluster rebuilds it")
 	}
@@ -92,9 +86,9 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 }
 
 // reportMissing reports a copy without a file, unless it has no content yet.
-func (c *check) reportMissing(row *messages.VolumeRow) {
+func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
 	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !c.behind[id] {
-		c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
+		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 			"the catalog says that this node holds %d bytes of it, but there is no file; "+
 				"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
 	}
@@ -103,12 +97,12 @@ func (c *check) reportMissing(row *messages.VolumeRow) {
 // payload is the length of the records in a volume that ends at end.
 func payload(end uint64) int64 { return max(0, int64(end)-volume.DataStart) }
 
-func (c *check) holdsReplica(row *messages.VolumeRow) bool {
+func (c *diskCheck) holdsReplica(row *messages.VolumeRow) bool {
 	if _, exists := c.states[model.VolumeID(row.Id)]; !exists && c.removed[row.Id] {
 		return false
 	}
 	for _, m := range row.Members {
-		if m.Disk == string(c.node.NodeID) {
+		if m.Disk == c.disk.DiskID {
 			return true
 		}
 	}
@@ -117,7 +111,7 @@ func (c *check) holdsReplica(row *messages.VolumeRow) bool {
 
 // scanVolumes checks the records that no file refers to, including uploads in progress. Damage there affects no file,
 // but indicates a bad disk.
-func (c *check) scanVolumes() {
+func (c *diskCheck) scanVolumes() {
 	if c.o.Quick {
 		return
 	}
@@ -129,10 +123,10 @@ func (c *check) scanVolumes() {
 		if *c.covered[id] >= payload(state.End) {
 			continue
 		}
-		err := c.volumes.Scan(id, func(uint64, volume.Record, volume.Placed) error { return c.ctx.Err() })
+		err := c.disk.Volumes.Scan(id, func(uint64, volume.Record, volume.Placed) error { return c.ctx.Err() })
 		if err != nil && c.ctx.Err() == nil {
 			text := strings.TrimPrefix(message(err), fmt.Sprintf("volume %d is ", id))
-			c.report.add(Problem{Kind: KindRecord, Volume: id, Message: text})
+			c.add(Problem{Kind: KindRecord, Volume: id, Message: text})
 		}
 	}
 }

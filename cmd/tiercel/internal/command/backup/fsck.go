@@ -3,20 +3,24 @@ package backup
 import (
 	"fmt"
 	"runtime"
+	"strings"
 
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/fsck"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/internal/data/recovery"
 )
 
 func fsckCommand() *cli.Command {
 	var dir string
 	var quick bool
+	var disks []string
 	cmd := cli.Local(&cli.Command{
 		Use:   "fsck --data-dir DIR",
 		Short: "Check a data directory while its node is stopped",
 		Long: `Checks a node's data directory and changes nothing in it: snapshots, log, catalog,
 volumes, and the checksum of every file's content. The node must be stopped.
+Its disks are checked, too, at the paths that it used and those of --disk.
 
 A lost log is reported first, with what to do. A worker that never voted, or was made by
 'tiercel recover --worker', holds no log. Its volumes are checked record by record, because
@@ -34,7 +38,9 @@ up is normal, too, if the catalog lists other nodes that have the rest.`,
 			watch, stop = c.WatchProgress("checking")
 		}
 		step := c.SlowSteps()
-		report, err := fsck.Check(c.Context(), dir, fsck.Options{Jobs: c.Jobs, Quick: quick, Watch: watch, Step: step})
+		report, err := fsck.Check(c.Context(), dir, fsck.Options{
+			Jobs: c.Jobs, Quick: quick, Watch: watch, Step: step, Disks: disks, OpenDisk: recovery.OpenLive,
+		})
 		step("")
 		stop()
 		if err = c.Show(report, err, func() { printFsck(c, report) }); err == nil && !report.Clean() {
@@ -45,6 +51,7 @@ up is normal, too, if the catalog lists other nodes that have the rest.`,
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the node")
 	addConfigFlag(cmd)
+	flags.StringArrayVar(&disks, "disk", nil, "`PATH` of a disk that has moved; may be given several times")
 	flags.BoolVar(&quick, "quick", false, "do not read the content of files")
 	flags.IntP("jobs", "j", 2*runtime.GOMAXPROCS(0), "files to check in parallel, `N` from 1 to 1024")
 	flags.BoolP("quiet", "q", false, "print only problems, without progress")
@@ -102,6 +109,9 @@ func fsckTable(c *cli.Call, r *fsck.Report) {
 		return
 	}
 	row("catalog", "%s", fsckCatalog(r))
+	if len(r.Disks) > 0 {
+		row("disks", "%s", strings.Join(r.Disks, ", "))
+	}
 	orphaned := ""
 	if withCatalog(r) {
 		orphaned = cli.Bytes(r.OrphanedBytes) + " of it orphaned, "

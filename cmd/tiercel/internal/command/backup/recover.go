@@ -11,6 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/data/recovery"
+	"tiercel/store/vfs"
 )
 
 const recoverHelp = `Recovers a cluster whose voters are all gone or have lost their log/. With --worker, it
@@ -40,6 +41,10 @@ Without --yes nothing is changed: it reports what would happen, so that you can 
 sets of directories. The exit status is then 0 if --yes would succeed, and 1 if it would be
 refused.
 
+The disks of a node are found at the paths that it used. Name others with --disk. If all data
+directories are lost, name one empty directory and the disks: it replaces the directory of the
+first disk's node. The other nodes then join with empty data directories.
+
 If a directory is on another machine, transfer its checkpoint and journal pieces: run
 'tiercel recover --data-dir DIR --export FILE' there, which changes nothing, and pass
 --import FILE here.
@@ -57,7 +62,7 @@ No data is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.
 
 func recoverCommand() *cli.Command {
 	var (
-		opt             = recovery.Options{Random: rand.Reader}
+		opt             = recovery.Options{Random: rand.Reader, OpenDisk: recovery.OpenLive}
 		dirs, imports   []string
 		catalog, export string
 		worker          bool
@@ -69,6 +74,7 @@ func recoverCommand() *cli.Command {
 		Example: `  tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c
   tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c --yes
   tiercel recover --data-dir /srv/a --catalog catalog.backup --yes
+  tiercel recover --data-dir /srv/new --disk /mnt/a --disk /mnt/b --yes
   tiercel recover --data-dir /srv/d --export d.pieces
   tiercel recover --data-dir /srv/a --import d.pieces --import e.pieces --yes
   tiercel recover --worker --data-dir /srv/d --yes
@@ -99,6 +105,8 @@ func recoverCommand() *cli.Command {
 	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
 		"`DIR` of a stopped node; may be given several times, the first becomes the voter")
 	addConfigFlag(cmd)
+	flags.StringArrayVar(&opt.Disks, "disk", nil,
+		"`PATH` of a disk that has moved, or whose data directory is lost; may be given several times")
 	flags.StringVar(&catalog, "catalog", "", "build on this `FILE` of 'tiercel backup' instead of a checkpoint")
 	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
 	flags.StringArrayVar(&imports, "import", nil,
@@ -111,19 +119,30 @@ func recoverCommand() *cli.Command {
 	return cmd
 }
 
-// addDirs opens the data directories of a recovery. Each must exist and be named once.
+// addDirs opens the data directories of a recovery. Each must be named once, and exist unless disks replace it.
 func addDirs(opt *recovery.Options, dirs []string) error {
 	for i, dir := range dirs {
 		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
 			return cli.Usagef("--data-dir %s is given twice; name each directory once", dir)
 		}
 		fs, err := existingDir("recover", dir)
+		if err != nil && len(dirs) == 1 && len(opt.Disks) > 0 {
+			fs, err = replacementDir(dir, opt.Apply)
+		}
 		if err != nil {
 			return err
 		}
 		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: dir, FS: fs})
 	}
 	return nil
+}
+
+// replacementDir opens the directory that replaces a lost one. It creates it only if the recovery is applied.
+func replacementDir(dir string, apply bool) (vfs.FS, error) {
+	if _, err := os.Stat(dir); os.IsNotExist(err) && !apply {
+		return vfs.NewMemFS(1), nil
+	}
+	return vfs.NewDirFS(dir)
 }
 
 func sameDir(a, b string) bool {

@@ -131,6 +131,9 @@ func recoverSteps(r *recovery.Report) []string {
 			fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first",
 				dirNames(others)))
 	}
+	if len(r.DisksOnly) > 0 {
+		steps = append(steps, "start each node that lost its data directory with an empty one, its disks and --join")
+	}
 	if len(r.Absent) > 0 {
 		steps = append(steps,
 			"start the workers that were not named here with --join HOST:PORT, the rpc address of the first.\n"+

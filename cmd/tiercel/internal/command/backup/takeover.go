@@ -9,6 +9,7 @@ import (
 	"tiercel/actors"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/data/recovery"
 	"tiercel/store/vfs"
 )
 
@@ -36,7 +37,7 @@ The standby continues from its own log. Every acknowledged write of tier 1 is in
 newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
 second cluster until it contacts the new generation. At that point it stops, keeps its data,
 and tells you to start it with --join. Its data is then moved to quarantine/ and it rejoins
-as a new node.`,
+as a new node. It refuses its old --disk directories until you erase them.`,
 		Example: `  tiercel takeover --data-dir /srv/tiercel
   tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
 	}, func(c *cli.Call) error {
@@ -44,7 +45,7 @@ as a new node.`,
 		if err != nil {
 			return err
 		}
-		t, err := actors.TakeOver(fs, rand.Reader, yes)
+		t, err := actors.TakeOver(fs, recovery.OpenLive, rand.Reader, yes)
 		if err != nil {
 			return err
 		}
