@@ -2,7 +2,6 @@ package edge
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 

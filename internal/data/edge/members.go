@@ -86,7 +86,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 		unchanged := slices.Equal(tried, memberDisks(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
 		if read.retry && !resumes || unchanged && !c.worthRetry(err, row, silent) {
-			return dst, stranded(err, row, slices.Concat(silent, c.missingDisks(row, timedOut)))
+			return dst, stranded(err, row, slices.Concat(silent, c.missingDisks(row)))
 		}
 	}
 }

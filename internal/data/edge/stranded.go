@@ -48,11 +48,11 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 		With("workers", workersOf(down)).With(model.DetailReason, model.ReasonStranded)
 }
 
-// missingDisks returns the members, other than data directories, that the log has as away. After a timeout it returns
-// none, because their worker may have just returned.
-func (c *Client) missingDisks(row *messages.VolumeRow, timedOut bool) []string {
+// missingDisks returns the members, other than data directories, that the log has as away. Their workers may still
+// report to the master.
+func (c *Client) missingDisks(row *messages.VolumeRow) []string {
 	return slices.DeleteFunc(memberDisks(row), func(disk string) bool {
-		return timedOut || disk == messages.NodeOf(disk) || !c.holders.isAway(disk)
+		return disk == messages.NodeOf(disk) || !c.holders.isAway(disk)
 	})
 }
 

@@ -46,6 +46,15 @@ func (o *overlay) statBelow(op, name string) (vfs.FileInfo, error) {
 	return o.below.Stat(name)
 }
 
+// Attached implements vfs.FS.
+func (o *overlay) Attached() error { return o.below.Attached() }
+
+// Mount implements vfs.FS.
+func (o *overlay) Mount() (vfs.Mount, error) { return o.below.Mount() }
+
+// Close implements vfs.FS.
+func (o *overlay) Close() error { return o.below.Close() }
+
 // Create implements vfs.FS.
 func (o *overlay) Create(name string) (vfs.File, error) {
 	if _, err := o.statBelow("create", name); err == nil {

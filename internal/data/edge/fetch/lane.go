@@ -285,7 +285,9 @@ func (l *lane) onFailure(a *attempt, err error) {
 	p := a.piece
 	a.peer.failed = true
 	if model.CodeOf(err) == model.CodeDeadlineExceeded {
-		a.peer.link.silent = !a.peer.link.replied.After(a.sent)
+		if a.holder.Standing != reads.Away { // a missing disk says nothing about its node
+			a.peer.link.silent = !a.peer.link.replied.After(a.sent)
+		}
 		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.requestCost())
 		l.budget = l.budget.Spend(p.requestCost())
 		l.fetcher.stats.Retried += p.requestBytes()
