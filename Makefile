@@ -142,12 +142,13 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
-SIMS += sim-uploads sim-reads sim-hub
+SIMS += sim-uploads sim-reads sim-hub sim-disks
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
 sim-actors:   SUITES := Actor|LinkActor|Merge
 sim-repair:   SUITES := Repair
+sim-disks:    SUITES := Disk
 sim-load:     SUITES := Load|Saturation
 sim-links:    SUITES := Link
 sim-space:    SUITES := Space
@@ -170,7 +171,7 @@ sim-coverage:
 	@GOGC=400 .ci/sim-coverage
 
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
-RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 \
+RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
 sim-random:

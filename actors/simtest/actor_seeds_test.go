@@ -26,7 +26,7 @@ func TestActorSeeds(t *testing.T) {
 	})
 	if sum.seeds >= 100 {
 		assert.NotZero(t, sum.fired["crash of "+messages.PlacementPath])
-		assert.NotZero(t, sum.fired["crash of "+messages.WorkerPath+"/pipeline/"])
+		assert.NotZero(t, sum.fired["crash of "+messages.DiskPath("*")+"/pipeline/*"])
 	}
 }
 

@@ -58,46 +58,38 @@ func (o *observer) checkReplicated(self *actor.PID, m *messages.ReplicateRecords
 	}
 }
 
-// durableEnd returns how many bytes of a volume this host would keep in a power loss.
-func (h *host) durableEnd(id uint64) (end uint64) {
-	for _, tier := range model.Tiers {
-		end = max(end, uint64(h.node.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, id))))
-	}
-	return end
-}
-
-// checkOnDisk checks a claim that the local copy is durable up to end. The copy may have been dropped or trimmed
+// checkOnDisk checks a claim that a disk's copy is durable up to end. The copy may have been dropped or trimmed
 // between the disk operation and the reply.
-func (o *observer) checkOnDisk(id, end uint64) {
-	state, here := o.data.Volumes.State(model.VolumeID(id))
+func (o *observer) checkOnDisk(d *disk, id, end uint64) {
+	state, here := d.copyOf(id)
 	if state.Fenced {
 		end = min(end, state.End)
 	}
-	if durable := o.durableEnd(id); here && durable < end {
-		o.story.violate("%s acknowledges volume %d up to %d, and its disk is durable up to %d", o.name, id, end,
+	if durable := d.durableEnd(id); here && !d.tampered && durable < end {
+		o.story.violate("%s acknowledges volume %d up to %d, and its disk is durable up to %d", d.id(), id, end,
 			durable)
 	}
 }
 
 // checkPromise checks and records a member's acknowledgement of appends.
-func (o *observer) checkPromise(id stream, end uint64) {
-	o.checkOnDisk(id.volume, end)
-	w, node := o.story.streamOf(id), string(o.name)
-	w.promised[node] = max(w.promised[node], end)
-	if fence, ok := w.fenced[node]; ok && end > fence {
-		o.story.violate("%s acknowledges volume %d up to %d after a fence at %d", node, id.volume, end, fence)
+func (o *observer) checkPromise(d *disk, id stream, end uint64) {
+	o.checkOnDisk(d, id.volume, end)
+	w, member := o.story.streamOf(id), d.id()
+	w.promised[member] = max(w.promised[member], end)
+	if fence, ok := w.fenced[member]; ok && end > fence {
+		o.story.violate("%s acknowledges volume %d up to %d after a fence at %d", member, id.volume, end, fence)
 	}
 }
 
-func (o *observer) checkFenced(m *messages.FenceVolumeReply) {
-	o.checkOnDisk(m.Volume, m.Watermark)
+func (o *observer) checkFenced(d *disk, m *messages.FenceVolumeReply) {
+	o.checkOnDisk(d, m.Volume, m.Watermark)
 	w := o.story.streamOf(stream{m.Volume, m.Generation})
 	w.fenced[m.Disk] = max(w.fenced[m.Disk], m.Watermark)
 }
 
 // checkAppended checks a primary's reply: the members that it names, and those that the tier needs, have the record.
-func (o *observer) checkAppended(m *messages.AppendRecordsReply) {
-	state, _ := o.data.Volumes.State(model.VolumeID(m.Volume))
+func (o *observer) checkAppended(d *disk, m *messages.AppendRecordsReply) {
+	state, _ := d.copyOf(m.Volume)
 	for _, it := range m.Items {
 		e := it.Extent
 		if it.Error != nil {
@@ -107,15 +99,15 @@ func (o *observer) checkAppended(m *messages.AppendRecordsReply) {
 		if state.Tier == model.TierCritical || state.Fragment.Scheme.Coded() {
 			needed = slices.Concat(needed, o.members[id])
 		}
-		if state.Tier == model.TierImportant || slices.Contains(needed, string(o.name)) {
-			o.checkPromise(id, end)
+		if state.Tier == model.TierImportant || slices.Contains(needed, d.id()) {
+			o.checkPromise(d, id, end)
 		}
 		w := o.story.streamOf(id)
 		w.appended[e.Offset] = e.HeaderCrc32C
-		for _, node := range needed {
-			if w.promised[node] < end {
-				o.story.violate("tier %d was acknowledged and %s is durable up to %d, before %v", state.Tier, node,
-					w.promised[node], e)
+		for _, member := range needed {
+			if w.promised[member] < end {
+				o.story.violate("tier %d was acknowledged and %s is durable up to %d, before %v", state.Tier, member,
+					w.promised[member], e)
 			}
 		}
 	}
@@ -141,9 +133,9 @@ func (o *observer) checkProposed(m *messages.Propose) {
 			continue
 		}
 		for _, member := range row.Members {
-			h := o.story.hostOf(member.Disk)
-			if h != nil && o.isNewest() && h.durableEnd(to.Volume) < to.Offset+to.RecordBytes {
-				o.story.violate("compaction moves a record to %v, which is not durable on %s", to, h.name)
+			d := o.story.diskOf(member.Disk)
+			if d != nil && !d.tampered && o.isNewest() && d.durableEnd(to.Volume) < to.Offset+to.RecordBytes {
+				o.story.violate("compaction moves a record to %v, which is not durable on %s", to, d.id())
 			}
 		}
 	}

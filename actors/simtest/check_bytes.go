@@ -37,22 +37,20 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	}
 	for _, e := range m.Row.Extents {
 		for i, member := range m.Volumes[0].Members {
-			h := s.hostOf(member.Disk)
-			if h == nil || h.gone || !h.node.Up() || h.data == nil || i > 0 && !syncsAllMembers(m.Volumes[0]) {
+			d := s.diskOf(member.Disk)
+			if !d.serves() || d.tampered || i > 0 && !syncsAllMembers(m.Volumes[0]) {
 				continue
 			}
-			for _, state := range h.data.Volumes.States() {
-				durable := state.Watermark
-				if h.since >= sent {
-					durable = state.End
-					if s.corruptedOn[e.Volume] == member.Disk { // its scan may have ended at the flipped byte
-						durable = uint64(h.node.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, e.Volume)))
-					}
+			state, here := d.copyOf(e.Volume)
+			durable := state.Watermark
+			if max(d.host.since, d.openedAt) >= sent {
+				durable = state.End
+				if s.corruptedOn[e.Volume] == member.Disk { // its scan may have ended at the flipped byte
+					durable = d.durableEnd(e.Volume)
 				}
-				if uint64(state.ID) == e.Volume && state.Damage == "" && durable < e.Offset+e.RecordBytes {
-					s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier,
-						member.Disk, durable, e)
-				}
+			}
+			if here && state.Damage == "" && durable < e.Offset+e.RecordBytes {
+				s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier, member.Disk, durable, e)
 			}
 		}
 	}
@@ -134,12 +132,11 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 	var body []byte
 	err := fmt.Errorf("no member holds it")
 	for _, m := range volume.Members {
-		h := s.hostOf(m.Disk)
-		if h == nil || h.gone || h.data == nil {
+		d := s.diskOf(m.Disk)
+		if d.gone() {
 			continue
 		}
-		got, readErr := h.data.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
-			e.BodyBytes, nil)
+		got, readErr := d.readBody(e)
 		if readErr == nil {
 			body, err = got, nil
 			continue
@@ -147,19 +144,28 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 		if body == nil {
 			err = fmt.Errorf("%s: %w", m.Disk, readErr)
 		}
-		s.checkFailedRead(h, e, readErr)
+		s.checkFailedRead(d, e, readErr)
 	}
 	return body, err
 }
 
+// readBody reads a replicated record. It leaves a faulty disk alone, which the node must notice without help.
+func (d *disk) readBody(e *messages.Extent) ([]byte, error) {
+	if d.volumes() == nil || d.faulty {
+		return nil, errUnavailable
+	}
+	return d.volumes().ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+}
+
 // checkFailedRead checks that a member has a reason for an error.
-func (s *story) checkFailedRead(h *host, e *messages.Extent, err error) {
+func (s *story) checkFailedRead(d *disk, e *messages.Extent, err error) {
 	switch {
 	case errors.Is(err, vfs.ErrCrashed): // this read triggered a pending CrashAfter
-	case s.corruptedOn[e.Volume] == string(h.name) && !s.scrubbed && model.CodeOf(err) == model.CodeCorrupt:
+	case s.corruptedOn[e.Volume] == d.id() && !s.scrubbed && model.CodeOf(err) == model.CodeCorrupt:
 	// injected corruption, correctly detected
-	case s.covers(h, e):
-		s.violate("%s covers extent %v and cannot read it: %v", h.name, e, err)
+	case d.tampered && !s.faultsEnded: // the node may not have noticed yet
+	case s.covers(d, e):
+		s.violate("%s covers extent %v and cannot read it: %v", d.id(), e, err)
 	}
 }
 
@@ -169,11 +175,11 @@ func syncsAllMembers(v *messages.VolumeRow) bool {
 }
 
 // covers reports whether a copy claims to hold the extent durably.
-func (s *story) covers(h *host, e *messages.Extent) bool {
-	if !h.node.Up() {
+func (s *story) covers(d *disk, e *messages.Extent) bool {
+	if !d.serves() {
 		return false
 	}
-	state, here := h.data.Volumes.State(model.VolumeID(e.Volume))
+	state, here := d.copyOf(e.Volume)
 	return here && state.Generation == e.Generation && state.Damage == "" && state.Watermark >= e.Offset+e.RecordBytes
 }
 
@@ -185,8 +191,12 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		s.count("tier 3 content lost")
 		return true
 	}
+	if s.unprotected[v.Id] {
+		s.count("content lost with its only promised copy")
+		return true
+	}
 	for i, m := range v.Members {
-		h := s.hostOf(m.Disk)
+		h, d := s.hostOf(m.Disk), s.diskOf(m.Disk)
 		switch {
 		case h == nil:
 		case h.gone && len(v.Members) == 1:
@@ -196,6 +206,8 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 			s.count("tier 2 content lost with its primary's disk")
 			return true
 		case !h.gone && !h.node.Up() && !s.faultsEnded:
+			return true
+		case !d.gone() && d.path != "" && !d.serves(): // checkCopies waits until no such member is left
 			return true
 		}
 	}

@@ -49,6 +49,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 	for _, row := range c.Volumes() {
 		w.seen[row.Id] = true
 		if row.State == messages.VolumeState_OPEN {
+			s.checkSeparateNodes(row)
 			continue
 		}
 		if row.Scheme().Coded() {
@@ -102,10 +103,10 @@ func (s *story) whole() (bool, string) {
 		return false, "there is no master"
 	}
 	able, hostOf := make(map[string]bool), make(map[string]string)
-	nodes, workers := c.Workers()
-	for i, w := range workers {
-		hostOf[nodes[i]] = w.Host
-		if w.State == messages.WorkerState_HEALTHY && !w.Draining {
+	ids, disks := messages.DisksOf(c.Workers())
+	for i, w := range disks {
+		hostOf[ids[i]] = w.Host
+		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Disks[0].State == messages.DiskState_DISK_HEALTHY {
 			able[w.Host] = true
 		}
 	}
@@ -115,7 +116,7 @@ func (s *story) whole() (bool, string) {
 		}
 		good, hosts := 0, make(map[string]bool)
 		for _, m := range row.Members {
-			if h := s.hostOf(m.Disk); h != nil && !h.gone && m.Verified {
+			if d := s.diskOf(m.Disk); !d.gone() && !d.faulty && m.Verified {
 				good++
 				hosts[hostOf[m.Disk]] = true
 			}
@@ -143,27 +144,33 @@ func (s *story) whole() (bool, string) {
 
 // mayBeGone reports whether the faults may have taken every copy.
 func (s *story) mayBeGone(row *messages.VolumeRow) bool {
-	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		h := s.hostOf(m.Disk)
-		return h != nil && !h.gone
-	}) || len(row.Lost) > 0
+	remains := func(m *messages.VolumeMember) bool { return !s.diskOf(m.Disk).gone() }
+	return !slices.ContainsFunc(row.Members, remains) || len(row.Lost) > 0 || s.unprotected[row.Id]
 }
 
 // noExtraFiles compares the copies on the disks with the rows.
 func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
-	for _, h := range s.currentHosts() {
-		if !h.node.Up() || h.data == nil {
-			return false, string(h.name) + " is down"
+	for _, d := range s.currentDisks() {
+		if !d.host.node.Up() || d.host.data == nil {
+			return false, string(d.host.name) + " is down"
 		}
-		for _, state := range h.data.Volumes.States() {
+		if !d.serves() {
+			for _, row := range c.Volumes() {
+				if row.LiveBytes > 0 && row.MemberOn(d.id()) != nil && !s.mayBeGone(row) {
+					return false, fmt.Sprintf("%s does not serve, and still has volume %d: %v", d.id(), row.Id, row)
+				}
+			}
+			continue
+		}
+		for _, state := range d.volumes().States() {
 			row, ok := c.Volume(uint64(state.ID))
-			switch m := replicaOn(row, h); {
+			switch m := row.MemberOn(d.id()); {
 			case !ok:
-				return false, fmt.Sprintf("%s has a copy of volume %d, which is not in the catalog", h.name, state.ID)
+				return false, fmt.Sprintf("%s has a copy of volume %d, which is not in the catalog", d.id(), state.ID)
 			case m == nil:
-				return false, fmt.Sprintf("%s has a copy of volume %d and is no member", h.name, state.ID)
+				return false, fmt.Sprintf("%s has a copy of volume %d and is no member", d.id(), state.ID)
 			case m.ReplicaGen != state.ReplicaGen:
-				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", h.name,
+				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", d.id(),
 					state.ReplicaGen, state.ID, m.ReplicaGen)
 			}
 		}
@@ -171,8 +178,23 @@ func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 	return true, ""
 }
 
+// replicaOn returns the first member of a volume on any disk of a host, or nil.
 func replicaOn(row *messages.VolumeRow, h *host) *messages.VolumeMember {
-	return row.MemberOn(string(h.name))
+	for _, m := range row.GetMembers() {
+		if messages.NodeOf(m.Disk) == string(h.name) {
+			return m
+		}
+	}
+	return nil
+}
+
+// checkSeparateNodes checks that writes never count a node twice. A sealed volume may move between the disks of a node.
+func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
+	for _, m := range row.Members {
+		if h := s.hostOf(m.Disk); h != nil && replicaOn(row, h) != m {
+			s.violate("the open volume %d has two members on %s: %v", row.Id, h.name, row)
+		}
+	}
 }
 
 // checkCopies waits until every volume is whole and compares the copies byte by byte.
@@ -202,11 +224,11 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 	}
 	var first []byte
 	for _, m := range row.Members {
-		h := s.hostOf(m.Disk)
-		if h == nil || h.gone || h.data == nil || !m.Verified {
+		d := s.diskOf(m.Disk)
+		if !d.serves() || !m.Verified {
 			continue
 		}
-		got, _, err := h.data.Volumes.ReadRaw(model.VolumeID(row.Id), 0, int(row.SealedEnd))
+		got, _, err := d.volumes().ReadRaw(model.VolumeID(row.Id), 0, int(row.SealedEnd))
 		if err != nil || uint64(len(got)) != row.SealedEnd {
 			s.violate("%s is a whole copy of volume %d and has %d of %d bytes (%v)", m.Disk, row.Id, len(got),
 				row.SealedEnd, err)

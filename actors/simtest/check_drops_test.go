@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tiercel/cluster/compaction"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -19,9 +18,9 @@ func (h *host) isNewest() bool { return !placeOf(h.catalog).before(h.story.watch
 
 // checkDropCopy checks that the catalog does not list a copy that is about to be deleted, and that other disks have
 // the live data.
-func (o *observer) checkDropCopy(m *messages.DropCopy) {
+func (o *observer) checkDropCopy(d *disk, m *messages.DropCopy) {
 	s := o.story
-	state, here := o.data.Volumes.State(model.VolumeID(m.Volume))
+	state, here := d.copyOf(m.Volume)
 	c := s.catalogAt(0)
 	if !here || state.ReplicaGen != m.ReplicaGen || c == nil {
 		return
@@ -31,15 +30,15 @@ func (o *observer) checkDropCopy(m *messages.DropCopy) {
 	if !ok {
 		return
 	}
-	if replicaOn(row, o.host).GetReplicaGen() == m.ReplicaGen {
-		s.violate("%s is ordered to drop a copy that the catalog lists (%s): %v", o.name, m.Cause, row)
+	if row.MemberOn(d.id()).GetReplicaGen() == m.ReplicaGen {
+		s.violate("%s is ordered to drop a copy that the catalog lists (%s): %v", d.id(), m.Cause, row)
 	}
 	holds := func(member *messages.VolumeMember) bool {
-		h := s.hostOf(member.Disk)
-		return h != nil && h != o.host && h.durableEnd(row.Id) >= row.SealedEnd
+		other := s.diskOf(member.Disk)
+		return other != nil && other != d && (other.tampered || other.durableEnd(row.Id) >= row.SealedEnd)
 	}
 	if row.LiveBytes > 0 && !m.SetAside && row.Tolerates(holds) < 0 {
-		s.violate("%s is ordered to drop the last whole copy of volume %d (%s): %v", o.name, row.Id, m.Cause, row)
+		s.violate("%s is ordered to drop the last whole copy of volume %d (%s): %v", d.id(), row.Id, m.Cause, row)
 	}
 }
 

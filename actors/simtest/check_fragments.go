@@ -17,13 +17,13 @@ import (
 
 // This file checks the cases of invariants 6, 7, 11 and 14 that differ for coded volumes.
 
-// readFragment returns a host's whole fragment of a record.
-func (h *host) readFragment(f model.Fragment, e *messages.Extent) (erasure.Piece, error) {
-	if h == nil || h.gone || h.data == nil {
-		return erasure.Piece{}, errors.New("its disk is gone")
+// readFragment returns a disk's whole fragment of a record.
+func (d *disk) readFragment(f model.Fragment, e *messages.Extent) (erasure.Piece, error) {
+	if d.gone() || d.faulty || d.volumes() == nil {
+		return erasure.Piece{}, errUnavailable
 	}
 	at := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, HeaderCRC: e.HeaderCrc32C}
-	piece, err := h.data.Volumes.ReadFragment(model.VolumeID(e.Volume), at, f.Index, 0,
+	piece, err := d.volumes().ReadFragment(model.VolumeID(e.Volume), at, f.Index, 0,
 		f.Scheme.MemberBytes(e.BodyBytes), nil)
 
 	if len(piece.Damaged) > 0 {
@@ -40,14 +40,14 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 	var failures error
 	pieces := make(map[string]erasure.Piece)
 	for _, m := range row.Members {
-		piece, err := s.hostOf(m.Disk).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
+		piece, err := s.diskOf(m.Disk).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
 		if err == nil {
 			holders, pieces[m.Disk] = append(holders, erasure.Holder{Node: m.Disk, Fragment: int(m.Fragment)}), piece
 			continue
 		}
 		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Disk, err))
-		if h := s.hostOf(m.Disk); h != nil && !h.gone && h.data != nil && !h.hasOlderCopy(row.Id, m) {
-			s.checkFailedRead(h, e, err)
+		if d := s.diskOf(m.Disk); !d.gone() && !d.hasOlderCopy(row.Id, m) {
+			s.checkFailedRead(d, e, err)
 		}
 	}
 	read := erasure.NewRead(scheme, e.BodyBytes, holders, 0, e.BodyBytes)
@@ -73,8 +73,8 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 }
 
 // hasOlderCopy reports whether a new member still has the file of an earlier membership, which may be another fragment.
-func (h *host) hasOlderCopy(id uint64, m *messages.VolumeMember) bool {
-	state, _ := h.data.Volumes.State(model.VolumeID(id))
+func (d *disk) hasOlderCopy(id uint64, m *messages.VolumeMember) bool {
+	state, _ := d.copyOf(id)
 	return !m.Verified && state.ReplicaGen < m.ReplicaGen
 }
 
@@ -85,8 +85,8 @@ func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
 		return
 	}
 	for _, old := range before.GetMembers() {
-		h := s.hostOf(old.Disk)
-		if !old.Verified || h == nil || h.gone || s.corruptedOn[row.Id] == old.Disk {
+		d := s.diskOf(old.Disk)
+		if !old.Verified || d.gone() || d.tampered || s.corruptedOn[row.Id] == old.Disk {
 			continue
 		}
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
@@ -100,12 +100,12 @@ func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
 // compareFragments checks that all members of a whole volume have the same records, each with its own fragment.
 func (s *story) compareFragments(row *messages.VolumeRow) {
 	for _, m := range row.Members {
-		if !s.covers(s.hostOf(m.Disk),
+		if !s.covers(s.diskOf(m.Disk),
 			&messages.Extent{Volume: row.Id, Generation: row.Generation, Offset: row.SealedEnd}) {
 			s.violate("%s is a whole member of volume %d and does not reach its end", m.Disk, row.Id)
 		}
 	}
-	first := s.hostOf(row.Members[0].Disk).data.Volumes
+	first := s.diskOf(row.Members[0].Disk).volumes()
 	for offset := uint64(volume.DataStart); offset < row.SealedEnd; {
 		raw, _, readErr := first.RawHeader(model.VolumeID(row.Id), offset, offset)
 		_, at, err := volume.HeaderFor(model.Fragment{Scheme: row.Scheme()}, raw, offset)

@@ -181,7 +181,7 @@ func (w *spaceWorld) mayBeEvicted(b *takenBackup, tier uint32) bool {
 
 // checkBackups checks that each record of an unexpired backup is on some disk, at the address in the backup.
 func (w *spaceWorld) checkBackups() {
-	if slices.ContainsFunc(w.a.hosts, func(h *host) bool { return !h.node.Up() || h.data == nil }) {
+	if slices.ContainsFunc(w.a.currentDisks(), func(d *disk) bool { return !d.serves() }) {
 		return
 	}
 	for _, b := range w.backups {
@@ -204,14 +204,14 @@ func (w *spaceWorld) checkBackups() {
 
 // onDisks reports whether a record can be read from any disks, whether or not they are members of its volume.
 func (w *spaceWorld) onDisks(scheme model.Scheme, e *messages.Extent) bool {
-	id, fragments := model.VolumeID(e.Volume), map[model.Fragment]bool{}
-	return slices.ContainsFunc(w.a.hosts, func(h *host) bool {
+	fragments := map[model.Fragment]bool{}
+	return slices.ContainsFunc(w.a.currentDisks(), func(d *disk) bool {
 		if !scheme.Coded() {
-			_, err := h.data.Volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+			_, err := d.readBody(e)
 			return err == nil
 		}
-		state, _ := h.data.Volumes.State(id)
-		if _, err := h.readFragment(state.Fragment, e); err == nil {
+		state, _ := d.copyOf(e.Volume)
+		if _, err := d.readFragment(state.Fragment, e); err == nil {
 			fragments[state.Fragment] = true
 		}
 		return len(fragments) >= scheme.Data()

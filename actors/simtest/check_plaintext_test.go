@@ -29,8 +29,8 @@ func (s *site) keepSearchingDisks() {
 		return
 	}
 	s.world.At(searchEvery, s.keepSearchingDisks)
-	for _, h := range s.hosts {
-		disk := h.node.FS().Copy() // so that the search triggers no fault
+	for _, d := range s.currentDisks() {
+		disk := d.FS().Copy() // so that the search triggers no fault
 		for _, name := range disk.Names() {
 			f, err := disk.OpenReadOnly(name)
 			require.NoError(s.both.t, err)
@@ -39,7 +39,7 @@ func (s *site) keepSearchingDisks() {
 			content := make([]byte, size)
 			require.NoError(s.both.t, vfs.ReadFull(f, content, 0))
 			if bytes.Contains(content, []byte(plaintextMarker)) {
-				s.violate("%s has encrypted content in clear, in %s", h.name, name)
+				s.violate("%s has encrypted content in clear, in %s", d.id(), name)
 			}
 		}
 	}

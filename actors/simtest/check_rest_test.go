@@ -17,35 +17,50 @@ const (
 	restAfter = 20 * time.Second
 )
 
-// writeMeter counts the bytes that all nodes write to volume files.
-type writeMeter struct{ bytes, idleBytes int64 }
+// countWrites is a Params.observe that only counts the writes to the volumes of data directories.
+func countWrites(h *host, rt runtime.Runtime) vfs.FS { return countedDisk{rt.FS(), h.story} }
 
-// observe is a Params.observe.
-func (m *writeMeter) observe(_ *host, rt runtime.Runtime) vfs.FS { return countedDisk{rt.FS(), m} }
-
-// checkRest runs an idle cluster until it is at rest. The bound applies to the sum of all idle periods so far.
-func (m *writeMeter) checkRest(s *story) {
-	var stored int64
+// liveCopyBytes returns the bytes of all copies of live records.
+func (s *story) liveCopyBytes() (stored int64) {
 	for _, row := range s.masterCatalog().Volumes() {
 		stored += row.LiveBytes * int64(len(row.Members))
 	}
-	for range 30 {
-		before := m.bytes
-		s.world.Run(restAfter)
-		m.idleBytes += m.bytes - before
-		if m.idleBytes > maxRewrites*stored {
-			break
-		}
-		if m.bytes == before {
-			return
-		}
-	}
-	s.violate("the idle cluster does not come to rest: it stores %d bytes, and has written %d", stored, m.idleBytes)
+	return stored
 }
 
+// checkRest runs an idle cluster until it is at rest, and returns the bytes that it has written, which limit bounds.
+func (s *story) checkRest(limit int64) (written int64) {
+	for range 30 {
+		before := s.watch.written
+		s.world.Run(restAfter)
+		written += s.watch.written - before
+		if written > limit {
+			break
+		}
+		if s.watch.written == before {
+			return written
+		}
+	}
+	s.violate("the idle cluster does not come to rest: it may write %d bytes, and has written %d", limit, written)
+	return written
+}
+
+// checkSeedRests is checkRest at the end of a seed. Dead records count, because a rebalance moves them, too.
+func (s *story) checkSeedRests() {
+	var stored int64
+	for _, d := range s.currentDisks() {
+		if d.serves() {
+			stored += d.volumes().Bytes()
+		}
+	}
+	s.checkRest(maxRewrites * stored)
+	s.count("rest checked")
+}
+
+// countedDisk counts the bytes that are written to volume files.
 type countedDisk struct {
 	vfs.FS
-	meter *writeMeter
+	story *story
 }
 
 // Create implements vfs.FS.
@@ -59,17 +74,17 @@ func (d countedDisk) counted(open func(string) (vfs.File, error), name string) (
 	if err != nil || path.Ext(name) != ".vol" && path.Ext(name) != ".in" {
 		return f, err
 	}
-	return countedFile{f, d.meter}, nil
+	return countedFile{f, d.story}, nil
 }
 
 type countedFile struct {
 	vfs.File
-	meter *writeMeter
+	story *story
 }
 
 // WriteAt implements vfs.File.
 func (f countedFile) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.WriteAt(p, offset)
-	f.meter.bytes += int64(n)
+	f.story.watch.written += int64(n)
 	return n, err
 }

@@ -37,24 +37,24 @@ func liveBytes(c *rules.Catalog) map[uint64]uint64 {
 	return live
 }
 
-// volumeBytes returns the size of the volume files on a host's disk, and describes those that the catalog lacks.
+// volumeBytes returns the size of the volume files on a disk, and describes those that the catalog lacks.
 // It leaves out the .meta file of a replica, whose size is fixed.
-func (h *host) volumeBytes(c *rules.Catalog) (sum uint64, stray []string) {
+func (d *disk) volumeBytes(c *rules.Catalog) (sum uint64, stray []string) {
 	rows := c.Volumes()
-	for _, name := range h.node.FS().Names() {
-		info, err := h.node.FS().Stat(name)
+	for _, name := range d.FS().Names() {
+		info, err := d.FS().Stat(name)
 		if err != nil || !strings.HasPrefix(name, "volumes/") {
 			continue
 		}
 		listed := slices.ContainsFunc(rows, func(row *messages.VolumeRow) bool {
-			return row.MemberOn(string(h.name)) != nil &&
+			return row.MemberOn(d.id()) != nil &&
 				strings.HasPrefix(path.Base(name), model.VolumeID(row.Id).String()+".")
 		})
 		if !listed || path.Ext(name) != ".meta" {
 			sum += uint64(info.Size)
 		}
 		if !listed {
-			stray = append(stray, fmt.Sprintf("%s (%d bytes on %s, not in the catalog)", name, info.Size, h.name))
+			stray = append(stray, fmt.Sprintf("%s (%d bytes on %s, not in the catalog)", name, info.Size, d.id()))
 		}
 	}
 	return sum, stray
@@ -85,8 +85,8 @@ func (s *site) excess(disk diskSize) string {
 			slack += copies * copyOverhead
 		}
 	}
-	for _, h := range s.hosts {
-		bytes, stray := h.volumeBytes(c)
+	for _, d := range s.currentDisks() {
+		bytes, stray := d.volumeBytes(c)
 		used, volumes = used+bytes, append(volumes, stray...)
 	}
 	if float64(used) <= float64(wanted)/(1-c.Cluster().Settings.CompactDeadShare)+float64(slack) {

@@ -18,6 +18,7 @@ type watched struct {
 	copies  copiesWatch
 	streams map[stream]*streamWatch
 
+	written      int64  // bytes, to the volume files of all observed nodes
 	acknowledged uint64 // newest log index whose outcome a master has sent
 }
 
@@ -28,8 +29,8 @@ type stream struct{ volume, generation uint64 }
 type streamWatch struct {
 	shipped  map[uint64]uint32 // checksum of each record that the primary has replicated, by offset
 	appended map[uint64]uint32 // header checksum of each record that the primary has acknowledged, by offset
-	promised map[string]uint64 // durable end, by node
-	fenced   map[string]uint64 // end that the master was given, by node
+	promised map[string]uint64 // durable end, by disk
+	fenced   map[string]uint64 // end that the master was given, by disk
 }
 
 // at is a position in the log. After a manual takeover, the same index can exist in two generations.

@@ -9,12 +9,13 @@ import (
 	"tiercel/store/volume"
 )
 
-// This file checks the premise of invariant 7: a worker confirms a copy only if it has read all of it since the order.
+// This file checks the premise of invariant 7: a disk confirms a copy only if it has read all of it since the order.
 
 // readMeter is a disk that counts the bytes read past the page cache, by base name.
 type readMeter struct {
 	vfs.FS
-	bytes map[string]uint64
+	bytes    map[string]uint64
+	mustRead map[uint64]uint64 // by replica generation; see noteVerify
 }
 
 // OpenDirect implements vfs.FS.
@@ -42,16 +43,18 @@ func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 // noteVerify records what the meter must reach. A repeated order may share the work of the first.
-func (o *observer) noteVerify(m *messages.VerifyCopy) {
-	if _, repeated := o.mustRead[m.ReplicaGen]; !repeated && m.SealedEnd > volume.DataStart {
-		o.mustRead[m.ReplicaGen] = o.reads.ofVolume(m.Volume) + m.SealedEnd - volume.DataStart
+func (o *observer) noteVerify(d *disk, m *messages.VerifyCopy) {
+	meter := o.reads[d]
+	if _, repeated := meter.mustRead[m.ReplicaGen]; !repeated && m.SealedEnd > volume.DataStart {
+		meter.mustRead[m.ReplicaGen] = meter.ofVolume(m.Volume) + m.SealedEnd - volume.DataStart
 	}
 }
 
-func (o *observer) checkVerified(m *messages.VerifyCopyReply) {
-	if read, must := o.reads.ofVolume(m.Volume), o.mustRead[m.ReplicaGen]; read < must {
-		o.story.violate("%s confirms volume %d without having read %d of its bytes", o.name, m.Volume, must-read)
+func (o *observer) checkVerified(d *disk, m *messages.VerifyCopyReply) {
+	meter := o.reads[d]
+	if read, must := meter.ofVolume(m.Volume), meter.mustRead[m.ReplicaGen]; read < must {
+		o.story.violate("%s confirms volume %d without having read %d of its bytes", d.id(), m.Volume, must-read)
 	}
-	delete(o.mustRead, m.ReplicaGen)
+	delete(meter.mustRead, m.ReplicaGen)
 	o.story.count("verification checked")
 }

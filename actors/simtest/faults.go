@@ -25,8 +25,10 @@ var faults = []Fault{
 	{"power loss", false, func(s *story) { s.crash(s.anyHost(), true) }},
 	{"kill in the middle of a disk operation", false, func(s *story) { s.crashWithin(false) }},
 	{"power loss in the middle of a disk operation", false, func(s *story) { s.crashWithin(true) }},
-	{"fsync of the log fails", false, func(s *story) { s.failSync("log/*") }},
-	{"fsync of a volume fails", false, func(s *story) { s.failSync("volumes/*/*") }},
+	{"fsync of the log fails", false, func(s *story) { s.anyHost().dataDir().failSync("log/*") }},
+	{"fsync of a volume fails", false, func(s *story) {
+		s.drawDisk(s.anyHost().contentDisks()).failSync("volumes/*/*")
+	}},
 	{"disk full", false, (*story).fillDisk},
 	{"actor fails", false, (*story).failActor},
 	{"pause", false, func(s *story) { s.anyHost().node.Pause(s.duration(20*time.Millisecond, 4*time.Second)) }},
@@ -53,10 +55,10 @@ var faults = []Fault{
 	{"log restored from an older state", true, (*story).restoreLog},
 	{"node upgraded", false, (*story).upgradeOne},
 	{"disk hangs", false, func(s *story) {
-		s.anyHost().node.HangDisk(s.duration(100*time.Millisecond, 8*time.Second))
+		s.anyHost().anyDisk().Hang(s.duration(100*time.Millisecond, 8*time.Second))
 	}},
 	{"disk is slow", false, func(s *story) {
-		s.anyHost().node.SlowDisk(s.duration(20*time.Millisecond, 400*time.Millisecond),
+		s.anyHost().anyDisk().Slow(s.duration(20*time.Millisecond, 400*time.Millisecond),
 			s.duration(time.Second, 12*time.Second))
 	}},
 	{"index stalls", false, func(s *story) {
@@ -109,7 +111,7 @@ func (s *story) crash(h *host, powerLoss bool) {
 
 func (s *story) crashWithin(powerLoss bool) {
 	s.powerCut = s.powerCut || powerLoss
-	s.anyHost().node.CrashAfter(1+s.world.Rand().IntN(15), powerLoss)
+	s.anyHost().anyDisk().CrashAfter(1+s.world.Rand().IntN(15), powerLoss)
 }
 
 func (s *story) crashAll(powerLoss bool) {
@@ -118,28 +120,28 @@ func (s *story) crashAll(powerLoss bool) {
 	}
 }
 
-func (s *story) failSync(match string) {
-	if h := s.anyHost(); h.node.Up() {
-		h.node.FS().FailNextSync(match, 1)
+func (d *disk) failSync(match string) {
+	if d != nil && d.host.node.Up() {
+		d.FS().FailNextSync(match, 1)
 	}
 }
 
 // fillDisk leaves a few bytes free for a while.
 func (s *story) fillDisk() {
-	h := s.anyHost()
-	if !h.node.Up() {
+	d := s.anyHost().anyDisk()
+	if !d.host.node.Up() {
 		return
 	}
-	total, free, err := h.node.FS().Usage()
+	total, free, err := d.FS().Usage()
 	if err != nil {
 		return
 	}
-	h.node.FS().SetCapacity(total - free + s.world.Rand().Int64N(20_000))
-	s.world.At(s.duration(50*time.Millisecond, 2*time.Second), func() { h.node.FS().SetCapacity(0) })
+	d.FS().SetCapacity(total - free + s.world.Rand().Int64N(20_000))
+	s.world.At(s.duration(50*time.Millisecond, 2*time.Second), func() { d.FS().SetCapacity(d.roomBytes) })
 }
 
-// instance matches the part of a path that differs between actors of one kind.
-var instance = regexp.MustCompile(`[^/]*[0-9][^/]*$`)
+// instance matches the parts of a path that differ between actors of one kind.
+var instance = regexp.MustCompile(`[^/]*[0-9][^/]*`)
 
 // failActor crashes a running actor. Each kind of actor is equally likely, however many there are of it.
 func (s *story) failActor() {
@@ -150,7 +152,7 @@ func (s *story) failActor() {
 	var kinds []string
 	paths := make(map[string][]string)
 	for _, path := range h.node.Actors() {
-		kind := instance.ReplaceAllString(path, "")
+		kind := instance.ReplaceAllString(path, "*")
 		if paths[kind] = append(paths[kind], path); len(paths[kind]) == 1 {
 			kinds = append(kinds, kind)
 		}

@@ -25,13 +25,18 @@ func (s *story) enlarge() {
 }
 
 // sendRequest sends an operator's request to some node and waits for no answer.
-func (s *story) sendRequest(msg proto.Message) {
+func (s *story) sendRequest(msg proto.Message) { s.sendTo(nil, gatewayPath, msg) }
+
+// sendTo is sendRequest for an actor of h, or of any host if h is nil.
+func (s *story) sendTo(h *host, path string, msg proto.Message) {
 	if s.operator == nil {
 		s.operator = s.spawn("operator", "operator", func() runtime.Actor { return &operator{} }).Runtime()
 	}
-	h := s.anyHost()
+	if h == nil {
+		h = s.anyHost()
+	}
 	host := s.operator.(runtime.Host)
-	host.System().Root.Send(s.operator.Local("operator"), outgoing{to: s.operator.Peer(h.name, gatewayPath), msg: msg})
+	host.System().Root.Send(s.operator.Local("operator"), outgoing{to: s.operator.Peer(h.name, path), msg: msg})
 }
 
 // outgoing tells the operator actor to send a request.
@@ -85,18 +90,17 @@ func (s *story) flip() {
 			continue
 		}
 		spare := row.Tolerates(func(m *messages.VolumeMember) bool {
-			h := s.hostOf(m.Disk)
-			return h != nil && !h.gone && m.Verified && h.node.Up()
+			return m.Verified && s.diskOf(m.Disk).serves()
 		})
 		for _, m := range row.Members {
-			h := s.hostOf(m.Disk)
-			if spare < 1 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.corruptedOn[row.Id] != "" {
+			d := s.diskOf(m.Disk)
+			if spare < 1 || !m.Verified || !d.serves() || s.corruptedOn[row.Id] != "" {
 				continue
 			}
 			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+
 				int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
-				if err := h.node.FS().Damage(name, at); err == nil {
+				if err := d.FS().Damage(name, at); err == nil {
 					s.corruptedOn[row.Id] = m.Disk // corrupt at most one copy of each volume
 					s.fragile = s.fragile || row.Scheme().Coded() && spare == 1
 					s.count("byte flipped")

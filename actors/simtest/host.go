@@ -15,6 +15,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/actors/task"
+	"tiercel/actors/worker"
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
@@ -22,6 +23,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
 
@@ -53,6 +55,13 @@ type host struct {
 	staleRaftID uint64
 	older       bool // its program knows only priorVersion
 	quotaAt     at   // catalog position of the last quota check
+
+	own     disk           // see dataDir
+	disks   []*disk        // all others that it ever had
+	mounts  []worker.Mount // its --disk flags
+	rejoins bool           // it has lost its data directory
+	// observeDisk, if not nil, attaches the checkers of the process to a disk that it opens.
+	observeDisk func(*disk, vfs.FS) vfs.FS
 }
 
 // Intervals of a simulated cluster: short, so that ten missed ones fit into a run.
@@ -76,8 +85,7 @@ func (s *story) addHostWith(disk *vfs.MemFS) *host {
 	h := &host{story: s, number: len(s.hosts) + 1}
 	h.name = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number))
 	h.older = s.params.Upgrade && h.number <= s.params.Nodes
-	s.hosts = append(s.hosts, h)
-	h.node = s.world.AddNodeAt(s.freshAddress(), h.name, disk, 1, h.boot)
+	h.start(disk, h.drawDisks(smallestDisk))
 	s.varyBandwidth(h)
 	h.keepUp()
 	return h
@@ -86,11 +94,18 @@ func (s *story) addHostWith(disk *vfs.MemFS) *host {
 // boot opens the data directory and starts the actor tree.
 func (h *host) boot(rt runtime.Runtime) error {
 	h.ready, h.catalog, h.data, h.since = false, nil, nil, h.story.world.Elapsed()
+	sim.WrapMounts(rt, h.wrapMount)
 	disk := rt.FS()
 	if observe := h.story.params.observe; observe != nil {
 		disk = observe(h, rt)
 	}
-	data, err := actors.OpenData(disk, randomReader{h.story.random}, h.number > 1)
+	var former []datadir.DiskFile
+	for _, d := range h.disks {
+		if file := d.identity(); file != nil && !d.faulty {
+			former = append(former, *file)
+		}
+	}
+	data, err := actors.OpenData(disk, randomReader{h.story.random}, h.number > 1 || h.rejoins, former...)
 	if err != nil {
 		return err
 	}
@@ -127,7 +142,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.StoredIndex && h.number%2 == 1 {
 		opt.Indexes = h.index.boot()
 	}
-	opt.HeldKeys = h.heldKeys
+	opt.HeldKeys, opt.Disks = h.heldKeys, h.mounts
 	opt.UploadIdle = 5 * time.Second
 	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }
 	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }
@@ -182,7 +197,7 @@ func (s *story) level() license.Level { return cmp.Or(s.params.License, license.
 // manyNodes sets the options for a cluster of several nodes.
 func (s *story) manyNodes(h *host, opt *actors.Options) {
 	opt.Tick = masterHeartbeatInterval / 10
-	opt.HeartbeatInterval = heartbeatInterval
+	opt.HeartbeatInterval = cmp.Or(s.params.Heartbeat, heartbeatInterval)
 	opt.Failover = !s.params.NoFailover
 	join := h.join
 	if join == nil {
@@ -283,7 +298,9 @@ func (s *story) masterCatalog() *rules.Catalog {
 	return nil
 }
 
-func (s *story) hostOf(node string) *host {
+// hostOf returns the host of a node or a disk, or nil.
+func (s *story) hostOf(id string) *host {
+	node := messages.NodeOf(id)
 	for _, h := range s.hosts {
 		if string(h.name) == node {
 			return h
@@ -316,7 +333,15 @@ func (s *story) formed(n int) bool {
 	}
 	conf := m.conf()
 	settled := len(conf.VotersOutgoing) == 0 && len(conf.Voters)+len(conf.Learners) >= wanted
-	return len(nodes) >= n && held >= wanted && settled
+	return len(nodes) >= n && held >= wanted && settled && s.disksListed(m.catalog)
+}
+
+// disksListed reports whether the catalog has as many disks of each host as it is started with.
+func (s *story) disksListed(c *rules.Catalog) bool {
+	return !slices.ContainsFunc(s.currentHosts(), func(h *host) bool {
+		row, _ := c.Worker(string(h.name))
+		return len(row.GetDisks()) < len(h.mounts)
+	})
 }
 
 // wantedVoters is how many of n nodes hold the log. Each machine has one; of two, one votes and one stands by.

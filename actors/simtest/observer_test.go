@@ -25,9 +25,8 @@ type observer struct {
 	pins    pinsWatch
 	traffic trafficWatch
 
-	reads      readMeter
-	mustRead   map[uint64]uint64 // by replica generation; see noteVerify
-	unarchived []uint64          // log indexes, oldest first
+	reads      map[*disk]readMeter
+	unarchived []uint64 // log indexes, oldest first
 }
 
 // exchange identifies a request and its reply.
@@ -54,17 +53,39 @@ func observed(p Params) Params {
 }
 
 func observe(h *host, rt runtime.Runtime) vfs.FS {
-	o := newObserver(h, screenedDisk{rt.FS(), h})
+	o := newObserver(h)
 	sim.Observe(rt, o)
-	return o.reads
+	return o.watchDisk(h.dataDir(), rt.FS())
 }
 
-func newObserver(h *host, disk vfs.FS) *observer {
-	return &observer{
+func newObserver(h *host) *observer {
+	o := &observer{
 		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
-		pins: newPinsWatch(), reads: readMeter{disk, map[string]uint64{}}, mustRead: map[uint64]uint64{},
-		traffic: trafficWatch{copies: map[uint64]bool{}},
+		pins: newPinsWatch(), reads: map[*disk]readMeter{}, traffic: trafficWatch{copies: map[uint64]bool{}},
 	}
+	h.observeDisk = o.watchDisk
+	return o
+}
+
+// watchDisk returns the file system of a disk with the checkers of its reads and writes.
+func (o *observer) watchDisk(d *disk, fs vfs.FS) vfs.FS {
+	meter, ok := o.reads[d]
+	if !ok {
+		meter = readMeter{bytes: map[string]uint64{}, mustRead: map[uint64]uint64{}}
+		o.reads[d] = meter
+	}
+	meter.FS = screenedDisk{countedDisk{fs, o.story}, o.host}
+	return meter
+}
+
+// diskOf returns the disk to which an actor belongs. Actors of the whole node belong to the data directory.
+func (o *observer) diskOf(pid *actor.PID) *disk {
+	below, ok := strings.CutPrefix(pid.Id, messages.WorkerPath+"/disk/")
+	if !ok {
+		return o.dataDir()
+	}
+	id, _, _ := strings.Cut(below, "/")
+	return o.story.diskOf(id)
 }
 
 func isVolume(pid *actor.PID) bool { return path.Base(path.Dir(pid.Id)) == "volume" }
@@ -75,7 +96,7 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 		o.traffic.receiving(msg, count)
 	}
 	if m, ok := msg.(messages.Headed); ok && path.Dir(self.Id) == messages.WorkerPath+"/disk" {
-		o.noteOrder(exchangeOf(self, from, m), m)
+		o.noteOrder(o.diskOf(self), exchangeOf(self, from, m), m)
 		o.repeatOrder(self, from, m)
 	}
 	switch m := msg.(type) {
@@ -86,18 +107,20 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 	case *messages.ReplicateRecords:
 		o.checkReplicated(self, m)
 	case *messages.DropCopy:
-		o.checkDropCopy(m)
+		o.checkDropCopy(o.diskOf(self), m)
 	case *messages.Propose:
 		o.checkProposed(m)
 		o.checkDropsArchived(m)
 	case *messages.ApplyEntries:
 		o.noteEntries(m)
 	case *messages.VerifyCopy:
-		o.noteVerify(m)
+		o.noteVerify(o.diskOf(self), m)
 	case *messages.Stat, *messages.ReadIndex:
 		o.noteRead(exchangeOf(self, from, m.(messages.Headed)), o.story.watch.acknowledged)
 	case *messages.Lookup:
 		o.noteRead(exchangeOf(self, from, m), m.MinApplied)
+	case *messages.WorkerReport:
+		o.noteReport(m)
 	case *messages.ListPinsReply:
 		o.notePins(m)
 	}
@@ -129,7 +152,7 @@ func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
 	}
 	if m, ok := msg.(messages.Headed); ok && strings.HasSuffix(string(proto.MessageName(m)), "Reply") {
 		x := exchangeOf(self, to, m)
-		o.checkObeyed(x, failed)
+		o.checkObeyed(o.diskOf(self), x, failed)
 		o.checkFresh(x, m)
 	}
 	if failed {
@@ -138,16 +161,16 @@ func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
 	switch m := msg.(type) {
 	case *messages.ReplicateRecordsReply:
 		if isVolume(self) {
-			o.checkPromise(stream{m.Volume, m.Generation}, m.Watermark)
+			o.checkPromise(o.diskOf(self), stream{m.Volume, m.Generation}, m.Watermark)
 		}
 	case *messages.AppendRecordsReply:
-		o.checkAppended(m)
+		o.checkAppended(o.diskOf(self), m)
 	case *messages.FenceVolumeReply:
-		o.checkFenced(m)
+		o.checkFenced(o.diskOf(self), m)
 	case *messages.SettleVolumeReply:
-		o.checkOnDisk(m.Volume, m.End)
+		o.checkOnDisk(o.diskOf(self), m.Volume, m.End)
 	case *messages.VerifyCopyReply:
-		o.checkVerified(m)
+		o.checkVerified(o.diskOf(self), m)
 	case *messages.JournalCovers:
 		if self.Id == messages.ArchivePath {
 			o.checkArchived(m.Index, "reports a journal up to")

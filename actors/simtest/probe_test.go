@@ -75,7 +75,8 @@ func newProbeWith(t *testing.T, params Params, boot func(*probe)) *probe {
 	pid, err := p.rt.SpawnRoot("listener", func() runtime.Actor { return &listener{probe: p} })
 	require.NoError(t, err)
 	p.pid = pid
-	require.True(t, s.world.RunUntil(func() bool { return s.serving() && (nodes == 1 || s.formed(nodes)) },
+	simple := nodes == 1 && params.Disks == 0
+	require.True(t, s.world.RunUntil(func() bool { return s.serving() && (simple || s.formed(nodes)) },
 		2*time.Minute), "the cluster does not serve: %s", s.state())
 	// The voters' followers hear of the newest change with the next heartbeat.
 	s.world.Run(3 * masterHeartbeatInterval)

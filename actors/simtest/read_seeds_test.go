@@ -104,7 +104,7 @@ func (s *readSeed) loseFiles() {
 	})
 	row, _ := s.a.newestCatalog().Stat(clientTenant, path)
 	volume, _ := s.a.newestCatalog().Volume(row.Extents[0].Volume)
-	holder := volume.Members[0].Disk
+	holder := messages.NodeOf(volume.Members[0].Disk)
 	s.a.hostOf(holder).turnOff(false)
 	s.run(15 * time.Second) // it counts as unreachable
 	s.a.must(func(n *siteNode) error {
@@ -117,7 +117,7 @@ func (s *readSeed) loseFiles() {
 func playReads(t *testing.T, seed uint64) map[string]int {
 	w := newSpaceWorld(t, spaceParams{
 		seed: seed, nodes: [...]int{3, 1, 4, 2, 4}[seed%5], disk: largeDisk, link: true, shrinkBy: 12, still: true,
-		knobs: seedKnobs(), storedIndex: usesStoredIndex(seed),
+		knobs: seedKnobs(), storedIndex: usesStoredIndex(seed), hardware: drawsHardware(seed),
 	})
 	w.model.files, w.a.troubled = nil, true
 	s := &readSeed{spaceSeed: &spaceSeed{spaceWorld: w}}

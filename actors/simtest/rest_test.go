@@ -24,8 +24,8 @@ func TestStory_AnIdleClusterComesToRest(t *testing.T) {
 		{"even full volumes are small", 8 << 20, 24 << 20, 64 << 10},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			meter := &writeMeter{}
-			params := Params{Seed: 2101 + 2*uint64(i), Nodes: 8, Alike: true, NoArchive: true, observe: meter.observe}
+			var idleBytes int64
+			params := Params{Seed: 2101 + 2*uint64(i), Nodes: 8, Alike: true, NoArchive: true, observe: countWrites}
 			p := newProbeWith(t, params, func(p *probe) {
 				for range params.Nodes {
 					h := p.story.addHost()
@@ -52,11 +52,11 @@ func TestStory_AnIdleClusterComesToRest(t *testing.T) {
 					p.sendLarge(path, kept[path], model.TierCritical)
 					p.answered(1)
 				}
-				meter.checkRest(p.story)
-				t.Logf("%d files: %d of %d bytes were written while idle", len(kept), meter.idleBytes, meter.bytes)
+				idleBytes += p.story.checkRest(maxRewrites*p.story.liveCopyBytes() - idleBytes)
+				t.Logf("%d files: %d of %d bytes were written while idle", len(kept), idleBytes, p.story.watch.written)
 				require.Empty(t, p.story.bad)
 			}
-			require.Positive(t, meter.idleBytes, "nothing was merged")
+			require.Positive(t, idleBytes, "nothing was merged")
 			p.checkKept(kept)
 		})
 	}

@@ -39,9 +39,9 @@ func newSaturated(t *testing.T, params Params, volumeBytes uint64, changes ...fu
 				change(opt.Settings)
 			}
 		}
-		o := newObserver(h, rt.FS())
+		o := newObserver(h)
 		sim.Observe(rt, loadObserver{o, c.load})
-		return o.reads
+		return o.watchDisk(h.dataDir(), rt.FS())
 	}
 	c.probe = newProbeOf(t, params)
 	c.load.story = c.story

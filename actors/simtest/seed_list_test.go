@@ -46,8 +46,10 @@ func playSeeds(t *testing.T, play func(t *testing.T, seed uint64) map[string]int
 	require.NotEmpty(t, seeds, "neither %s nor TIERCEL_SEEDS selects a seed", seedList)
 
 	env := ""
-	if share := os.Getenv("TIERCEL_ENCODING"); share != "" {
-		env = "TIERCEL_ENCODING=" + share + " "
+	for _, name := range []string{"TIERCEL_ENCODING", "TIERCEL_HARDWARE"} {
+		if share := os.Getenv(name); share != "" {
+			env += name + "=" + share + " "
+		}
 	}
 	sum := played{fired: map[string]int{}}
 	for _, seed := range seeds {

@@ -16,11 +16,11 @@ import (
 
 // storm is the standard run: every fault, a few at a time.
 func storm(seed uint64) Params {
-	return observed(Params{
+	return withHardware(observed(Params{
 		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
 		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
 		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
-	})
+	}))
 }
 
 // Each seed is played twice and must give the same trace.
@@ -69,12 +69,12 @@ func cluster(seed uint64) Params {
 	if nodes == 5 {
 		nodes = max(nodes, mix.hosts) // six allow 4+2
 	}
-	return observed(Params{
+	return withHardware(observed(Params{
 		Seed: seed, Nodes: nodes, Erasure: mix.on, Log: replayLog(), Trace: replayTrace(),
 		Clients: 4, Operations: 40,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
 		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
-	})
+	}))
 }
 
 func TestClusterSeeds(t *testing.T) {

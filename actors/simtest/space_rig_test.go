@@ -58,6 +58,7 @@ type spaceParams struct {
 	knobs       *regexp.Regexp // see Params.Knobs
 	mix         encodingMix
 	shrinkBy    int  // see edge.Config.Shrink; 0: the seed decides
+	hardware    bool // see Params.Hardware; disk is then the smallest
 	storedIndex bool // see Params.StoredIndex
 }
 
@@ -97,7 +98,7 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		nodes := [2]int{p.nodes, 1}[i]
 		s.story = newStory(observed(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(),
-			StoredIndex: p.storedIndex, Knobs: p.knobs, Erasure: p.mix.on,
+			StoredIndex: p.storedIndex, Knobs: p.knobs, Erasure: p.mix.on, Hardware: p.hardware,
 		}))
 		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
@@ -157,8 +158,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 			opt.Settings.CompactDeadShare, opt.Settings.MergeBelowBytes, opt.Settings.UploadExpirySeconds = 0, 0, 3600
 		}
 	}
-	s.hosts = append(s.hosts, h)
-	h.node = w.world.AddNodeAt(s.freshAddress(), h.name, fs, 1, h.boot)
+	h.start(fs, h.drawDisks(int64(disk.capacity)))
 	h.keepUp()
 }
 

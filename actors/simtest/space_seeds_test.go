@@ -79,6 +79,7 @@ func drawCombination(seed uint64) combination {
 	if !small { // on full disks, slow compaction would reject writes
 		c.jobLimit = 128 << 10
 	}
+	c.hardware = !small && drawsHardware(seed) // the model of full disks knows only one size
 	return c
 }
 

@@ -28,10 +28,15 @@ type Params struct {
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
 	Erasure    bool          // small records can be coded, and Run sets and changes rules with schemes
+	Disks      int           // equal disks of each host, apart from its data directory
+	Hardware   bool          // the seed draws the disks of each host, at least Disks, and adds disks and hosts later
+	Heartbeat  time.Duration // of the workers of a cluster; 0: heartbeatInterval
 	// Knobs matches the names of the limits that the seed may vary (runtime.Knob). nil: none.
 	Knobs *regexp.Regexp
 	// observe, if not nil, attaches further checkers to a starting process, and returns the disk that it must use.
 	observe func(*host, runtime.Runtime) vfs.FS
+	// afterFaults and atEnd, if not nil, are further checks: before the copies are checked, and after all else.
+	afterFaults, atEnd func(*story)
 	// StoredIndex gives every second node, from the first on, an index on Pebble.
 	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
@@ -85,7 +90,8 @@ type story struct {
 	added         int                     // machines, not counting replacements
 	places        int                     // addresses given to hosts so far
 	drained       []string                // nodes
-	corruptedOn   map[uint64]string       // node with the corrupted copy, by volume
+	corruptedOn   map[uint64]string       // disk with the corrupted copy, by volume
+	unprotected   map[uint64]bool         // volumes whose only promised copy a disk fault has destroyed
 	scrubbed      bool                    // the final scrub has run
 	fragile       bool                    // a coded volume with a corrupted member cannot lose another one
 	schemes       map[string]model.Scheme // that clients ask for, by directory
@@ -120,6 +126,7 @@ func Run(p Params) Outcome {
 	s.schedule(rand.New(rand.NewPCG(p.Seed, 0x6661756c)), p.Horizon)
 	s.scheduleQuotas(p.Horizon)
 	s.scheduleSchemes(p.Horizon)
+	s.scheduleGrowth(p.Horizon)
 	s.world.Run(p.Horizon)
 	s.converge()
 	return Outcome{
@@ -132,7 +139,7 @@ func Run(p Params) Outcome {
 func newStory(p Params) *story {
 	s := &story{
 		params: p, fired: make(map[string]int), values: values{}, schemes: make(map[string]model.Scheme),
-		seen: make(map[string][]string), corruptedOn: make(map[uint64]string),
+		seen: make(map[string][]string), corruptedOn: make(map[uint64]string), unprotected: make(map[uint64]bool),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}
 	var log slog.Handler = slog.DiscardHandler
@@ -207,6 +214,9 @@ func (s *story) converge() {
 	}
 	s.checkLicense()
 	s.checkReserved()
+	if check := s.params.afterFaults; check != nil {
+		check(s)
+	}
 	s.scrubAll()
 	s.checkConverted()
 	s.checkCopies()
@@ -229,11 +239,14 @@ func (s *story) converge() {
 	s.countDropped()
 	s.readAll()
 	s.bad = append(s.bad, checkLinear(s.history)...)
+	if check := s.params.atEnd; check != nil {
+		check(s)
+	}
 }
 
 // hanging reports whether any disk still hangs. A hang ends by itself.
 func (s *story) hanging() bool {
-	return slices.ContainsFunc(s.currentHosts(), func(h *host) bool { return h.node.DiskHangs() })
+	return slices.ContainsFunc(s.currentDisks(), (*disk).Hangs)
 }
 
 // heal ends every lasting fault.
@@ -244,9 +257,11 @@ func (s *story) heal() {
 		h.node.DelayMessages(nil)
 		h.node.SetClockRate(1)
 		h.node.SetWallClock(0)
-		h.node.FS().CrashAfter(0, nil)
-		h.node.FS().FailNextSync("", 0)
-		h.node.FS().SetCapacity(0)
+		for _, d := range h.allDisks() {
+			d.FS().CrashAfter(0, nil)
+			d.FS().FailNextSync("", 0)
+			d.FS().SetCapacity(d.roomBytes)
+		}
 		for _, other := range s.currentHosts() {
 			if h != other {
 				s.world.SetDelay(h.name, other.name, ordinaryDelay)

@@ -20,6 +20,7 @@ func drawUploads(seed uint64) combination {
 		spaceParams: spaceParams{
 			seed: seed, nodes: [...]int{1, 3, 3}[random.IntN(3)], disk: largeDisk, storedIndex: usesStoredIndex(seed),
 			knobs: seedKnobs(), shrinkBy: [...]int{7, 10, 11, 11}[random.IntN(4)], backupKeep: time.Second,
+			hardware: drawsHardware(seed),
 			dirs: []*directory{
 				{prefix: "/models/", tier: 1}, {prefix: "/sessions/", tier: 2}, {prefix: "/cache/", tier: 3},
 			},
@@ -62,7 +63,7 @@ func (s *spaceSeed) disturbUploads(h *host) {
 	case draw <= 2:
 		h.stallWorker(s.a.duration(2*time.Second, 8*time.Second))
 	default:
-		h.node.HangDisk(s.a.duration(2*time.Second, 6*time.Second))
+		h.anyDisk().Hang(s.a.duration(2*time.Second, 6*time.Second))
 	}
 }
 
