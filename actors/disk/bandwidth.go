@@ -15,12 +15,16 @@ const busyPause = 250 * time.Millisecond
 // turns limits the rate at which background work uses the disk.
 type turns struct {
 	bucket pace.Bucket
+	node   *nodeRate // applies the same limit to all disks together; nil: the limit is for one disk
 }
 
 // take charges bytes and returns how long to wait before using them. User load lowers the rate.
 func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Duration {
 	t.bucket.SetRate(now, pace.Share(rate, load))
 	wait := t.bucket.Take(now, bytes)
+	if t.node != nil {
+		wait = max(wait, t.node.take(now, rate, bytes))
+	}
 	if rate == 0 && load > pace.BusyLoad {
 		wait = busyPause
 	}
@@ -66,7 +70,7 @@ func (d *Disk) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 	d.takeTurn(ctx, s)
 }
 
-// takeTurn fetches the piece as soon as the load of this node allows. The master has applied the node's full limit to
+// takeTurn fetches the piece as soon as the load of this disk allows. The master has applied the node's full limit to
 // all jobs together, but does not know what share of it clients leave.
 func (d *Disk) takeTurn(ctx *runtime.Context, s *settling) {
 	wait := d.incoming.take(ctx.Now(), d.settings.GetNodeBackgroundBytesPerSecond(), s.bytes, d.load.foreground)
@@ -92,7 +96,7 @@ func (d *Disk) sharedRate(c *check) uint64 {
 	return d.settings.GetBackgroundBytesPerSecond()
 }
 
-// requestScrubGrant names no job, because each worker applies the limit of a scrub itself.
+// requestScrubGrant names no job, because each disk applies the limit of a scrub itself.
 func (d *Disk) requestScrubGrant(ctx *runtime.Context, c *check) {
 	c.grant.tries++
 	ctx.Request(ctx.Runtime().PeerAt(c.job.master, d.cfg.RepairPath),

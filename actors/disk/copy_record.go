@@ -11,7 +11,7 @@ import (
 	"tiercel/store/erasure"
 )
 
-// maxRecordCopyBytes and maxRecordCopies limit the records that a worker copies for compaction. They are twice the
+// maxRecordCopyBytes limits the records that all disks of a node copy for compaction. It is twice the
 // master's window, because the master may abandon an order before it ends here.
 const maxRecordCopyBytes = 128 << 20
 
@@ -26,12 +26,12 @@ type recordCopy struct {
 // recordDue is the timeout of the read or the append of a record.
 type recordDue struct{ number uint64 }
 
-// copyRecord starts to read a record from its source, which may be this worker. The source verifies the checksums.
+// copyRecord starts to read a record from its source, which may be this disk. The source verifies the checksums.
 func (d *Disk) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyRecord) {
-	bytes := m.Extent.GetBodyBytes()
-	if len(d.records) >= maxRecordCopies.Get(ctx) || bytes > maxRecordCopyBytes-d.recordBytes {
+	bytes, used := m.Extent.GetBodyBytes(), uint64(d.cfg.Budget.used[usedRecordBytes].Load())
+	if len(d.records) >= maxRecordCopies.Get(ctx) || bytes > maxRecordCopyBytes-min(used, maxRecordCopyBytes) {
 		d.refuse(ctx, order{from: to, m: m}, model.Errorf(model.CodeOverloaded, "copy record",
-			"%d records with %d bytes are being copied", len(d.records), d.recordBytes))
+			"%d records are being copied to this disk, and %d bytes to its node", len(d.records), used))
 		return
 	}
 	number := ctx.Rand() // replies to requests from before a restart may still arrive
@@ -93,7 +93,7 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		return
 	case epochOf(m) != d.epoch:
 		d.endRecord(ctx, number, &messages.CopyRecordReply{Error: messages.FromError(model.Errorf(
-			model.CodeStaleEpoch, "copy record", "this worker has accepted epoch %v during the read", d.epoch))})
+			model.CodeStaleEpoch, "copy record", "this disk has accepted epoch %v during the read", d.epoch))})
 		return
 	}
 	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body,

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -12,7 +13,7 @@ import (
 	"tiercel/store/volume"
 )
 
-// Config configures the worker.
+// Config configures the actor of one disk.
 type Config struct {
 	Volumes         *volume.Store
 	ID              string // that of the node for the data directory
@@ -34,10 +35,12 @@ type Config struct {
 	KeepBallast func(size int64) int64
 	// CapacityBytes caps what is reported as total; 0: the file system's size.
 	CapacityBytes uint64
-	// FileSystem identifies the file system under the data directory among all machines, so
-	// that workers that share one are known. Empty: not known.
+	// FileSystem identifies the file system under the disk among all machines, so
+	// that disks that share one are known. Empty: not known.
 	FileSystem  string
 	ReportEvery time.Duration
+	// HeartbeatInterval sets how soon an idle disk must notice a fault; 0: ReportEvery.
+	HeartbeatInterval time.Duration
 	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
 	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
@@ -58,17 +61,22 @@ type Config struct {
 // Disk is the actor.
 type Disk struct {
 	reserve reserve
+	claim   claim
+	rounds  rounds
+	probes  probes
+	routine routine
 
 	cfg                  Config
 	open                 map[uint64]*openVolume
-	peers                map[string]*peer // running pipelines, by node
+	peers                map[string]*peer // running pipelines, by disk
 	opening              map[uint64]*opening
 	capacity             *messages.CapacityReport
 	copiedBytes          uint64      // by jobs, since the capacity was last read
 	epoch                model.Epoch // highest accepted epoch; durable
 	raising              bool        // a higher one is being made durable
-	orders               []order     // orders that wait for the higher epoch
-	master               *actor.PID  // coordinator of the newest epoch; nil before its first order
+	lastRaise            *raiseAttempt
+	orders               []order    // orders that wait for the higher epoch
+	master               *actor.PID // coordinator of the newest epoch; nil before its first order
 	load                 load
 	inbound, outbound    rate // of the host
 	settling             map[uint64]*settling
@@ -103,11 +111,14 @@ type openVolume struct {
 
 // New makes the actor.
 func New(cfg Config) *Disk {
+	cfg.Budget = cmp.Or(cfg.Budget, new(Budget))
+	cfg.HeartbeatInterval = max(cfg.HeartbeatInterval, cfg.ReportEvery)
 	return &Disk{
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
 		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
 		records: make(map[uint64]*recordCopy), fragments: make(map[uint64]*fragmentRequest),
 		silentAt: make(map[string]time.Time),
+		incoming: turns{node: &cfg.Budget.incoming}, verifies: turns{node: &cfg.Budget.verifies},
 	}
 }
 
@@ -127,7 +138,7 @@ type volumeOpened struct {
 }
 
 type volumeFenced struct {
-	number    uint64 // in Worker.fences
+	number    uint64 // in Disk.fences
 	to        *actor.PID
 	req       *messages.FenceVolume
 	watermark uint64
@@ -139,9 +150,7 @@ type volumeFenced struct {
 func (d *Disk) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started, reportDue:
-		d.readCapacity(ctx, false)
-	case *capacityRead:
-		d.onCapacityRead(ctx, m)
+		d.onRoundDue(ctx)
 	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume,
 		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies, *messages.CopyRecord:
 		d.onOrder(ctx, order{from: ctx.Sender(), m: m.(messages.Headed)})
@@ -195,18 +204,32 @@ func (d *Disk) Receive(ctx *runtime.Context, msg any) {
 		d.settings = m.Settings
 	case *fromDisk:
 		d.onFromDisk(ctx, m)
-	case *syncProbed:
-		d.onSyncProbed(ctx, m)
 	case diskDue:
 		d.onDiskDue(ctx)
 	default:
 		d.onCheck(ctx, msg)
 	}
+	d.claim.update(d.cfg.Budget, msg, [resources]int64{
+		usedSettles: int64(len(d.settling)), usedVerifies: int64(len(d.verifying)),
+		usedRecordBytes: int64(d.recordBytes),
+	})
 }
 
-// onCheck handles the messages of scrubbing and verifying.
+// onCheck handles the messages of measuring, probing, scrubbing and verifying.
 func (d *Disk) onCheck(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
+	case *capacityRead:
+		d.onCapacityRead(ctx, m)
+	case filesRestored:
+		d.rounds.restoring = false
+	case probeDue:
+		d.onProbeDue(ctx)
+	case *readProbed:
+		d.onReadProbed(ctx, m)
+	case *writeProbed:
+		d.onWriteProbed(ctx, m)
+	case cursorSaved:
+		d.routine.saving = false
 	case *messages.CheckCopy:
 		d.onCheckCopy(ctx, m)
 	case *checkOpened:
@@ -232,7 +255,7 @@ func (d *Disk) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.Re
 	for _, id := range m.Volumes {
 		wanted[id] = true
 	}
-	for _, s := range d.cfg.Volumes.States() {
+	for _, s := range d.cfg.Volumes.Summary().States {
 		id := uint64(s.ID)
 		if len(m.Volumes) > 0 && !wanted[id] || len(m.Volumes) == 0 && id <= m.After {
 			continue
@@ -270,6 +293,10 @@ func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fenc
 		o.writable = false
 		ctx.Send(o.pid, m)
 	}
+	if err := d.hangError(); err != nil { // the master then seals at the last commit, and can copy the volume
+		d.refuse(ctx, order{to, m}, err)
+		return
+	}
 	volumes, number := d.cfg.Volumes, d.fences.begin(ctx.Now(), to, m.Header.GetRequest())
 	d.watchDisk(ctx)
 	ctx.OffloadTo(d.cfg.Device, func() any { // the digest of a large volume may take long on a healthy disk
@@ -305,7 +332,7 @@ func (d *Disk) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) 
 		case o.shared.diskHangs.Load():
 			d.diskHangs(ctx)
 		case o.shared.diskFailed.Load():
-			d.diskFailed(ctx, m.Volume, m.Cause)
+			d.noteError(ctx, volumeErrors, m.Volume, m.Cause)
 		}
 	}
 	d.reconcilePipelines(ctx)

@@ -43,7 +43,7 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 
 func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
 	id := model.VolumeID(m.Volume)
-	if fence { // a volume actor, even one from before a restart of the worker, may still append
+	if fence { // a volume actor, even one from before a restart of the Disk, may still append
 		if _, err := volumes.Fence(id); err != nil {
 			return err
 		}

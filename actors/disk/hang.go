@@ -7,19 +7,17 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
-	"tiercel/messages"
-	"tiercel/store/datadir"
+	"tiercel/cluster/model"
 )
 
 // A disk can hang without returning an error, for example during a bus reset, on a disconnected network block device or
-// on a frozen file system. The process still sends heartbeats, so only the worker itself can detect this. It treats the
+// on a frozen file system. The process still sends heartbeats, so only this actor can detect this. It treats the
 // disk as failing until a probe succeeds. All timeouts count only the time in which the disk makes no progress
 // (vfs.Progress), so a saturated disk is not affected.
 
-// workWaits is the timeout of the worker's own disk operations, in multiples of AppendTimeout. One operation may need
+// workWaits is the timeout of the actor's own disk operations, in multiples of AppendTimeout. One operation may need
 // several syncs.
 const workWaits = 2
 
@@ -50,6 +48,12 @@ func (q *waiting) begin(now time.Time, from *actor.PID, request uint64) (number 
 
 func (q *waiting) end(number uint64) {
 	delete(q.pending, number)
+	if len(q.order) > 2*len(q.pending) { // finished operations must not pile up behind a stuck one
+		q.order = slices.DeleteFunc(q.order, func(op begun) bool {
+			_, waits := q.pending[op.number]
+			return !waits
+		})
+	}
 	for len(q.order) > 0 {
 		if _, waits := q.pending[q.order[0].number]; waits {
 			return
@@ -74,14 +78,24 @@ type fromDisk struct {
 
 type diskDue struct{}
 
-// probed is the result of the probe of a disk that had hung.
-type probed struct{ err error }
-
 // atDisk does work outside the mailbox, and watches how long it takes.
 func (d *Disk) atDisk(ctx *runtime.Context, work func() any) {
-	number := d.atWork.begin(ctx.Now(), nil, 0)
 	d.watchDisk(ctx)
+	d.inRound(ctx, work)
+}
+
+// inRound is atDisk for periodic work. It sets no timer: the next round starts to watch work that is still pending.
+func (d *Disk) inRound(ctx *runtime.Context, work func() any) {
+	number := d.atWork.begin(ctx.Now(), nil, 0)
 	ctx.OffloadTo(d.cfg.Device, func() any { return &fromDisk{number, work()} })
+}
+
+func (d *Disk) hasPendingWork() bool {
+	return len(d.atWork.pending)+len(d.reads.pending)+len(d.fences.pending) > 0 || d.probes.reading
+}
+
+func (d *Disk) hangTimeout(ctx *runtime.Context) time.Duration {
+	return workWaits*d.cfg.AppendTimeout + ctx.Slack()
 }
 
 func (d *Disk) watchDisk(ctx *runtime.Context) {
@@ -93,22 +107,22 @@ func (d *Disk) watchDisk(ctx *runtime.Context) {
 
 func (d *Disk) onFromDisk(ctx *runtime.Context, m *fromDisk) {
 	d.atWork.end(m.number)
-	if p, ok := m.result.(*probed); ok {
-		d.onProbed(ctx, p.err)
-		return
-	}
 	d.Receive(ctx, m.result)
 }
 
 // onDiskDue checks whether a disk operation has timed out.
 func (d *Disk) onDiskDue(ctx *runtime.Context) {
-	d.diskTimerSet = len(d.atWork.pending)+len(d.reads.pending)+len(d.fences.pending) > 0
+	d.diskTimerSet = d.hasPendingWork()
 	if !d.diskTimerSet {
 		return
 	}
 	ctx.After(checkEvery.Get(ctx), diskDue{})
-	stall := d.cfg.Device.Progress().WriteStall(d.atWork.oldest(ctx.Now()), ctx.Now())
-	if stall > workWaits*d.cfg.AppendTimeout+ctx.Slack() {
+	now, progress := ctx.Now(), d.cfg.Device.Progress()
+	readHangs := d.probes.reading && progress.ReadStall(d.probes.readAt, now) > d.hangTimeout(ctx)
+	if readHangs {
+		d.health.failedReads = unreadableAfter
+	}
+	if readHangs || progress.WriteStall(d.atWork.oldest(now), now) > d.hangTimeout(ctx) {
 		d.diskHangs(ctx)
 	}
 	d.reportProgress(ctx)
@@ -130,7 +144,7 @@ func (d *Disk) reportProgress(ctx *runtime.Context) {
 		}
 	}
 	add(&d.reads)
-	if d.health.failing == "" {
+	if d.health.failing() == "" {
 		add(&d.fences)
 	}
 	if advances(d.atWork.oldest(now), disk.WriteStall) {
@@ -146,28 +160,20 @@ func (d *Disk) reportProgress(ctx *runtime.Context) {
 
 // diskHangs marks the disk as failing until a probe succeeds, and reports that to the master immediately.
 func (d *Disk) diskHangs(ctx *runtime.Context) {
-	h := &d.health
-	if h.probing {
-		return
+	if h := &d.health; h.hung == "" {
+		h.hung = fmt.Sprintf("it has not answered since %s", ctx.Now().UTC().Format(time.RFC3339))
+		ctx.Log().Error("the disk does not answer; it accepts no new data until it does", "path", d.cfg.Path)
+		d.raiseOnNode(ctx)
+		d.probeRead(ctx)
 	}
-	if h.failing == "" {
-		h.failing = fmt.Sprintf("it has not answered since %s", ctx.Now().UTC().Format(time.RFC3339))
-		ctx.Log().Error("the disk does not answer; it accepts no new data until it does")
-	}
-	h.probing = true
-	fs := d.cfg.FS
-	d.atDisk(ctx, func() any { return &probed{datadir.ProbeDisk(fs)} })
-	if d.capacity == nil {
-		return
-	}
-	d.capacity = proto.CloneOf(d.capacity)
-	d.capacity.Failing, d.capacity.AcceptsWrites, d.capacity.WritableBytes = h.failing, false, 0
-	d.reportCapacity(ctx, true)
+	d.reportHealth(ctx)
 }
 
-func (d *Disk) reportCapacity(ctx *runtime.Context, urgent bool) {
-	ctx.Send(ctx.Runtime().Local(d.cfg.WorkerPath), &messages.DiskReport{
-		Capacity: d.capacity, Urgent: urgent,
-		Master: d.master.GetAddress(), EpochGeneration: d.epoch.Generation, EpochTerm: d.epoch.Term,
-	})
+// hangError returns an error while a content disk hangs, so that repeated orders do not pile up in its queue. Orders
+// wait for a data directory, which may be the only disk of the cluster.
+func (d *Disk) hangError() error {
+	if d.health.hung == "" || d.isDataDir() {
+		return nil
+	}
+	return model.Errorf(model.CodeUnavailable, "accept order", "the disk %s does not answer", d.cfg.ID)
 }

@@ -87,7 +87,7 @@ const (
 	leastFullVolume = 64 << 20
 )
 
-// maxVolumeBytes is the length at which a volume of this worker is full.
+// maxVolumeBytes is the length at which a volume of this disk is full.
 func (d *Disk) maxVolumeBytes() uint64 {
 	total := d.capacity.GetTotalBytes()
 	if total == 0 {
@@ -118,13 +118,13 @@ func (d *Disk) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	if members[0] == disk {
 		v.followers = members[1:]
 	}
-	rt, path, device := ctx.Runtime(), self.Id, d.cfg.Device
+	rt, path, device, budget := ctx.Runtime(), self.Id, d.cfg.Device, d.cfg.Budget
 	v.pid = ctx.Spawn(name, func() runtime.Actor {
 		lives++
 		vol := &Volume{
 			disk: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
 			self: disk, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
-			maxBytes: maxBytes, shared: v.shared, device: device, scheme: model.Scheme(req.Erasure),
+			maxBytes: maxBytes, shared: v.shared, device: device, scheme: model.Scheme(req.Erasure), budget: budget,
 		}
 		for _, other := range v.followers {
 			vol.followers = append(vol.followers, &follower{

@@ -16,10 +16,15 @@ type order struct {
 
 const maxOrders = 10_000
 
-// raised is the result of making a higher epoch durable.
+// raiseAttempt is an attempt to make a higher epoch durable.
+type raiseAttempt struct {
+	epoch  model.Epoch
+	onNode bool // in the data directory, because the disk cannot store it
+}
+
 type raised struct {
-	epoch model.Epoch
-	err   error
+	*raiseAttempt
+	err error
 }
 
 func epochOf(order messages.Headed) model.Epoch {
@@ -34,7 +39,7 @@ func (d *Disk) onOrder(ctx *runtime.Context, o order) {
 	case epoch.Less(d.epoch):
 		d.refuse(ctx, o,
 			model.Errorf(model.CodeStaleEpoch, "accept order",
-				"this worker has accepted epoch %v; %v is outdated", d.epoch, epoch))
+				"this disk has accepted epoch %v; %v is outdated", d.epoch, epoch))
 	case epoch == d.epoch && !d.raising:
 		d.execute(ctx, o)
 	case len(d.orders) >= maxOrders:
@@ -50,12 +55,30 @@ func (d *Disk) raise(ctx *runtime.Context, epoch model.Epoch) {
 	if d.raising {
 		return
 	}
-	d.raising = true
-	raise := d.cfg.RaiseEpoch
-	d.atDisk(ctx, func() any { return &raised{epoch: epoch, err: raise(epoch)} })
+	d.raising, d.lastRaise = true, &raiseAttempt{epoch: epoch}
+	if d.health.failing() != "" && d.raiseOnNode(ctx) {
+		return
+	}
+	raise, attempt := d.cfg.RaiseEpoch, d.lastRaise
+	d.atDisk(ctx, func() any { return &raised{attempt, raise(epoch)} })
+}
+
+// raiseOnNode moves a pending attempt to the data directory, so that a new master can rescue the copies of a failed
+// disk. It reports whether it did.
+func (d *Disk) raiseOnNode(ctx *runtime.Context) bool {
+	if !d.raising || d.lastRaise.onNode || d.isDataDir() {
+		return false
+	}
+	raise, attempt := d.cfg.RaiseNodeEpoch, &raiseAttempt{epoch: d.lastRaise.epoch, onNode: true}
+	d.lastRaise = attempt
+	ctx.Offload(func() any { return &raised{attempt, raise(attempt.epoch)} })
+	return true
 }
 
 func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
+	if m.raiseAttempt != d.lastRaise || m.err != nil && d.raiseOnNode(ctx) {
+		return
+	}
 	d.raising = false
 	orders := d.orders
 	d.orders = nil
@@ -65,7 +88,7 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 		for _, o := range orders {
 			d.refuse(ctx, o, m.err)
 		}
-		// The new master, whose order is the first, must learn that the disk is full. It would call the worker silent.
+		// The new master, whose order is the first, must learn that the disk is full. It would call the disk silent.
 		if len(orders) > 0 && d.capacity != nil && !d.capacity.AcceptsWrites {
 			d.master = actor.NewPID(orders[0].from.GetAddress(), d.cfg.CoordinatorPath)
 		}
@@ -79,8 +102,26 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 	}
 }
 
+// rejection returns why the disk cannot execute an order now, or nil.
+func (d *Disk) rejection(m messages.Headed) error {
+	switch m.(type) {
+	case *messages.ReportVolumes, *messages.ScrubCopies, *messages.FenceVolume:
+		return nil
+	case *messages.OpenVolume, *messages.SettleVolume:
+		if d.cfg.MetadataOnly {
+			return model.Errorf(model.CodeUnavailable, "accept order", "the data directory of %s takes no volumes",
+				d.cfg.ID).With(model.DetailReason, model.ReasonAbsent)
+		}
+	}
+	return d.hangError()
+}
+
 func (d *Disk) execute(ctx *runtime.Context, o order) {
 	d.master = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath)
+	if err := d.rejection(o.m); err != nil {
+		d.refuse(ctx, o, err)
+		return
+	}
 	switch m := o.m.(type) {
 	case *messages.ReportVolumes:
 		d.reportVolumes(ctx, o.from, m)

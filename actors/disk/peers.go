@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// peer is the worker's handle of one pipeline.
+// peer is the disk's handle of one pipeline.
 type peer struct {
 	pid  *actor.PID
 	lags atomic.Pointer[map[stream]lag]
@@ -22,7 +22,7 @@ var noLags map[stream]lag
 
 type pipelinesDue struct{}
 
-// reconcilePipelines runs a pipeline for each node that follows a volume of this node, and stops the others. A lost
+// reconcilePipelines runs a pipeline for each disk that follows a volume of this disk, and stops the others. A lost
 // peer stops its volumes, and thereby its pipeline.
 func (d *Disk) reconcilePipelines(ctx *runtime.Context) {
 	var wanted []string
@@ -55,7 +55,7 @@ func (d *Disk) reconcilePipelines(ctx *runtime.Context) {
 func pipelineName(disk string) string { return "pipeline/" + disk }
 
 // onTerminated frees the name of a stopped pipeline, which a new volume may already need. It reconciles through a
-// timer, because a worker that is itself stopping or restarting must not spawn, and gets no timers.
+// timer, because a disk that is itself stopping or restarting must not spawn, and gets no timers.
 func (d *Disk) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 	maps.DeleteFunc(d.peers, func(_ string, p *peer) bool { return p.pid.Equal(m.Who) })
 	ctx.After(0, pipelinesDue{})

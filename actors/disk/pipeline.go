@@ -16,13 +16,13 @@ import (
 	"tiercel/messages"
 )
 
-// pipeline is the actor that sends the batches of all primaries of this node to one peer, and forwards the peer's
+// pipeline is the actor that sends the batches of all primaries of this disk to one peer, and forwards the peer's
 // acknowledgements to them. It decides nothing about durability, so it may lose its state at any time.
 type pipeline struct {
 	peer       string
 	diskPath   string
 	ackTimeout time.Duration
-	lags       *atomic.Pointer[map[stream]lag] // read by the worker
+	lags       *atomic.Pointer[map[stream]lag] // read by the disk
 
 	queue      []*transfer          // waiting for the window, oldest first
 	flight     []*transfer          // sent and not acknowledged, oldest first

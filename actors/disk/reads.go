@@ -38,13 +38,18 @@ func (d *Disk) onReadDone(ctx *runtime.Context, m *readDone) {
 // once per readPause.
 const readPause = time.Second
 
+// maxReads limits the reads that wait for one disk.
+const maxReads = 10_000
+
 // readsHang returns an error if a read has timed out and none has finished recently, so that a new read would hang too.
 // It returns nil if the read may be tried.
 func (d *Disk) readsHang(ctx *runtime.Context) error {
 	now := ctx.Now()
 	switch {
-	case now.Sub(d.readEnded) < readPause,
-		d.cfg.Device.Progress().ReadStall(d.reads.oldest(now), now) <= workWaits*d.cfg.AppendTimeout+ctx.Slack():
+	case len(d.reads.pending) >= maxReads:
+		return model.Errorf(model.CodeOverloaded, "read", "%d reads wait for the disk %s", maxReads, d.cfg.ID)
+	case len(d.reads.pending) == 0, now.Sub(d.readEnded) < readPause,
+		d.cfg.Device.Progress().ReadStall(d.reads.oldest(now), now) <= d.hangTimeout(ctx):
 		return nil
 	case now.Sub(d.readTried) >= readPause:
 		d.readTried = now
@@ -100,7 +105,10 @@ func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, 
 
 // onReadVolume reads raw bytes for a copy that is being settled elsewhere.
 func (d *Disk) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
-	volumes := d.cfg.Volumes
+	volumes, readRaw := d.cfg.Volumes, d.cfg.Volumes.ReadRaw
+	if d.health.failing() != "" {
+		readRaw = volumes.Salvage
+	}
 	if err := d.readsHang(ctx); err != nil {
 		ctx.Reply(&messages.ReadVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset, Error: messages.FromError(err),
@@ -113,7 +121,7 @@ func (d *Disk) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 		if m.HeaderFrom != 0 { // a header has a checksum, so any copy may provide it
 			r.Data, r.Offset, err = volumes.RawHeader(model.VolumeID(m.Volume), m.HeaderFrom, m.Offset)
 		} else if err = checkSource(volumes, m); err == nil {
-			r.Data, r.Watermark, err = volumes.ReadRaw(model.VolumeID(m.Volume), m.Offset,
+			r.Data, r.Watermark, err = readRaw(model.VolumeID(m.Volume), m.Offset,
 				int(min(m.Bytes, pace.MaxPieceBytes)))
 		}
 		r.Error = messages.FromError(err)
@@ -128,7 +136,7 @@ func checkSource(volumes *volume.Store, m *messages.ReadVolume) error {
 	state, here := volumes.State(model.VolumeID(m.Volume))
 	switch {
 	case !here:
-		return model.Errorf(model.CodeUnavailable, op, "volume %d is not on this node", m.Volume)
+		return model.Errorf(model.CodeUnavailable, op, "volume %d is not on this disk", m.Volume)
 	case state.Damage != "":
 		return model.Errorf(model.CodeCorrupt, op, "the copy of volume %d here is damaged: %s", m.Volume, state.Damage)
 	case state.Generation != m.Generation:

@@ -316,7 +316,7 @@ func (v *Volume) refuseReplicas(ctx *runtime.Context) {
 	v.replicas = nil
 }
 
-// shared is the state of a Volume that its Worker reads without sending a message.
+// shared is the state of a Volume that its Disk reads without sending a message.
 type shared struct {
 	syncs      *syncs        // of the disk, all volumes together
 	busyNs     *atomic.Int64 // of the disk, all volumes together
@@ -330,6 +330,7 @@ func (v *Volume) meter(ctx *runtime.Context, synced bool) {
 	v.shared.busyNs.Add(int64(took))
 	if synced {
 		ctx.Meters().VolumeSync.Observe(took.Seconds())
+		v.shared.syncs.byVolume.Store(true)
 		v.shared.syncs.add(took, v.device.Progress().Bytes-v.diskBytes)
 	}
 }

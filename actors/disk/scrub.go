@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -18,18 +18,13 @@ import (
 const (
 	maxChecks           = 10_000   // suspect copies in the queue
 	checkBytesPerSecond = 64 << 20 // rate for a copy that failed a read's checksum
-	scrubAgain          = time.Hour
-	maxChecked          = 1_000_000
-	maxAnnounced        = 100 // damaged copies reported to the master in one round
+	maxAnnounced        = 100      // damaged copies reported to the master in one round
 )
 
 // scrub verifies copies against their checksums, one at a time. Suspect copies go first, then the copies of a scrub
-// job, then the routine checks, least recently checked first.
+// job, then the routine checks.
 type scrub struct {
 	turns
-	checked  map[uint64]time.Time // last check of each volume since the actor started
-	first    uint64               // random first volume, so that frequent restarts skip no copy
-	due      []uint64
 	suspects []uint64
 	job      *scrubJob
 	now      *check
@@ -45,7 +40,7 @@ type check struct {
 	paid   uint64     // bytes of the step in progress
 	grant  scrubGrant // byJob
 
-	abandoned bool // its job was paused
+	abandoned bool // it was interrupted, and runs again later
 }
 
 type checkedBy uint8
@@ -57,7 +52,7 @@ const (
 	byOrder // runs concurrently, under the node's background limit
 )
 
-// scrubJob is the progress of a scrub job on this worker.
+// scrubJob is the progress of a scrub job on this disk.
 type scrubJob struct {
 	id, bytesPerSecond uint64
 	left               []uint64
@@ -66,7 +61,11 @@ type scrubJob struct {
 	paused             bool
 	credit             int64  // bytes that the master has granted, less those read
 	master             string // address of the newest order
+	began              time.Time
+	skipped            bool // some copy could not be checked
 }
+
+func (j *scrubJob) runnable() bool { return j != nil && len(j.left) > 0 && !j.paused }
 
 type checkOpened struct {
 	check *check
@@ -120,7 +119,7 @@ func (d *Disk) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Scru
 		if s.job != nil {
 			s.job.paused = true
 		}
-		s.job = &scrubJob{id: m.Job}
+		s.job = &scrubJob{id: m.Job, began: ctx.Now()}
 		states := d.cfg.Volumes.States()
 		for i := range states {
 			switch {
@@ -154,11 +153,10 @@ func (d *Disk) continueScrub(ctx *runtime.Context) {
 	switch {
 	case len(s.suspects) > 0:
 		c.volume, s.suspects = s.suspects[0], s.suspects[1:]
-	case s.job != nil && len(s.job.left) > 0 && !s.job.paused:
+	case s.job.runnable():
 		c.by, c.job, c.volume, s.job.left = byJob, s.job, s.job.left[0], s.job.left[1:]
-	case len(s.due) > 0 && d.settings.GetScrubBytesPerSecond() > 0 && d.health.failing == "":
-		// During an outage of the disk, routine checks would mark one copy after another as damaged.
-		c.by, c.volume, s.due = bySelf, s.due[0], s.due[1:]
+	case d.runsRoutine() && d.routine.next(d.cfg.Volumes.Summary()):
+		c.by, c.volume = bySelf, uint64(d.routine.Volume)
 	default:
 		return
 	}
@@ -168,35 +166,15 @@ func (d *Disk) continueScrub(ctx *runtime.Context) {
 
 // openCheck opens the copy that c checks.
 func (d *Disk) openCheck(ctx *runtime.Context, c *check) {
-	volumes := d.cfg.Volumes
+	volumes, offset := d.cfg.Volumes, d.routine.Offset
 	ctx.OffloadTo(d.cfg.Device, func() any {
 		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))
+		if err == nil && c.by == bySelf {
+			copy.Resume(offset)
+		}
 		c.copy = copy
 		return &checkOpened{check: c, err: err}
 	})
-}
-
-// planScrub queues the copies that are due for a routine check, least recently checked first. Ties are ordered by id,
-// starting at scrub.first and wrapping around.
-func (d *Disk) planScrub(ctx *runtime.Context, states []volume.State) {
-	s := &d.scrub
-	if d.settings.GetScrubBytesPerSecond() == 0 || len(s.due) > 0 || len(states) == 0 {
-		return
-	}
-	if s.first == 0 {
-		s.first = 1 + ctx.Rand()%uint64(states[len(states)-1].ID)
-	}
-	at, _ := slices.BinarySearchFunc(states, s.first, func(a volume.State, id uint64) int {
-		return cmp.Compare(uint64(a.ID), id)
-	})
-	before := ctx.Now().Add(-scrubAgain)
-	for i := range states {
-		state := &states[(at+i)%len(states)]
-		if scrubbed(state) && s.checked[uint64(state.ID)].Before(before) {
-			s.due = append(s.due, uint64(state.ID))
-		}
-	}
-	slices.SortStableFunc(s.due, func(a, b uint64) int { return s.checked[a].Compare(s.checked[b]) })
 }
 
 func (d *Disk) onCheckOpened(ctx *runtime.Context, m *checkOpened) {
@@ -204,8 +182,8 @@ func (d *Disk) onCheckOpened(ctx *runtime.Context, m *checkOpened) {
 		d.onCheckEnded(ctx, &checkEnded{check: m.check, cause: m.err.Error()})
 		return
 	}
-	if m.err != nil { // it was dropped, or is not whole yet
-		d.onCheckEnded(ctx, &checkEnded{check: m.check, gone: true})
+	if m.err != nil { // it was dropped, or is not whole yet, or the disk has failed
+		d.onCheckEnded(ctx, &checkEnded{check: m.check, gone: true, err: probeFailure(m.err)})
 		return
 	}
 	d.nextStep(ctx, m.check)
@@ -221,26 +199,33 @@ func (d *Disk) scrubRate(c *check) uint64 {
 	case byOrder:
 		return d.settings.GetNodeBackgroundBytesPerSecond()
 	}
-	return d.settings.GetScrubBytesPerSecond()
+	return max(pace.Share(d.settings.GetScrubBytesPerSecond(), d.load.foreground), d.routine.leastRate)
 }
 
-// turnsOf returns the rate limiter of c.
-func (d *Disk) turnsOf(c *check) *turns {
+// charge counts bytes against the rate limit of c, and returns how long to wait before reading them.
+func (d *Disk) charge(ctx *runtime.Context, c *check, bytes uint64) time.Duration {
+	limiter, load := &d.scrub.turns, d.load.foreground
 	if c.by == byOrder {
-		return &d.verifies
+		limiter = &d.verifies
 	}
-	return &d.scrub.turns
+	if c.by == bySelf {
+		load = 0 // its rate has yielded as far as the period allows
+	}
+	return limiter.take(ctx.Now(), d.scrubRate(c), bytes, load)
 }
 
 func (d *Disk) nextStep(ctx *runtime.Context, c *check) {
 	rate := d.scrubRate(c)
 	c.paid = min(pace.Piece(rate, d.sharedRate(c)), c.copy.TotalBytes())
+	if c.by == bySelf { // paying for more than is left would delay the pass
+		c.paid = min(c.paid, c.copy.TotalBytes()-c.copy.ReadBytes())
+	}
 	if d.sharedRate(c) != 0 && c.job.credit < int64(c.paid) {
 		c.grant = scrubGrant{request: ctx.Rand() | 1}
 		d.requestScrubGrant(ctx, c)
 		return
 	}
-	if wait := d.turnsOf(c).take(ctx.Now(), rate, c.paid, d.load.foreground); wait > 0 {
+	if wait := d.charge(ctx, c, c.paid); wait > 0 {
 		ctx.After(wait, checkDueNow{c})
 		return
 	}
@@ -258,7 +243,7 @@ func (d *Disk) step(ctx *runtime.Context, c *check) {
 func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 	c := m.check
 	if m.read > c.paid { // a step always finishes its last record; charge the excess
-		d.turnsOf(c).bucket.Take(ctx.Now(), m.read-c.paid)
+		d.charge(ctx, c, m.read-c.paid)
 	}
 	if c.by == byJob {
 		c.job.done += m.read
@@ -271,13 +256,27 @@ func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 		c.job.done -= min(c.job.done, c.copy.ReadBytes())
 		c.job.left, c.abandoned = append([]uint64{c.volume}, c.job.left...), true
 	}
+	if c.by == bySelf && !m.done { // it yields to a job, and later resumes at the cursor
+		s, r := &d.scrub, &d.routine
+		if r.follows(c) {
+			r.Offset, r.dirty = c.copy.ReadBytes(), true
+		}
+		resting = !r.follows(c) || !d.runsRoutine() || s.job.runnable()
+		c.abandoned = resting
+	}
 	if !m.done && !resting {
 		d.nextStep(ctx, c)
 		return
 	}
-	d.noteDisk(ctx, c.volume, c.copy.ReadError())
-	failed := m.err
+	failed, readErr, failing, testRead := m.err, c.copy.ReadError(), d.health.failing() != "", d.testRead()
+	if readErr != nil {
+		d.noteError(ctx, badBlocks, c.volume, readErr.Error())
+	}
 	ctx.OffloadTo(d.cfg.Device, func() any {
+		// An outage of the disk says nothing about the copy, and a copy that counts as damaged is not rescued.
+		if readErr != nil && (failing || testRead() != nil) {
+			failed = model.Errorf(model.CodeUnavailable, "check volume", "the disk cannot read: %w", readErr)
+		}
 		cause, err := c.copy.Finish(resting || failed != nil)
 		if failed != nil {
 			err = failed
@@ -297,16 +296,18 @@ func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 		d.continueScrub(ctx)
 		return
 	}
-	if s.checked == nil {
-		s.checked = make(map[uint64]time.Time)
+	if vfs.IsDiskFailure(m.err) {
+		d.noteError(ctx, badBlocks, c.volume, m.err.Error())
 	}
-	s.checked[c.volume] = ctx.Now()
-	if len(s.checked) > maxChecked {
-		clear(s.checked) // most are of volumes that are gone
+	r, skipped := &d.routine, m.err != nil && m.cause == ""
+	if r.follows(c) {
+		r.Volume, r.Offset, r.Skipped, r.dirty = r.Volume+1, 0, r.Skipped || skipped, true
 	}
-	d.noteDisk(ctx, c.volume, m.err)
-	if c.by == byJob {
-		c.job.checked++
+	if j := c.job; c.by == byJob {
+		j.checked, j.skipped = j.checked+1, j.skipped || skipped
+		if len(j.left) == 0 && !j.skipped {
+			r.OldestAge, r.dirty = min(r.OldestAge, ctx.Now().Sub(j.began)), true
+		}
 	}
 	if m.err != nil {
 		ctx.Log().Warn("a copy could not be checked", "volume", c.volume, "error", m.err)

@@ -63,9 +63,9 @@ func (d *Disk) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.Set
 			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.req.ReplicaGen,
 			m.ReplicaGen)})
 		return
-	case s == nil && len(d.settling) >= maxSettling.Get(ctx):
+	case s == nil && (len(d.settling) >= maxSettling.Get(ctx) || d.cfg.Budget.used[usedSettles].Load() >= nodeCopies):
 		d.settleReply(ctx, to, m.Header, &settled{req: m, err: model.Errorf(model.CodeOverloaded, "settle volume",
-			"%d copies are being settled; order it again later", maxSettling.Get(ctx))})
+			"%d copies are being settled; order it again later", d.cfg.Budget.used[usedSettles].Load())})
 		return
 	}
 	if s != nil {

@@ -4,20 +4,17 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"tiercel/actors/runtime"
-	"tiercel/store/datadir"
 )
 
 // syncs measures how long the disk takes to make a write durable, and how much work of this node it does meanwhile.
-// The master compares workers by both (health.DiskSpeed).
+// The master compares disks by both (health.DiskSpeed).
 type syncs struct {
 	count, ns      atomic.Int64    // since the last report, written by the volumes' actors
 	recent         []time.Duration // mean sync time of each recent report that had syncs
 	wholeNs, bytes atomic.Int64    // since the last report: the time with transfers, and their size
 	perPage        []time.Duration // like recent
 	idle           int             // consecutive reports without a sync
-	probing        bool
+	byVolume       atomic.Bool     // a volume has synced since the last probe
 }
 
 const (
@@ -31,13 +28,6 @@ const (
 	// content, so only probes can show that it has recovered.
 	watchedSync = 20 * time.Millisecond
 )
-
-// syncProbed is the result of a small write that was made durable.
-type syncProbed struct {
-	began time.Time
-	bytes int64 // vfs.Progress.Bytes when it began
-	err   error
-}
 
 // add counts one write that was made durable, while the disk transferred so many bytes for this node. Their time on an
 // ordinary disk is not part of the sync time.
@@ -74,22 +64,4 @@ func (s *syncs) pageTime() time.Duration {
 		return 0
 	}
 	return slices.Sorted(slices.Values(s.perPage))[syncReports/2]
-}
-
-// probeSync measures an idle disk, and reveals if it fails or hangs.
-func (d *Disk) probeSync(ctx *runtime.Context) {
-	if d.syncs.probing {
-		return
-	}
-	d.syncs.probing = true
-	fs, began, bytes := d.cfg.FS, ctx.Now(), d.cfg.Device.Progress().Bytes
-	d.atDisk(ctx, func() any { return &syncProbed{began, bytes, datadir.ProbeSync(fs)} })
-}
-
-func (d *Disk) onSyncProbed(ctx *runtime.Context, m *syncProbed) {
-	d.syncs.probing = false
-	d.noteSyncProbe(ctx, m.err)
-	if m.err == nil {
-		d.syncs.add(ctx.Now().Sub(m.began), d.cfg.Device.Progress().Bytes-m.bytes)
-	}
 }

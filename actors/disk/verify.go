@@ -30,9 +30,9 @@ func (d *Disk) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Verif
 		d.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
 			"an earlier copy of volume %d is being read; order it again later", m.Volume))
 		return
-	case len(d.verifying) >= maxVerifying.Get(ctx):
+	case len(d.verifying) >= maxVerifying.Get(ctx) || d.cfg.Budget.used[usedVerifies].Load() >= nodeCopies:
 		d.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
-			"%d copies are being read; order it again later", maxVerifying.Get(ctx)))
+			"%d copies are being read; order it again later", d.cfg.Budget.used[usedVerifies].Load()))
 		return
 	}
 	c = &check{by: byOrder, volume: m.Volume, req: req}

@@ -14,8 +14,6 @@ import (
 	"tiercel/store/volume"
 )
 
-const maxPendingBytes = 512 << 20 // waiting for the disk, all requesters together
-
 // Volume is the actor of one writable copy. The primary orders appends, writes all pending ones with one fsync, and
 // hands them to the pipelines at the same time. A batch never waits for a timer when the disk is idle.
 type Volume struct {
@@ -27,7 +25,7 @@ type Volume struct {
 	tier       model.Tier
 	scheme     model.Scheme
 	maxBytes   uint64
-	self       string // node
+	self       string // id of its disk
 	primary    string
 	lone       bool          // the only member
 	followers  []*follower   // set on the primary only
@@ -51,6 +49,8 @@ type Volume struct {
 	dirty     bool // written but not synced (unsynced tiers)
 	syncTimer bool
 	shared    *shared
+	budget    *Budget
+	claim     claim
 }
 
 // pendingAppend is one item of one request, waiting for the disk.
@@ -78,6 +78,7 @@ type appended struct {
 	placed []volume.Placed
 	end    uint64
 	err    error
+	fatal  bool // the disk has failed, or the writer takes no more appends
 }
 
 type lazySyncDue struct{}
@@ -117,6 +118,11 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 	case *messages.FenceVolume:
 		v.fail(ctx, "it was fenced by the master", "")
 	}
+	var held [resources]int64
+	if v.stopped == "" {
+		held[usedPendingBytes], held[usedLagBytes] = int64(v.pendingBytes), int64(v.lagBytes())
+	}
+	v.claim.update(v.budget, msg, held)
 }
 
 // onRestarting stops the volume, because the state of the writes in flight is unknown after a failure. The master then
@@ -187,7 +193,7 @@ func (v *Volume) refuse(m *messages.AppendRecords) error {
 			"volume %d takes appends on its primary %s", v.id, v.primary)
 	case v.stopped != "":
 		return v.stoppedError()
-	case v.pendingBytes > maxPendingBytes:
+	case v.pendingBytes > leastPendingBytes && v.budget.used[usedPendingBytes].Load() > nodePendingBytes:
 		return model.Errorf(model.CodeOverloaded, "append",
 			"volume %d has %d bytes waiting for the disk", v.id, v.pendingBytes)
 	}
@@ -205,6 +211,9 @@ func (v *Volume) stoppedError() error {
 // flush starts the next group commit with up to maxBatchBytes of pending appends, unless a follower is far behind.
 func (v *Volume) flush(ctx *runtime.Context) {
 	if v.busy || len(v.pending) == 0 || v.stopped != "" || v.lagBytes() > maxLagBytes.Get(ctx) {
+		return
+	}
+	if v.lagBytes() > 0 && v.budget.used[usedLagBytes].Load() > nodeLagBytes {
 		return
 	}
 	n, bytes := 0, 0
@@ -228,7 +237,8 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	writer, sync := v.writer, v.tier.Synced() || b.syncAll
 	ctx.OffloadTo(v.device, func() any {
 		placed, err := writer.AppendBatch(records, sync)
-		return &appended{batch: b, placed: placed, end: writer.End(), err: err}
+		fatal := err != nil && (vfs.IsDiskFailure(err) || writer.Poisoned() != nil)
+		return &appended{batch: b, placed: placed, end: writer.End(), err: err, fatal: fatal}
 	})
 }
 
@@ -237,7 +247,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.meter(ctx, m.err == nil && v.tier.Synced())
 	b := m.batch
 	b.done, b.placed, b.end, b.err = true, m.placed, m.end, m.err
-	if m.err != nil && (len(v.followers) > 0 || v.writer.Poisoned() != nil) {
+	if m.err != nil && (len(v.followers) > 0 || m.fatal) {
 		// The followers may hold bytes that this disk lacks, so the copies can differ from here on.
 		v.stopForDisk(ctx, m.err)
 		return
@@ -286,7 +296,7 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 	}
 }
 
-// fail refuses further appends, fails the queued and in-flight ones, and notifies the master through the worker.
+// fail refuses further appends, fails the queued and in-flight ones, and notifies the master through the Disk.
 // The gateways retry them on other volumes.
 func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 	if v.stopped == "" {
@@ -315,7 +325,7 @@ func (v *Volume) toDisk(ctx *runtime.Context) {
 	v.checkSoon(ctx)
 }
 
-// stopForDisk stops the volume after a disk error, and records for the worker whether the disk itself failed.
+// stopForDisk stops the volume after a disk error, and records for the Disk whether the disk itself failed.
 func (v *Volume) stopForDisk(ctx *runtime.Context, err error) {
 	if vfs.IsDiskFailure(err) {
 		v.shared.diskFailed.Store(true)

@@ -2,7 +2,7 @@
 // (actors/disk) and for the cluster (actors/master/repair). Grouping delays small writes until they fill a group
 // commit (actors/gateway). Downloads limits the rate of large responses on a full link, and Windows the content in
 // flight to a node (both httpapi/connection). Bulk spaces out a tenant's expensive commands
-// (actors/master/coordinator). Resource names what requests wait for.
+// (actors/master/coordinator). Resource names what requests wait for. Scrub sets the rate of routine checks.
 //
 // It has no clock, timer or queue: the caller passes the time in, and does the waiting.
 //

@@ -15,7 +15,7 @@ func TestDefaults_AreThoseThatTheDesignNames(t *testing.T) {
 		WarnUsedShare: 0.80, FullUsedShare: 0.90, ReadOnlyUsedShare: 0.97,
 		CompactDeadShare: 0.30, MergeBelowBytes: 64 << 20, RebalanceSpread: 0.10, AutoRebalance: true,
 		UploadExpirySeconds: 7 * 24 * 3600, BackupKeepSeconds: 24 * 3600, ErasureMinBytes: 256 << 10,
-		AccessLeaseSeconds: 60,
+		AccessLeaseSeconds: 60, ScrubPeriodSeconds: 30 * 24 * 3600,
 	}
 	assert.True(t, proto.Equal(want, Defaults()), "%v", Defaults())
 }

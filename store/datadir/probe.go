@@ -26,3 +26,11 @@ func ProbeDisk(fsys vfs.FS) error {
 	}
 	return errors.Join(fsys.SyncDir(files.TmpDir), fsys.Remove(name))
 }
+
+// IdentityFile returns the name of a file that every data directory has, or else one that every other disk has.
+func IdentityFile(dataDir bool) string {
+	if dataDir {
+		return nodeFile
+	}
+	return "disk.yaml"
+}

@@ -28,6 +28,9 @@ type Check struct {
 	at, end uint64
 	cause   string // what is wrong, empty if nothing
 	readErr error
+
+	byRecord bool // each step ends at a record boundary, and all bytes before it are verified
+	resumed  bool // it skipped the beginning, so it has no digest
 }
 
 // OpenCheck begins a check. A copy that was never sealed, because its volume is open
@@ -61,8 +64,36 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 	if err != nil {
 		return nil, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
+	c.file, c.byRecord = rereader{c.file}, !c.meta.sealed || c.meta.fragment.Scheme.Coded()
 	c.window = files.NewWindow(c.file, int64(c.end))
 	return c, nil
+}
+
+// rereader repeats a failed read once, so that a transient error does not count as damage.
+type rereader struct{ vfs.File }
+
+// ReadAt implements io.ReaderAt.
+func (r rereader) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := r.File.ReadAt(p, offset)
+	if vfs.IsDiskFailure(err) {
+		return r.File.ReadAt(p, offset)
+	}
+	return n, err
+}
+
+// Resume must precede the first Step. It continues at the ReadBytes of an earlier check on which Resume was called, or
+// at the beginning if no record starts there. A check that skips bytes relies on the checksums of the records, and
+// clears no damage.
+func (c *Check) Resume(offset uint64) {
+	if offset > DataStart && offset < c.end {
+		if _, err := headerAt(c.window, c.vol.id, int64(offset)); err == nil {
+			c.at, c.resumed = offset, true
+		}
+	}
+	if !c.byRecord && !c.resumed {
+		c.window = files.NewWindow(&digester{File: c.file, hash: c.hash, end: int64(c.end)}, int64(c.end))
+	}
+	c.byRecord = true
 }
 
 // TotalBytes returns the number of bytes to check.
@@ -76,7 +107,7 @@ func (c *Check) ReadError() error { return c.readErr }
 
 // Step checks about most bytes. It returns the number read, and whether the check reached the end or found damage.
 func (c *Check) Step(most int) (read uint64, done bool, err error) {
-	if !c.meta.sealed || c.meta.fragment.Scheme.Coded() {
+	if c.byRecord {
 		return c.stepRecords(uint64(max(most, 1)))
 	}
 	p := make([]byte, min(uint64(max(most, 1)), c.end-c.at))
@@ -89,7 +120,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		c.cause = fmt.Sprintf("the file ends before byte %d", c.end)
 		return 0, true, nil
-	case errors.Is(err, syscall.EIO):
+	case vfs.IsDiskFailure(err):
 		c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
 		return 0, true, nil
 	}
@@ -113,8 +144,8 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		var bad *recordError
 		switch {
 		case errors.As(err, &bad):
-			c.cause = fmt.Sprintf("the record at byte %d is damaged: %s", c.at, bad.what)
-		case errors.Is(err, syscall.EIO):
+			c.cause = fmt.Sprintf("volume %d is damaged at byte %d: %s", c.vol.id, c.at, bad.what)
+		case vfs.IsDiskFailure(err):
 			c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
 		case err != nil:
 			return c.at - from, true, files.Unavailable(err, "check volume",
@@ -141,7 +172,7 @@ func (c *Check) scan() error {
 // meanwhile, or the check was cancelled. The result of a complete check is stored with the copy, durably if the disk
 // allows.
 func (c *Check) Finish(cancelled bool) (cause string, err error) {
-	if c.meta.sealed && c.cause == "" && !cancelled {
+	if c.meta.sealed && c.cause == "" && !cancelled && !c.resumed {
 		if sum := c.hash.Sum128().Bytes(); sum != c.meta.digest {
 			if err := c.scan(); err != nil || c.cause == "" {
 				c.cause = "its bytes are not those that were sealed"
@@ -163,7 +194,7 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 
 func (c *Check) remember() error {
 	state, meta := c.vol.snapshot(), c.vol.meta
-	if state.Damage == c.cause || c.cause == "" && !meta.damaged {
+	if state.Damage == c.cause || c.cause == "" && (!meta.damaged || c.resumed) {
 		return nil // no change; a check clears only damage that a check found
 	}
 	c.vol.publish(state.End, state.Watermark, c.cause)

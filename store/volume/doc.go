@@ -1,4 +1,4 @@
-// Package volume keeps a node's copies of volumes: append-only files of records under volumes/, one
+// Package volume keeps a disk's copies of volumes: append-only files of records under volumes/, one
 // piece of a file in each record.
 //
 // Store has all copies, and a Writer appends to an open one. Their promises:

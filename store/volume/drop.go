@@ -105,6 +105,7 @@ func (v *Store) remove(vol *volume) {
 	v.mu.Lock()
 	delete(v.byID, vol.id)
 	v.mu.Unlock()
+	v.changed.Store(true)
 	v.handles.forget(vol)
 }
 

@@ -108,7 +108,7 @@ func HeaderFor(f model.Fragment, raw []byte, offset uint64) ([]byte, Placed, err
 // hashRecord verifies the record at an offset, and returns its length. It adds the header to the digest of a coded
 // volume, which is therefore the same for all members.
 func (m *volumeMeta) hashRecord(w *files.Window, offset uint64, digest *xxh3.Hasher) (uint64, error) {
-	h, _, err := recordAt(w, m.id, int64(offset))
+	h, err := verifyAt(w, m.id, int64(offset))
 	switch {
 	case err != nil:
 		return 0, err

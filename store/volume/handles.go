@@ -15,8 +15,9 @@ type handleCache struct {
 	fs    vfs.FS
 	limit int
 
-	mu   sync.Mutex
-	byID map[model.VolumeID]*handle
+	mu     sync.Mutex // never held during a call to the disk
+	closed bool
+	byID   map[model.VolumeID]*handle
 	// recent has the handles of byID, the most recently used first.
 	recent list.List
 }
@@ -44,18 +45,19 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	h := &handle{of: of, file: f, users: 1}
-	if c.byID[of.id] != nil {
-		h.gone = true // another reader cached a handle first; use this one only once
-		return h, nil
+	var unused vfs.File
+	c.mu.Lock()
+	h.gone = c.closed || c.byID[of.id] != nil // another reader may have cached a handle first
+	if !h.gone {
+		c.byID[of.id] = h
+		h.entry = c.recent.PushFront(h)
 	}
-	c.byID[of.id] = h
-	h.entry = c.recent.PushFront(h)
 	if len(c.byID) > c.limit {
-		_ = c.evict(c.recent.Back().Value.(*handle)) // as in release
+		unused = c.evict(c.recent.Back().Value.(*handle))
 	}
+	c.mu.Unlock()
+	_ = closeAll(unused) // as in release
 	return h, nil
 }
 
@@ -86,29 +88,43 @@ func (c *handleCache) release(h *handle) {
 
 // forget closes the file of a removed copy, so that its space is free.
 func (c *handleCache) forget(of *volume) {
+	var unused vfs.File
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	if h := c.byID[of.id]; h != nil {
-		_ = c.evict(h) // as in release
+		unused = c.evict(h)
 	}
+	c.mu.Unlock()
+	_ = closeAll(unused) // as in release
 }
 
-func (c *handleCache) evict(h *handle) error {
+// evict removes a handle from the cache. It returns the file for the caller to close, or nil if that is in use.
+func (c *handleCache) evict(h *handle) vfs.File {
 	c.recent.Remove(h.entry)
 	delete(c.byID, h.of.id)
 	h.gone = true
 	if h.users == 0 {
-		return h.file.Close()
+		return h.file
 	}
 	return nil
 }
 
+// close empties the cache. Later reads close their files when they finish.
 func (c *handleCache) close() error {
+	var unused []vfs.File
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	var errs []error
+	c.closed = true
 	for c.recent.Len() > 0 {
-		errs = append(errs, c.evict(c.recent.Front().Value.(*handle)))
+		unused = append(unused, c.evict(c.recent.Front().Value.(*handle)))
 	}
-	return errors.Join(errs...)
+	c.mu.Unlock()
+	return closeAll(unused...)
+}
+
+func closeAll(files ...vfs.File) (err error) {
+	for _, f := range files {
+		if f != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}
+	return err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -14,19 +13,22 @@ import (
 
 // MissingFiles returns the copies whose files were deleted or truncated while this process was running. It checks up to
 // most copies, and the next call continues after them. It takes no work locks, so RestoreFiles checks each result
-// again.
+// again. It recreates deleted directories that new copies need.
 //
 // unavailable: the directory of the volumes itself is gone, with every copy.
 func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
-	if _, err := v.fs.Stat(files.VolumesDir); errors.Is(err, fs.ErrNotExist) {
+	_, err = v.fs.Stat(files.VolumesDir)
+	if err = cmp.Or(v.fs.Attached(), err); errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrDetached) {
 		return nil, files.Errorf(err, model.CodeUnavailable, "check volumes",
-			"the directory %s/ of the data directory is gone: it was deleted, moved or unmounted; "+
-				"put it back, then start this node again", files.VolumesDir)
+			"the directory %s/ is gone: it was deleted, moved or unmounted", files.VolumesDir)
 	}
-	states := v.States()
-	first, _ := slices.BinarySearchFunc(states, v.lastChecked.Load()+1, func(s State, id uint64) int {
-		return cmp.Compare(uint64(s.ID), id)
-	})
+	v.restoreDir(files.TmpDir)
+	for _, tier := range model.Tiers {
+		v.restoreDir(files.TierDir(tier))
+	}
+	all := v.Summary()
+	states := all.States
+	first := len(states) - len(all.From(model.VolumeID(v.lastChecked.Load()+1)))
 	for i := range min(most, len(states)) {
 		s := &states[(first+i)%len(states)]
 		v.lastChecked.Store(uint64(s.ID))
@@ -37,19 +39,25 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 	return missing, nil
 }
 
+func (v *Store) restoreDir(name string) {
+	if _, err := v.fs.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		_ = v.fs.MkdirAll(name) // the next call tries again
+	}
+}
+
 // filesMissing reports whether a copy lacks a file, or bytes that are durable. Other errors of Stat do not count.
 func (v *Store) filesMissing(s *State) bool {
-	_, metaErr := v.fs.Stat(metaName(s.Tier, s.ID))
+	meta, metaErr := v.fs.Stat(metaName(s.Tier, s.ID))
 	info, err := v.fs.Stat(volName(s.Tier, s.ID))
 	return errors.Is(metaErr, fs.ErrNotExist) || errors.Is(err, fs.ErrNotExist) ||
-		err == nil && uint64(info.Size) < s.Watermark
+		metaErr == nil && meta.Size < metaBodyBytes || err == nil && uint64(info.Size) < s.Watermark
 }
 
 // RestoreFiles rewrites the missing files of a copy from a descriptor that is still open. If there is none, it marks
 // the copy as damaged, so that repair replaces it. It reports whether it restored a file, which is false if the copy
 // was dropped meanwhile.
 //
-// corrupt: the content is gone from this node.
+// corrupt: the content is gone from this disk.
 func (v *Store) RestoreFiles(id model.VolumeID) (restored bool, err error) {
 	vol, err := v.locked("restore volume", id)
 	if err != nil {

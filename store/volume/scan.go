@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -15,18 +16,11 @@ import (
 // block; an error of the disk is returned as it is. Header and body refer to w's
 // buffer and are valid until its next use.
 func recordAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, []byte, error) {
-	p, err := w.Need(off, maxHeaderBytes)
+	h, err := headerAt(w, volume, off)
 	if err != nil {
 		return recordHeader{}, nil, err
 	}
-	h, err := decodeHeader(p)
-	if err != nil {
-		return recordHeader{}, nil, err
-	}
-	if h.volume != uint64(volume) {
-		return recordHeader{}, nil, &recordError{what: fmt.Sprintf("the record is of volume %d", h.volume)}
-	}
-	p, err = w.Need(off, h.recordBytes())
+	p, err := w.Need(off, h.recordBytes())
 	if err != nil {
 		return recordHeader{}, nil, err
 	}
@@ -39,6 +33,38 @@ func recordAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, 
 		return h, nil, err
 	}
 	return h, body, nil
+}
+
+// headerAt is recordAt for the header alone.
+func headerAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, error) {
+	p, err := w.Need(off, maxHeaderBytes)
+	if err != nil {
+		return recordHeader{}, err
+	}
+	h, err := decodeHeader(p)
+	if err == nil && h.volume != uint64(volume) {
+		err = &recordError{what: fmt.Sprintf("the record is of volume %d", h.volume)}
+	}
+	return h, err
+}
+
+// verifyAt is recordAt without the body. It reads block by block, so a large record does not grow the window.
+func verifyAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, error) {
+	h, err := headerAt(w, volume, off)
+	if err != nil {
+		return h, err
+	}
+	if off+int64(h.recordBytes()) > w.Size {
+		return h, errRecordShort
+	}
+	h.raw = slices.Clone(h.raw)
+	for at := 0; at < h.memberBytes() && err == nil; at += recordBlock {
+		var block []byte
+		if block, err = w.Need(off+int64(h.bytes()+at), min(recordBlock, h.memberBytes()-at)); err == nil {
+			err = h.checkBlocks(block, at/recordBlock)
+		}
+	}
+	return h, err
 }
 
 // follows reports whether a record at off is valid after one of generation prev. Generations never decrease, and from

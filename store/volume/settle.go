@@ -100,13 +100,26 @@ func (v *Store) Fill(id model.VolumeID, offset uint64, data []byte) (err error) 
 
 // ReadRaw reads up to most bytes of a copy at offset, not beyond its watermark.
 func (v *Store) ReadRaw(id model.VolumeID, offset uint64, most int) (data []byte, watermark uint64, err error) {
+	return v.readRaw(id, offset, most, false)
+}
+
+// Salvage is ReadRaw for a disk that can no longer raise a watermark. It reads up to the end of the intact records.
+func (v *Store) Salvage(id model.VolumeID, offset uint64, most int) (data []byte, watermark uint64, err error) {
+	return v.readRaw(id, offset, most, true)
+}
+
+func (v *Store) readRaw(id model.VolumeID, offset uint64, most int, unsynced bool) ([]byte, uint64, error) {
 	const op = "read volume"
 	vol, err := v.find(op, id)
 	if err != nil {
 		return nil, 0, err
 	}
-	watermark = vol.snapshot().Watermark
-	if offset >= watermark {
+	state := vol.snapshot()
+	watermark, end := state.Watermark, state.Watermark
+	if unsynced {
+		end = state.End
+	}
+	if offset >= end {
 		return nil, watermark, nil
 	}
 	h, err := v.handles.take(vol)
@@ -114,7 +127,7 @@ func (v *Store) ReadRaw(id model.VolumeID, offset uint64, most int) (data []byte
 		return nil, 0, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	defer v.handles.release(h)
-	data = make([]byte, min(uint64(most), watermark-offset))
+	data := make([]byte, min(uint64(most), end-offset))
 	if _, err := h.file.ReadAt(data, int64(offset)); err != nil && !errors.Is(err, io.EOF) {
 		return nil, 0, files.Unavailable(err, op, "volume %d cannot be read at byte %d", id, offset)
 	}

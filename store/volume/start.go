@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -19,7 +20,7 @@ import (
 // Open reads the meta of every volume under volumes/ and finds the end of
 // its intact records, from its watermark on. A volume that is damaged says so in
 // its state and does not stop the others; an error means that the directories
-// themselves cannot be read.
+// themselves cannot be read. On a read-only file system, the store opens and serves reads.
 func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 	if opt.MaxOpenFiles <= 0 {
 		opt.MaxOpenFiles = 512
@@ -28,7 +29,7 @@ func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 		opt.WatermarkEveryBytes = 32 << 20
 	}
 	v := &Store{fs: fsys, opt: opt, byID: map[model.VolumeID]*volume{}, handles: newHandleCache(fsys, opt.MaxOpenFiles)}
-	if err := files.SyncAside(fsys); err != nil {
+	if err := files.SyncAside(fsys); unlessReadOnly(err) != nil {
 		return nil, nil, files.Unavailable(err, "open volumes", "%s/ cannot be synced", files.QuarantineDir)
 	}
 	for _, tier := range model.Tiers {
@@ -39,15 +40,22 @@ func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 	return v, v.States(), nil
 }
 
+func unlessReadOnly(err error) error {
+	if errors.Is(err, syscall.EROFS) {
+		return nil
+	}
+	return err
+}
+
 func (v *Store) openTier(tier model.Tier) error {
-	if err := v.fs.MkdirAll(files.TierDir(tier)); err != nil {
+	if err := v.fs.MkdirAll(files.TierDir(tier)); unlessReadOnly(err) != nil {
 		return err
 	}
 	// Directory entries left by a killed process may not be durable yet.
-	if err := v.fs.SyncDir(files.TierDir(tier)); err != nil {
+	if err := v.fs.SyncDir(files.TierDir(tier)); unlessReadOnly(err) != nil {
 		return err
 	}
-	names, err := v.fs.List(files.TierDir(tier))
+	names, err := files.ListIfExists(v.fs, files.TierDir(tier))
 	if err != nil {
 		return err
 	}
@@ -93,7 +101,7 @@ func (v *Store) openTier(tier model.Tier) error {
 				first.tier, tier)
 			continue
 		}
-		v.byID[id] = vol
+		v.add(vol)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ type Options struct {
 	WatermarkEveryBytes uint64 // bytes between two watermark hints (32 MiB)
 }
 
-// State is what a node knows of its copy of a volume.
+// State is what a disk knows of its copy of a volume.
 type State struct {
 	Tier           model.Tier
 	ID             model.VolumeID
@@ -34,7 +34,7 @@ type State struct {
 	Partial        bool   // it is being received and is not verified yet
 }
 
-// Store owns the volume files of a node. It is safe for concurrent use.
+// Store owns the volume files of one disk. It is safe for concurrent use.
 type Store struct {
 	fs  vfs.FS
 	opt Options
@@ -46,6 +46,12 @@ type Store struct {
 
 	replacements uint64        // started since Open
 	lastChecked  atomic.Uint64 // the last copy that MissingFiles looked at
+
+	probed atomic.Uint64 // selects the file that ProbeRead reads
+
+	changed   atomic.Bool // summary is outdated
+	summaryMu sync.Mutex
+	summary   *Summary
 
 	damagedReads atomic.Uint64
 
@@ -67,6 +73,7 @@ type volume struct {
 
 	stateMu sync.Mutex
 	state   State
+	changed *atomic.Bool // of the store; nil until the copy is added
 }
 
 func (v *volume) snapshot() State {
@@ -91,13 +98,18 @@ func (v *volume) publish(end, watermark uint64, damage string) {
 		End: end, Watermark: watermark, Fenced: v.meta.fenced, Sealed: v.meta.sealed, Damage: damage,
 		Fragment: v.meta.fragment, Broken: v.broken, Partial: v.meta.received && !v.meta.sealed,
 	}
+	if v.changed != nil {
+		v.changed.Store(true)
+	}
 }
 
 // add puts a copy into the store's index.
 func (v *Store) add(vol *volume) {
+	vol.changed = &v.changed
 	v.mu.Lock()
 	v.byID[vol.id] = vol
 	v.mu.Unlock()
+	v.changed.Store(true)
 }
 
 // locked is find with the copy's work lock held.
@@ -173,14 +185,34 @@ func (v *Store) Has(id model.VolumeID) bool {
 }
 
 // Bytes is the sum of the intact lengths.
-func (v *Store) Bytes() int64 {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	var sum int64
-	for _, vol := range v.byID {
-		sum += int64(vol.snapshot().End)
+func (v *Store) Bytes() int64 { return int64(v.Summary().Bytes) }
+
+// Summary describes all copies. It is shared, and must not be changed.
+type Summary struct {
+	States, Damaged []State // by id
+	Bytes           uint64  // sum of the intact lengths
+}
+
+// Summary never waits for the disk, and takes constant time unless a copy has changed.
+func (v *Store) Summary() *Summary {
+	v.summaryMu.Lock()
+	defer v.summaryMu.Unlock()
+	if v.changed.Swap(false) || v.summary == nil {
+		v.summary = &Summary{States: v.States()}
+		for _, s := range v.summary.States {
+			v.summary.Bytes += s.End
+			if s.Damage != "" {
+				v.summary.Damaged = append(v.summary.Damaged, s)
+			}
+		}
 	}
-	return sum
+	return v.summary
+}
+
+// From returns the states of the copies with this id or a higher one.
+func (s *Summary) From(id model.VolumeID) []State {
+	i, _ := slices.BinarySearchFunc(s.States, id, func(s State, id model.VolumeID) int { return cmp.Compare(s.ID, id) })
+	return s.States[i:]
 }
 
 // Close ends all writers, making what they wrote durable, and frees all handles.

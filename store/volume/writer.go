@@ -3,6 +3,7 @@ package volume
 import (
 	"cmp"
 	"fmt"
+	"sync"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -14,9 +15,12 @@ const (
 	// caller's slice; a smaller one is copied next to its header, so that a batch
 	// of small records is one write.
 	directBody = 64 << 10
-	// maxAppendBuffer bounds the coalesced write and the buffer that the writer keeps for it.
+	// maxAppendBuffer bounds the coalesced write.
 	maxAppendBuffer = 4 << 20
 )
+
+// appendBuffers are shared by all disks, so that an idle writer holds no memory.
+var appendBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Writer appends to one volume. Only one AppendBatch runs at a time. The volume can be read concurrently.
 //
@@ -29,7 +33,6 @@ type Writer struct {
 	generation uint64
 
 	// under volume.work
-	buf      []byte
 	hintAt   uint64 // watermark of the last hint
 	hints    int
 	poisoned error
@@ -82,13 +85,16 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	v.stateMu.Lock()
 	v.state.End = end
 	v.stateMu.Unlock()
+	v.changed.Store(true)
 	return placed, nil
 }
 
 // write puts the records at start and returns where they are and where they end.
 func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64, err error) {
 	placed = make([]Placed, 0, len(recs))
-	buf, at, end := w.buf[:0], start, start
+	pooled := appendBuffers.Get().(*[]byte)
+	defer appendBuffers.Put(pooled)
+	buf, at, end := (*pooled)[:0], start, start
 	flush := func(p []byte) {
 		if err == nil && len(p) > 0 {
 			_, err = w.file.WriteAt(p, int64(at))
@@ -119,7 +125,7 @@ func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64
 		end += p.RecordBytes
 	}
 	flush(buf)
-	w.buf = buf[:0]
+	*pooled = buf
 	return placed, end, err
 }
 
@@ -145,7 +151,7 @@ func (w *Writer) poison(err error) {
 	}
 }
 
-// Poisoned returns the error that permanently disabled the writer, or nil.
+// Poisoned returns the error that permanently disabled the writer, or nil. It may wait for the disk.
 func (w *Writer) Poisoned() error {
 	w.volume.work.Lock()
 	defer w.volume.work.Unlock()
@@ -179,6 +185,7 @@ func (w *Writer) syncTo(end uint64) error {
 	v.stateMu.Lock()
 	v.state.End, v.state.Watermark = end, end
 	v.stateMu.Unlock()
+	v.changed.Store(true)
 	if end-w.hintAt >= w.volumes.opt.WatermarkEveryBytes {
 		w.hint(end)
 	}

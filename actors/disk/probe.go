@@ -1,0 +1,120 @@
+package disk
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/store/datadir"
+	"tiercel/store/vfs"
+)
+
+const (
+	// probeEvery is the time between two probes, unless heartbeats are more frequent.
+	probeEvery = 2 * time.Second
+	// probeAgain is that time after an error. Frequent probes also reveal a disk that fails only some calls.
+	probeAgain = 250 * time.Millisecond
+)
+
+// probes tests a disk whatever its load. A probe reads one block past the page cache. Then it syncs a small file, unless
+// a volume has just synced. At most one read and one write are pending.
+type probes struct {
+	number           uint64
+	reading, writing bool
+	readAt           time.Time // when the newest read began
+	timed            bool      // syncs needs a measurement
+	scheduled        bool      // a probeDue timer is set
+}
+
+type probeDue struct{}
+
+type readProbed struct{ err error }
+
+type writeProbed struct {
+	began        time.Time
+	bytes        int64 // vfs.Progress.Bytes when it began
+	timed        bool
+	readErr, err error
+}
+
+// probeIfDue is called in each round. The log watches a data directory without volumes, so that is only timed.
+func (d *Disk) probeIfDue(ctx *runtime.Context) {
+	due := ctx.Now().Sub(d.probes.readAt) > min(probeEvery, d.cfg.HeartbeatInterval)-d.cfg.ReportEvery/2
+	if d.probes.timed || due && (!d.cfg.MetadataOnly || d.health.failing() != "") {
+		d.probeRead(ctx)
+	}
+}
+
+func (d *Disk) probeSoon(ctx *runtime.Context) {
+	if !d.probes.scheduled {
+		d.probes.scheduled = true
+		ctx.After(probeAgain, probeDue{})
+	}
+}
+
+func (d *Disk) onProbeDue(ctx *runtime.Context) {
+	d.probes.scheduled = false
+	d.probeRead(ctx)
+}
+
+// probeRead starts a probe. It waits for a pending test write until that hangs, because a read counts as progress.
+func (d *Disk) probeRead(ctx *runtime.Context) {
+	p := &d.probes
+	if p.reading || p.writing && d.health.hung == "" || d.health.missing != "" {
+		return
+	}
+	p.number, p.reading, p.readAt = p.number+1, true, ctx.Now()
+	read := d.testRead()
+	ctx.OffloadTo(d.cfg.Device, func() any { return &readProbed{read()} })
+}
+
+// testRead returns a blocking function that fails if the disk cannot read.
+func (d *Disk) testRead() func() error {
+	volumes, first := d.cfg.Volumes, datadir.IdentityFile(d.isDataDir())
+	return func() error { return probeFailure(volumes.ProbeRead(first)) }
+}
+
+// probeFailure returns err if it is the fault of the disk. A full disk works, as does one whose process lacks memory.
+func probeFailure(err error) error {
+	if vfs.IsDiskFailure(err) || errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil
+}
+
+func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
+	p, h := &d.probes, &d.health
+	p.reading = false
+	h.failedReads++
+	if m.err == nil {
+		h.failedReads = 0
+	}
+	d.reportHealth(ctx)
+	thorough := m.err != nil || h.inDoubt || h.failing() != "" || h.suspect(ctx.Now())
+	if synced := d.syncs.byVolume.Swap(false); p.writing || synced && !thorough && !p.timed {
+		return
+	}
+	fsys, write := d.cfg.FS, datadir.ProbeSync
+	done := &writeProbed{began: ctx.Now(), timed: p.timed && !thorough, readErr: m.err}
+	if thorough {
+		write = datadir.ProbeDisk
+	}
+	if done.timed {
+		done.bytes = d.cfg.Device.Progress().Bytes
+	}
+	p.writing, p.timed = true, false
+	d.inRound(ctx, func() any {
+		done.err = write(fsys)
+		return done
+	})
+}
+
+func (d *Disk) onWriteProbed(ctx *runtime.Context, m *writeProbed) {
+	d.probes.writing = false
+	if m.timed && m.err == nil {
+		d.syncs.add(ctx.Now().Sub(m.began), d.cfg.Device.Progress().Bytes-m.bytes)
+	}
+	d.noteProbe(ctx, cmp.Or(m.readErr, probeFailure(m.err)))
+}

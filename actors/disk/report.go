@@ -1,0 +1,223 @@
+package disk
+
+import (
+	"fmt"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
+	"tiercel/cluster/warning"
+	"tiercel/messages"
+	"tiercel/store/datadir"
+	"tiercel/store/volume"
+)
+
+// Each round checks the files of enough copies to cover all in two heartbeats, within these limits.
+const leastFileChecks, mostFileChecks = 16, 1000
+
+// rounds is the state of the periodic measurement of the disk.
+type rounds struct {
+	reading     bool // a measurement is pending
+	again       bool // an extra one follows it
+	regular     bool // the regular round waits for it
+	restoring   bool
+	total, free uint64 // of the file system, at the last successful measurement
+}
+
+type reportDue struct{}
+
+type filesRestored struct{}
+
+type capacityRead struct {
+	total, free int64
+	ballast     int64
+	catalog     datadir.CatalogUse
+	err         error
+	disk        diskCounter
+	cursor      volume.ScrubCursor // only the first measurement loads it
+	missing     []model.VolumeID   // copies whose files were deleted from outside
+	gone        error              // set if the directory of all volumes is missing
+	extra       bool               // between two regular reports
+}
+
+// onRoundDue starts a measurement. If the previous one still waits for the disk, it reports without it.
+func (d *Disk) onRoundDue(ctx *runtime.Context) {
+	ctx.After(d.cfg.Budget.untilRound(ctx.Now(), d.cfg.ReportEvery), reportDue{})
+	if d.hasPendingWork() {
+		d.watchDisk(ctx)
+	}
+	if d.rounds.regular && d.capacity != nil {
+		d.reportCapacity(ctx, false)
+		d.probeIfDue(ctx)
+	}
+	d.rounds.regular = true
+	d.readCapacity(ctx, false)
+}
+
+// noteCopied reports the disk early if jobs have taken much of its room. The master stops counting a copy when it is
+// finished, and would plan further ones into the same space.
+func (d *Disk) noteCopied(ctx *runtime.Context, bytes uint64) {
+	d.copiedBytes += bytes
+	if d.copiedBytes > d.capacity.GetWritableBytes()/4 {
+		d.readCapacity(ctx, true)
+	}
+}
+
+// readCapacity reads the disk's state, which is then reported. An extra reading does not
+// change when the next regular one is due.
+func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
+	if d.rounds.reading {
+		d.rounds.again = d.rounds.again || extra
+		return
+	}
+	d.rounds.reading, d.rounds.again, d.copiedBytes = true, false, 0
+	cfg, dataDir, first := &d.cfg, d.isDataDir(), d.routine.at.IsZero()
+	checks := 1 + int(d.capacity.GetVolumes())/int(2*cfg.HeartbeatInterval/cfg.ReportEvery)
+	d.inRound(ctx, func() any {
+		r := &capacityRead{disk: readDisk(cfg.DiskBusy), extra: extra}
+		if ballast := (placement.Reserve{BaseBytes: cfg.ReserveBytes}).WantedBallast(); dataDir && ballast > 0 {
+			r.ballast, r.catalog = cfg.KeepBallast(int64(ballast)), datadir.MeasureCatalog(cfg.FS)
+		}
+		if first {
+			r.cursor = cfg.Volumes.LoadCursor()
+		}
+		r.total, r.free, r.err = cfg.FS.Usage()
+		r.missing, r.gone = cfg.Volumes.MissingFiles(min(max(checks, leastFileChecks), mostFileChecks))
+		return r
+	})
+}
+
+func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
+	regular := d.rounds.regular
+	d.rounds.reading, d.rounds.regular = false, false
+	switch {
+	case m.gone != nil && d.isDataDir():
+		ctx.Runtime().Halt(fmt.Errorf("%w; put the data directory back, then start this node again", m.gone))
+		return
+	case m.gone != nil:
+		d.health.missing = m.gone.Error()
+	case m.err != nil:
+		d.noteError(ctx, probeErrors, ctx.Rand(), "its capacity cannot be read: "+m.err.Error())
+	default:
+		d.rounds.total, d.rounds.free = uint64(max(m.total, 0)), uint64(max(m.free, 0))
+	}
+	if d.routine.at.IsZero() {
+		d.routine = routine{ScrubCursor: m.cursor, at: ctx.Now(), loadedAt: ctx.Now()}
+	}
+	d.restoreFiles(ctx, m.missing)
+	d.load.measure(ctx.Now(), m.disk)
+	d.reserve.update(d.cfg.ReserveBytes, m.catalog, m.ballast)
+	if regular {
+		sync, probe := d.syncs.report()
+		d.syncMicros, d.probes.timed = uint64(sync.Microseconds()), probe
+		d.probeIfDue(ctx)
+	}
+	d.planRoutine(ctx)
+	if m.err == nil || d.capacity != nil { // without any size, a healthy disk would look full
+		d.reportCapacity(ctx, m.extra)
+	}
+	if regular && d.isDataDir() && d.capacity != nil {
+		d.reserve.trim(ctx, d.capacity)
+	}
+	d.announceDamage(ctx, d.cfg.Volumes.Summary().Damaged)
+	d.checkSuspects(ctx)
+	d.continueScrub(ctx)
+	if d.rounds.again {
+		d.readCapacity(ctx, true)
+	}
+}
+
+// restoreFiles restores volume files that were deleted while the node was running. A copy that cannot be restored is
+// marked as damaged, and the master rebuilds it from another copy.
+func (d *Disk) restoreFiles(ctx *runtime.Context, missing []model.VolumeID) {
+	if len(missing) == 0 || d.rounds.restoring {
+		return
+	}
+	d.rounds.restoring = true
+	volumes, log := d.cfg.Volumes, ctx.Log()
+	ctx.OffloadTo(d.cfg.Device, func() any {
+		for _, id := range missing {
+			restored, err := volumes.RestoreFiles(id)
+			switch {
+			case err != nil:
+				log.Error("a file of a volume was deleted or cut while this node used it, and its content is gone here",
+					"volume", id, "error", err)
+			case restored:
+				log.Warn("restored a volume file that was deleted while in use", "volume", id)
+			}
+		}
+		return filesRestored{}
+	})
+}
+
+// reportHealth reports a new fault immediately. A recovery is reported with fresh sizes by the next measurement.
+func (d *Disk) reportHealth(ctx *runtime.Context) {
+	if d.health.failing() != "" && d.healthChanged() {
+		d.reportCapacity(ctx, true)
+	}
+}
+
+func (d *Disk) healthChanged() bool {
+	return d.health.failing() != d.capacity.GetFailing() || d.health.unreadable() != d.capacity.GetUnreadable()
+}
+
+func (d *Disk) reportCapacity(ctx *runtime.Context, urgent bool) {
+	urgent = urgent || d.healthChanged()
+	d.capacity = d.capacityReport(ctx)
+	ctx.Send(ctx.Runtime().Local(d.cfg.WorkerPath), &messages.DiskReport{
+		Capacity: d.capacity, Urgent: urgent,
+		Master: d.master.GetAddress(), EpochGeneration: d.epoch.Generation, EpochTerm: d.epoch.Term,
+	})
+}
+
+func (d *Disk) capacityReport(ctx *runtime.Context) *messages.CapacityReport {
+	total, free, copies := d.rounds.total, d.rounds.free, d.cfg.Volumes.Summary()
+	wholeTotal, wholeFree, share := total, free, d.settings.GetReadOnlyUsedShare()
+	wholeWritable := writableBytes(total, free, d.reserve.OfFileSystem(), share)
+	writable := wholeWritable
+	if cap := d.cfg.CapacityBytes; cap != 0 && cap < total {
+		total = cap
+		free = min(free, cap-min(cap, copies.Bytes))
+		writable = min(writableBytes(total, free, d.reserve.OfCapacity(), share),
+			writableBytes(wholeTotal, wholeFree, d.reserve.OfFileSystem(), 0))
+	}
+	if d.health.failing() != "" || d.cfg.MetadataOnly {
+		writable = 0
+	}
+	report := &messages.CapacityReport{
+		Disk: d.cfg.ID, Path: d.cfg.Path, DiskType: d.cfg.DiskType, Attachment: d.cfg.Attachment,
+		MetadataOnly: d.cfg.MetadataOnly, AcceptsWrites: writable > 0, WritableBytes: writable,
+		TotalBytes: total, FreeBytes: free, UsedBytes: copies.Bytes,
+		Volumes: uint64(len(copies.States)), DamagedVolumes: uint64(len(copies.Damaged)),
+		Failing: d.health.failing(), Missing: d.health.missing != "", Unreadable: d.health.unreadable(),
+		IoLoad: d.load.whole, IoLoadKnown: true, SyncMicros: d.syncMicros, SyncPageNanos: uint64(d.syncs.pageTime()),
+		FileSystem: d.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
+		OldestCheckSeconds: uint64(d.routine.OldestAge.Seconds()),
+	}
+	if !d.isDataDir() {
+		return report
+	}
+	in, out := ctx.Runtime().Traffic()
+	report.InboundBytesPerSecond = d.inbound.measure(ctx.Now(), in)
+	report.OutboundBytesPerSecond = d.outbound.measure(ctx.Now(), out)
+	if wholeTotal > 0 {
+		report.MetadataRoom = d.reserve.MetadataRoom(wholeFree, total, free)
+	}
+	if d.cfg.TokenFile != nil {
+		report.TokenFile = d.cfg.TokenFile()
+	}
+	if d.cfg.Notices != nil {
+		warning.AddTo(report, d.cfg.Notices())
+	}
+	return report
+}
+
+// writableBytes returns the space available for new content. It keeps the reserve free, and keeps the used share of the
+// disk below readOnlyShare (0 for no such limit).
+func writableBytes(total, free, reserve uint64, readOnlyShare float64) uint64 {
+	kept := reserve
+	if readOnlyShare > 0 && readOnlyShare < 1 {
+		kept = max(kept, uint64(float64(total)*(1-readOnlyShare)))
+	}
+	return free - min(free, kept)
+}

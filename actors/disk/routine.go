@@ -1,0 +1,106 @@
+package disk
+
+import (
+	"math"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
+	"tiercel/store/volume"
+)
+
+// saveCursorEvery is the longest time between two saves of a moving cursor. Saves are more frequent after a start, so
+// that a process that keeps restarting still advances.
+const saveCursorEvery = time.Minute
+
+// routine is the state of the automatic scrub. Between two passes it checks the copies of new volumes.
+type routine struct {
+	volume.ScrubCursor
+	at                time.Time // to which the ages refer; zero until the cursor is loaded
+	loadedAt, savedAt time.Time
+	started           bool // the settings are known, and the ages include the downtime
+	dirty, saving     bool
+	leastRate         uint64 // bytes per second that the period requires
+}
+
+type cursorSaved struct{}
+
+func (d *Disk) scrubTiming() pace.Scrub {
+	period := time.Duration(min(d.settings.GetScrubPeriodSeconds(), math.MaxInt32)) * time.Second
+	return pace.Scrub{Period: period, PassAge: d.routine.PassAge, OldestAge: d.routine.OldestAge}
+}
+
+func (r *routine) age(by time.Duration) { r.PassAge, r.OldestAge = r.PassAge+by, r.OldestAge+by }
+
+// planRoutine is called in each round. It begins a pass when one is due, sets its rate, and saves the cursor.
+func (d *Disk) planRoutine(ctx *runtime.Context) {
+	r, now, copies := &d.routine, ctx.Now(), d.cfg.Volumes.Summary()
+	if d.settings == nil {
+		return
+	}
+	if len(copies.States) == 0 {
+		r.ScrubCursor, r.at = volume.ScrubCursor{}, now
+		return
+	}
+	r.age(now.Sub(r.at))
+	if !r.started && r.SavedUnixMs != 0 {
+		r.age(d.scrubTiming().Downtime(time.UnixMilli(r.SavedUnixMs), ctx.WallClock()))
+	}
+	// A start begins a pass, too: the disk may have been changed while the node was down.
+	if r.Last == 0 && (!r.started || d.scrubTiming().NextPassDue()) {
+		r.ScrubCursor = volume.ScrubCursor{Last: copies.States[len(copies.States)-1].ID, OldestAge: r.OldestAge}
+		r.dirty = true
+	}
+	r.at, r.started, r.leastRate = now, true, 0
+	if r.Last != 0 && d.runsRoutine() {
+		var left uint64
+		for rest := copies.From(r.Volume); len(rest) > 0 && rest[0].ID <= r.Last; rest = rest[1:] {
+			left += rest[0].Watermark
+		}
+		r.leastRate = d.scrubTiming().LeastRate(left-min(left, r.Offset), copies.Bytes)
+	}
+	d.saveCursor(ctx)
+}
+
+func (d *Disk) saveCursor(ctx *runtime.Context) {
+	r, now := &d.routine, ctx.Now()
+	pause := min(saveCursorEvery, now.Sub(r.loadedAt)/4)
+	if !r.dirty || r.saving || now.Sub(r.savedAt) < pause || d.health.failing() != "" {
+		return
+	}
+	r.dirty, r.saving, r.savedAt, r.SavedUnixMs = false, true, now, ctx.WallClock().UnixMilli()
+	volumes, cursor := d.cfg.Volumes, r.ScrubCursor
+	ctx.OffloadTo(d.cfg.Device, func() any {
+		_ = volumes.SaveCursor(cursor) // with an older cursor, a restart only repeats some checks
+		return cursorSaved{}
+	})
+}
+
+// runsRoutine is false during an outage of the disk, in which a pass would skip one copy after another.
+func (d *Disk) runsRoutine() bool {
+	return d.routine.started && d.settings.GetScrubBytesPerSecond() > 0 && d.health.failing() == "" && !d.health.inDoubt
+}
+
+// next moves the cursor to the next copy that can be checked, and reports whether there is one.
+func (r *routine) next(copies *volume.Summary) bool {
+	rest := copies.From(r.Volume)
+	for len(rest) > 0 && !scrubbed(&rest[0]) {
+		rest = rest[1:]
+	}
+	if r.Last != 0 && (len(rest) == 0 || rest[0].ID > r.Last) {
+		r.Last, r.dirty = 0, true
+		if !r.Skipped {
+			r.OldestAge = min(r.OldestAge, r.PassAge)
+		}
+	}
+	if len(rest) > 0 && rest[0].ID != r.Volume {
+		r.Volume, r.Offset = rest[0].ID, 0
+	}
+	return len(rest) > 0
+}
+
+// follows reports whether c is the check at the cursor. It is not if a new pass has begun meanwhile.
+func (r *routine) follows(c *check) bool {
+	return c.by == bySelf && r.Volume == model.VolumeID(c.volume)
+}
