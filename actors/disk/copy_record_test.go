@@ -40,7 +40,7 @@ func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
 	require.Nil(t, r.open(1, 0).Error)
 	e := r.write(1).Extent
 	var answer func()
-	_, err := r.master.Runtime().SpawnRoot(diskPath, func() runtime.Actor {
+	_, err := r.master.Runtime().SpawnRoot(on("m", diskPath), func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
 			if m, ok := msg.(*messages.ReadExtent); ok {
 				answer = func() {

@@ -120,7 +120,7 @@ func (d *Disk) onDiskDue(ctx *runtime.Context) {
 	now, progress := ctx.Now(), d.cfg.Device.Progress()
 	readHangs := d.probes.reading && progress.ReadStall(d.probes.readAt, now) > d.hangTimeout(ctx)
 	if readHangs {
-		d.health.failedReads = unreadableAfter
+		d.health.failedReads = unreadableAgainAfter
 	}
 	if readHangs || progress.WriteStall(d.atWork.oldest(now), now) > d.hangTimeout(ctx) {
 		d.diskHangs(ctx)

@@ -18,7 +18,8 @@ const (
 	maxRelapses   = 8
 	relapseWithin = 24 * time.Hour
 	// unreadableAfter is the number of consecutive failed test reads after which a failing disk is unreadable.
-	unreadableAfter = 3
+	// A disk that has become readable again needs more, so that intermittent errors do not make that state flap.
+	unreadableAfter, unreadableAgainAfter = 3, 30
 )
 
 type errorKind int
@@ -47,6 +48,7 @@ type diskHealth struct {
 	lastError   time.Time
 	inDoubt     bool      // no probe has passed since lastError
 	failedReads int       // consecutive test reads
+	flaky       bool      // it was unreadable during this failure, and has read since
 	relapses    int       // how often it has failed again within relapseWithin
 	failedAt    time.Time // when errors last made it fail
 }
@@ -55,7 +57,11 @@ type diskHealth struct {
 func (h *diskHealth) failing() string { return cmp.Or(h.missing, h.broken, h.hung) }
 
 func (h *diskHealth) unreadable() bool {
-	return h.missing != "" || h.failing() != "" && h.failedReads >= unreadableAfter
+	limit := unreadableAfter
+	if h.flaky {
+		limit = unreadableAgainAfter
+	}
+	return h.missing != "" || h.failing() != "" && h.failedReads >= limit
 }
 
 // count records an error, and reports whether it makes the disk fail. Errors with the same key count once.
@@ -117,6 +123,7 @@ func (d *Disk) noteProbe(ctx *runtime.Context, err error) {
 	}
 	if failed && h.failing() == "" {
 		ctx.Log().Info("the disk takes new content again", "path", d.cfg.Path, "cause", "it has answered a probe")
+		h.flaky = false
 		d.readCapacity(ctx, true)
 		if d.lastRaise != nil && d.lastRaise.onNode {
 			d.raise(ctx, d.epoch)

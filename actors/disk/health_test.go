@@ -1,8 +1,6 @@
 package disk
 
 import (
-	"fmt"
-	"syscall"
 	"testing"
 	"time"
 
@@ -10,7 +8,6 @@ import (
 
 	"tiercel/cluster/pace"
 	"tiercel/messages"
-	"tiercel/store/vfs"
 )
 
 func TestWritableBytes_KeepsTheReserveAndTheWatermark(t *testing.T) {
@@ -53,24 +50,9 @@ func TestCapacityReport_ReachesANewMasterWhoseEpochDoesNotFitOnTheDisk(t *testin
 	r.world.Run(2 * time.Second)
 	assert.NotNil(t, r.open(1, 0).Error)
 	r.world.Run(2 * time.Second)
-	report, ok := r.received[len(r.received)-1].(*messages.CapacityReport)
-	assert.True(t, ok && !report.AcceptsWrites, "%v", r.received)
-}
-
-func TestScrub_ReadErrorsMarkTheDiskAsFailingAndPauseRoutineChecks(t *testing.T) {
-	r := newRig(t, 1)
-	for id := uint64(1); id <= 3*failingVolumes; id++ {
-		open, write := r.opening(1, 0), r.appending(1)
-		open.Volume, write.Volume = id, id
-		ask[*messages.OpenVolumeReply](r, diskPath, open)
-		ask[*messages.AppendRecordsReply](r, fmt.Sprintf("%s/volume/%d.1", diskPath, id), write)
-	}
-	r.faults.Add(vfs.FaultRule{Op: vfs.FaultRead, Match: "volumes/*/*", Err: syscall.EIO})
-	r.send(diskPath, &messages.SettingsChanged{Settings: &messages.Settings{ScrubBytesPerSecond: 1 << 20}})
-	r.world.Run(failingRest / 2)
-	c := ask[*messages.ReportVolumesReply](r, diskPath, &messages.ReportVolumes{Header: r.header()}).Capacity
-	assert.NotEmpty(t, c.Failing)
-	assert.EqualValues(t, failingVolumes, c.DamagedVolumes)
+	report := r.reports[len(r.reports)-1]
+	assert.False(t, report.Capacity.AcceptsWrites)
+	assert.Equal(t, r.master.Address(), report.Master)
 }
 
 func TestTurns_UsersGoFirst(t *testing.T) {

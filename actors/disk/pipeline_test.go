@@ -89,7 +89,7 @@ func (r *pairRig) requireEqualCopies() {
 }
 
 func (r *rig) runs(path string) bool {
-	_, ok := r.node.Runtime().(runtime.Host).System().ProcessRegistry.GetLocal(path)
+	_, ok := r.node.Runtime().(runtime.Host).System().ProcessRegistry.GetLocal(on(r.node.ID(), path))
 	return ok
 }
 

@@ -87,9 +87,11 @@ func probeFailure(err error) error {
 func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
 	p, h := &d.probes, &d.health
 	p.reading = false
-	h.failedReads++
 	if m.err == nil {
+		h.flaky = h.flaky || h.unreadable()
 		h.failedReads = 0
+	} else {
+		h.failedReads++
 	}
 	d.reportHealth(ctx)
 	thorough := m.err != nil || h.inDoubt || h.failing() != "" || h.suspect(ctx.Now())

@@ -22,7 +22,7 @@ const followerNode = "f"
 
 func newFollowerRig(t *testing.T, tier model.Tier) *followerRig {
 	r := &followerRig{rig: newRig(t, 1)}
-	_, err := r.world.Client(followerNode).Runtime().SpawnRoot(volumeActor(1), func() runtime.Actor {
+	_, err := r.world.Client(followerNode).Runtime().SpawnRoot(on(followerNode, volumeActor(1)), func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
 			if m, ok := msg.(*messages.ReplicateRecords); ok {
 				r.end = m.End

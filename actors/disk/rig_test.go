@@ -11,6 +11,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
@@ -29,6 +30,7 @@ type rig struct {
 	timeout  time.Duration // of appends, from the next start on
 	request  uint64
 	received []proto.Message
+	reports  []*messages.DiskReport
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -65,6 +67,9 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	if r.volumes, _, err = volume.Open(r.faults, volume.Options{}); err != nil {
 		return err
 	}
+	if err := r.collectReports(rt); err != nil {
+		return err
+	}
 	volumes := r.volumes
 	_, err = rt.SpawnRoot(messages.DiskPath(string(rt.Node())), func() runtime.Actor {
 		return New(Config{
@@ -72,6 +77,17 @@ func (r *rig) boot(rt runtime.Runtime) error {
 			Volumes: volumes, CoordinatorPath: masterPath, RepairPath: "repair",
 			WorkerPath: "worker", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: r.timeout,
 			Epoch: dir.Identity().HighestEpoch, RaiseEpoch: dir.RaiseEpoch,
+		})
+	})
+	return err
+}
+
+func (r *rig) collectReports(rt runtime.Runtime) error {
+	_, err := rt.SpawnRoot("worker", func() runtime.Actor {
+		return actorFunc(func(_ *runtime.Context, msg any) {
+			if m, ok := msg.(*messages.DiskReport); ok {
+				r.reports = append(r.reports, m)
+			}
 		})
 	})
 	return err
@@ -92,7 +108,12 @@ func (r *rig) header() *messages.Header {
 // send puts a message on its way to an actor of the worker's node; answers are heard.
 func (r *rig) send(path string, msg proto.Message) {
 	host := r.master.Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer(r.node.ID(), path), msg, host.Local(masterPath))
+	host.System().Root.RequestWithCustomSender(host.Peer(r.node.ID(), on(r.node.ID(), path)), msg, host.Local(masterPath))
+}
+
+// on turns the path of an actor of workerNode into that of the same actor of another node.
+func on(node model.NodeID, path string) string {
+	return strings.Replace(path, diskPath, messages.DiskPath(string(node)), 1)
 }
 
 // reply is an answer to an order or a request.
