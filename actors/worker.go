@@ -37,7 +37,7 @@ func (t *tree) diskConfig() disk.Config {
 	return disk.Config{
 		CoordinatorPath: messages.CoordinatorPath, RepairPath: messages.RepairPath, WorkerPath: messages.WorkerPath,
 		MaxVolumeBytes: t.opt.MaxVolumeBytes, ReportEvery: t.opt.ReportEvery, AppendTimeout: t.opt.AppendTimeout,
-		Budget: &t.diskBudget, Epoch: t.data.Dir.Identity().HighestEpoch,
+		Budget: &t.diskBudget, Epoch: t.data.Dir.Identity().HighestEpoch, HeartbeatInterval: t.opt.HeartbeatInterval,
 	}
 }
 

@@ -209,6 +209,11 @@ func (d *Disk) Receive(ctx *runtime.Context, msg any) {
 	default:
 		d.onCheck(ctx, msg)
 	}
+	d.account(msg)
+}
+
+// account updates the disk's part of the node's budget after a message.
+func (d *Disk) account(msg any) {
 	d.claim.update(d.cfg.Budget, msg, [resources]int64{
 		usedSettles: int64(len(d.settling)), usedVerifies: int64(len(d.verifying)),
 		usedRecordBytes: int64(d.recordBytes),

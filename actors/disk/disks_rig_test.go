@@ -52,7 +52,7 @@ func (r *disksRig) bootDisks(rt runtime.Runtime) error {
 	}
 	r.budget = new(Budget)
 	for _, id := range []string{diskA, diskB, diskC} {
-		device := rt.(interface{ Device(string) runtime.Device }).Device("/" + id)
+		device := rt.Device("/" + id)
 		fs, err := device.Open()
 		require.NoError(r.t, err)
 		r.stores[id], _, err = volume.Open(fs, volume.Options{})

@@ -99,6 +99,7 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 	}
 	for _, o := range orders {
 		d.onOrder(ctx, o) // checks again: an even higher epoch may have arrived meanwhile
+		d.account(o.m)
 	}
 }
 

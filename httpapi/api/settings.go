@@ -17,10 +17,13 @@ type Config struct {
 	Placement                    ConfigPlacement `json:"placement"`
 	Quota                        ConfigQuota     `json:"quota"`
 	Rebalance                    ConfigRebalance `json:"rebalance"`
-	// Bytes per second that one node reads to check its copies; 0: no automatic scrub.
-	ScrubBytesPerSecond int64         `json:"scrub_bytes_per_second"`
-	Upgrade             ConfigUpgrade `json:"upgrade"`
-	Uploads             ConfigUploads `json:"uploads"`
+	// Bytes per second that one disk reads to check its copies; 0: no automatic scrub.
+	ScrubBytesPerSecond int64 `json:"scrub_bytes_per_second"`
+	// Seconds within which every copy is checked. A disk exceeds scrub_bytes_per_second if it
+	// must.
+	ScrubPeriodSeconds int64         `json:"scrub_period_seconds"`
+	Upgrade            ConfigUpgrade `json:"upgrade"`
+	Uploads            ConfigUploads `json:"uploads"`
 	// Version is the log index of the last change.
 	Version uint64 `json:"version"`
 	// WithoutEffect are settings that are on and do nothing at the licence level in force.

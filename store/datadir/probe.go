@@ -32,5 +32,5 @@ func IdentityFile(dataDir bool) string {
 	if dataDir {
 		return nodeFile
 	}
-	return "disk.yaml"
+	return diskFile
 }
