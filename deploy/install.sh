@@ -18,7 +18,7 @@ A node that is already set up is not restarted. Options:
 
   --advertise HOST:PORT  the node's address for other nodes (default: this machine's, port 8892)
   --join-token -         read the token from standard input, which other users cannot see
-  --disk N               set up tiercel@diskN, on the disk at /srv/tiercel/diskN
+  --disk PATH[,OPTIONS]  a disk for content, mounted below /mnt or /srv; repeat it for each disk
 EOF
 }
 
@@ -94,22 +94,25 @@ admin() {
 	env -i TIERCEL_DATA_DIR="$data" /usr/bin/tiercel "$@" --quiet --timeout 5s
 }
 
-choose_unit() {
-	unit=tiercel settings=/etc/tiercel/tiercel.yaml
-	[ -e $settings ] || fail "the package is not installed; give SOURCE"
-	data=$(setting data-dir)
-	[ -n "$disk" ] || return 0
-	unit=tiercel@disk$disk settings=/etc/tiercel/disk$disk.yaml data=/srv/tiercel/disk$disk
-	mountpoint -q "$data" || fail "no disk is mounted at $data"
-	chown tiercel: "$data"
-	[ ! -e "$settings" ] || return 0
-	cp -p /etc/tiercel/tiercel.yaml "$settings"
-	sed -i /^advertise:/d "$settings"
-	store data-dir "$data"
-	store name "$(uname -n | cut -d. -f1)-disk$disk"
-	store http "0.0.0.0:$((18000 + disk))"
-	store s3 "0.0.0.0:$((18100 + disk))"
-	store rpc "0.0.0.0:$((18200 + disk))"
+# prepare_disks checks all disks, and then gives their root directories to the service's user.
+prepare_disks() {
+	for disk in $disks; do
+		path=${disk%%,*}
+		mountpoint -q "$path" || fail "no disk is mounted at $path"
+		case $(realpath "$path") in
+		/mnt/* | /srv/*) ;;
+		*) fail "the service cannot write to $path; mount the disk below /mnt or /srv" ;;
+		esac
+		[ -e "$path/disk.yaml" ] || [ -z "$(find "$path/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
+			fail "$path has files that are not Tiercel's; use an empty file system"
+	done
+	# Recursive, because the user may have had another number before the system was reinstalled.
+	for disk in $disks; do chown -R tiercel: "${disk%%,*}/"; done
+}
+
+# join_disks SEPARATOR prints the values of --disk.
+join_disks() {
+	echo "$disks" | sed "s/ /$1/g"
 }
 
 # await_node FILE waits until the node has tls/FILE and a cluster. It writes the CAs and nodes to $work/cluster.
@@ -127,14 +130,16 @@ await_node() {
 # first_start passes the options through the unit's EnvironmentFile, so that the join token never reaches a disk and a
 # failure changes no settings.
 first_start() {
-	if [ -z "$join" ] && joined=$(grep -l '^join:' /etc/tiercel/*.yaml); then
+	if [ -z "$join" ] && grep -q '^join:' "$settings"; then
 		fail "this machine belongs to a cluster, and --secure would create another." \
-			"Use --join with a token of 'tiercel access join-token create', or delete the join line of $joined"
+			"Use --join with a token of 'tiercel access join-token create', or delete the join line of $settings"
 	fi
+	prepare_disks
 	first=/run/$unit.env
 	(
 		umask 077
-		printf 'TIERCEL_%s\n' SECURE=true "JOIN=$join" "JOIN_TOKEN=$token" "ADVERTISE=$advertise" | grep -v '=$' >"$first"
+		printf 'TIERCEL_%s\n' SECURE=true "JOIN=$join" "JOIN_TOKEN=$token" "ADVERTISE=$advertise" \
+			"DISK=$(join_disks ';')" | grep -v '=$' >"$first"
 	)
 	last=ca.crt
 	[ -n "$join" ] || [ -e "$data/SECURE" ] || last='join-command'
@@ -149,16 +154,21 @@ first_start() {
 	# With a join line, a node that has lost its data never creates another cluster. The first node names itself.
 	store join "'${join:-$(awk '/^n-/ { print $2; exit }' "$work/cluster")}'"
 	[ -z "$advertise" ] || store advertise "'$advertise'"
+	[ -z "$disks" ] || store disk "['$(join_disks "', '")']"
 	store secure true
 }
 
 set_up() {
-	choose_unit
+	unit=tiercel settings=/etc/tiercel/tiercel.yaml
+	[ -e $settings ] || fail "the package is not installed; give SOURCE"
+	data=$(setting data-dir)
 	if [ "$(setting secure)" != true ] || [ ! -e "$data/tls/ca.crt" ] || [ "${token#tiercel_rejoin_}" != "$token" ]; then
 		first_start
 	else
 		[ -z "$advertise" ] || [ "$advertise" = "$(setting advertise)" ] ||
 			fail "this node is already set up; change its address in $settings"
+		[ -z "$disks" ] || [ "[$(join_disks ', ')]" = "$(setting disk)" ] ||
+			fail "this node is already set up; add a disk with 'tiercel disks add'"
 		systemctl start "$unit"
 		await_node ca.crt || fail "this node is already set up, but is not ready; see 'systemctl status $unit'"
 		[ -z "$join" ] || [ "$join" = "$(setting join)" ] || grep -qwF -- "${join%%,*}" "$work/cluster" ||
@@ -170,14 +180,15 @@ set_up() {
 		"$(sed -n 's/^advertised: //p' "$data/local.yaml")" "$(awk '$2 == "true" { print $NF }' "$work/cluster")"
 	if [ -e "$data/tls/join-command" ]; then
 		printf 'Install a licence, then run this secret command on the other machines:\n  sudo sh install.sh %s %s\n' \
-			"${source:-SOURCE}${disk:+ --disk $disk}" "$(sed 's/^tiercel server //' "$data/tls/join-command")"
+			"${source:-SOURCE}${disks:+ --disk $(join_disks ' --disk ')}" \
+			"$(sed 's/^tiercel server //' "$data/tls/join-command")"
 	else
 		echo "To add a machine, get a token with: sudo tiercel access join-token create"
 	fi
 }
 
 parse() {
-	prefix='' source='' secure='' join='' token='' advertise='' disk=''
+	prefix='' source='' secure='' join='' token='' advertise='' disks=''
 	while [ $# -gt 0 ]; do
 		case $1 in
 		-h | --help) usage && exit ;;
@@ -186,14 +197,17 @@ parse() {
 		--join) join=${2:?--join needs an address} secure=true && shift ;;
 		--join-token) token=${2:?--join-token needs a token} && shift ;;
 		--advertise) advertise=${2:?--advertise needs an address} && shift ;;
-		--disk) disk=${2:?--disk needs a number} && shift ;;
+		--disk)
+			case ${2:-} in '' | [!/]* | *[!A-Za-z0-9/.,=_-]*) fail "--disk needs a plain absolute path" ;; esac
+			disks=${disks:+$disks }$2 && shift
+			;;
 		-*) return 1 ;;
 		*) [ -z "$source" ] && source=${1%/} || return 1 ;;
 		esac
 		shift
 	done
 	if [ -z "$secure" ]; then
-		[ -n "$source" ] && [ -z "$token$advertise$disk" ]
+		[ -n "$source" ] && [ -z "$token$advertise$disks" ]
 		return
 	fi
 	if [ "$token" = - ]; then
@@ -202,7 +216,6 @@ parse() {
 	fi
 	[ "${join:+given}" = "${token:+given}" ] || fail "give --join and --join-token together"
 	case $join$token$advertise in *[!]A-Za-z0-9.,:_[-]*) fail "an address or the token has an invalid character" ;; esac
-	case $disk in '' | [1-9] | [1-9][0-9]) ;; *) fail "--disk needs a number from 1 to 99" ;; esac
 	if [ -n "$prefix" ] || [ ! -d /run/systemd/system ] || [ "$(id -u)" != 0 ]; then
 		fail "the service needs root, systemd and the package; otherwise give these options to 'tiercel server'"
 	fi

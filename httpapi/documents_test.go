@@ -152,6 +152,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	assert.JSONEq(t, `{"cluster_id":"c-1","epoch":"2.7","state":"healthy",
 		"encryption":{"keys":[],"unencrypted_bytes":0,"customer_key_bytes":0},
 	 "master":{"worker_id":"n-1","address":"a:1","since":"2026-03-04T05:06:07Z"},
+	 "disks":{"total":1,"healthy":1,"slow":0,"draining":0,"failed":0,"missing":0,"offline":0,"oldest_check_seconds":0},
 	 "workers":{"total":1,"healthy":1,"degraded":0,"unreachable":0,"decommissioned":0,"draining":0},
 	 "capacity":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null,
 	 "reserved_bytes":0,

@@ -85,7 +85,7 @@ func TestReceipt_SaysWhereTheVersionIs(t *testing.T) {
 	w := inMemory(t, Config{})
 	const want = `{"path":"/a \"b\"","version":1,"epoch":"1.4","size_bytes":5,"etag":"\"1-9a71bb4c\"","checksum_crc32c":"mnG7TA==",
 	 "tier":{"asked":2,"achieved":2,"copies_wanted":2,"copies_durable":1},
-	 "replicas":[{"worker_id":"n-1","durable":true,
+	 "replicas":[{"worker_id":"n-1","disk_id":"n-1","durable":true,
 "in_sync":true}],"volume_ids":[101],"modified_at":"2026-03-04T05:06:07.089Z"}`
 	created := w.put("/a%20%22b%22", []byte("hello"), "X-Storage-Tier: 2")
 	assert.Equal(t, 201, created.status)

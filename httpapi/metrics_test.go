@@ -45,6 +45,13 @@ func (*troubledMaster) Ask(_ context.Context, request messages.Headed) (messages
 	switch m := request.(type) {
 	case *messages.DescribeArchive:
 		return &messages.DescribeArchiveReply{IntervalMs: 1, LagMs: 6500}, nil
+	case *messages.ListWorkers:
+		return &messages.ListWorkersReply{Workers: []*messages.WorkerInfo{{
+			Node: "a", HostName: "h", Disks: []*messages.DiskInfo{{
+				Row:      &messages.DiskRow{Id: "a.1", Path: "/mnt"},
+				Capacity: &messages.CapacityReport{Failing: "EIO", OldestCheckSeconds: 23},
+			}},
+		}}}, nil
 	case *messages.ListQuotas:
 		if m.After == "" {
 			return &messages.ListQuotasReply{Next: "a", Quotas: []*messages.QuotaInfo{{Tenant: "a", UsedBytes: 7}}}, nil
@@ -74,7 +81,9 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
 		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
 		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
-		`hosts_in_maintenance 1`, `slow_links 2`,
+		`hosts_in_maintenance 1`, `slow_links 2`, `disks{state="offline"} 1`,
+		`disk_state{disk="a.1",host="h",path="/mnt",state="failed",worker="a"} 1`,
+		`oldest_check_seconds{disk="a.1",host="h",path="/mnt",worker="a"} 23`,
 		`pairs{problem="cut"} 20`, `pairs{problem="slow"} 21`, `pairs{problem="saturated"} 22`,
 		`dead_bytes 16`, `pinned_bytes{kind="backup"} 17`, `lifecycle_files_total{reason="evicted"} 18`,
 		`lifecycle_bytes_total{reason="evicted"} 19`,

@@ -99,6 +99,7 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/storm-brake/release", request.NeedManage, admin.ReleaseBrake, nil},
 		{"POST", "/cluster/workers/{id}/drain?dry_run", request.NeedManage, admin.StartDrain, nil},
 		{"DELETE", "/cluster/workers/{id}/drain", request.NeedManage, admin.CancelDrain, nil},
+		{"POST", "/cluster/workers/{id}/disks", request.NeedManage, admin.AddDisk, json},
 		{"DELETE", "/cluster/disks/{id}?force", request.NeedManage, admin.RemoveDisk, nil},
 		{"POST", "/cluster/disks/{id}/drain?dry_run", request.NeedManage, admin.StartDiskDrain, nil},
 		{"DELETE", "/cluster/disks/{id}/drain", request.NeedManage, admin.CancelDiskDrain, nil},

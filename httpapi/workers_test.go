@@ -18,12 +18,13 @@ func TestWorkers_AreShownAsTheContractNamesThem(t *testing.T) {
 	r := w.do("GET", clusterURL+"/workers", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, `{"workers":[
-	 {"worker_id":"n-1","address":"a:1","http_address":"http://a:2","state":"healthy","silent_since":null,
+	 {"worker_id":"n-1","disks":[],"address":"a:1","http_address":"http://a:2","state":"healthy","silent_since":null,
 "missed_heartbeats":0,"last_heartbeat_at":"1970-01-01T00:00:00.001Z","disk_type":"ssd","disk_error":null,
 	  "dc":"d","rack":"r","host":"h","total_bytes":10,"used_bytes":4,"free_bytes":6,"io_load":0.5,"latency_ms":null,
 "lag_bytes":0,"lag_ms":0,"volumes":3,"role":"master",
 	  "candidate_rank":0,"draining":false,"version":"v"},
-	 {"worker_id":"n-2","address":"","http_address":null,"state":"degraded","silent_since":"1970-01-01T00:00:00.001Z",
+	 {"worker_id":"n-2","disks":[],
+"address":"","http_address":null,"state":"degraded","silent_since":"1970-01-01T00:00:00.001Z",
 "missed_heartbeats":3,"last_heartbeat_at":null,"disk_type":"","disk_error":null,"dc":"","rack":"","host":"",
 	  "total_bytes":null,"used_bytes":null,"free_bytes":null,"io_load":null,"latency_ms":null,"lag_bytes":4096,
 "lag_ms":250,"volumes":0,"role":"voter","candidate_rank":null,

@@ -66,3 +66,13 @@ func TestHostsOf_GivesEachHostOneReadableName(t *testing.T) {
 	_, err := hosts.Find("twin")
 	assert.ErrorContains(t, err, "twin@2222, twin@3333")
 }
+
+func TestDisks_AreNamedByWorkerAndPathUnlessThatIsAmbiguous(t *testing.T) {
+	table := Of([]string{"n"}, []*messages.WorkerRow{{Name: "store", Disks: []*messages.DiskRow{
+		{Id: "n", Path: "/data"}, {Id: "n.1", Path: "/a", State: messages.DiskState_DISK_REMOVED},
+		{Id: "n.2", Path: "/a"}, {Id: "n.3", Path: "/b"}, {Id: "n.4", Path: "/b"},
+	}}})
+	for id, want := range map[string]string{"n": "store", "n.1": "n.1", "n.2": "store:/a", "n.3": "n.3"} {
+		assert.Equal(t, want, table.Name(id))
+	}
+}

@@ -155,10 +155,10 @@ func TestExplain_ShowsScoresRefusalsAndWhereTheFileIs(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("GET /cluster/placement/explain", said(`{"path":"/models/a","tier":1,"tier_reason":"the path begins with /models/","copies":3,"min_copies":2,
 	 "weights":{"free_capacity":0.4,"disk_type":0.3,"io_load":0.2,"latency":0.1},
-	 "workers":[{"worker_id":"n-1","terms":{"free_capacity":1,"disk_type":0.5,"io_load":0.25,"latency":0.75},"score":0.6,"open_volumes":2,"refusal":null,"chosen":true,"place":1},
-	  {"worker_id":"n-2","terms":{},"score":0,"refusal":"draining","detail":"it is being drained","place":null}],
-	 "open_volumes":[{"volume_id":5,"state":"open","members":[{"worker_id":"n-1"}],"decision":"n-1 0.60"},{"volume_id":6,"members":[{"worker_id":"n-2"},{"worker_id":"n-1"}]},{"volume_id":7,"members":[{"worker_id":"n-1"}]}],
-	 "current":{"version":4,"size_bytes":2048,"tier":2,"tier_reason":"asked for when it was stored","members":["n-3"],"volumes":[{"volume_id":2,"state":"sealed","members":[{"worker_id":"n-3"}],"decision":"n-3 0.50"}]}}`),
+	 "workers":[{"disk_id":"n-1","terms":{"free_capacity":1,"disk_type":0.5,"io_load":0.25,"latency":0.75},"score":0.6,"open_volumes":2,"refusal":null,"chosen":true,"place":1},
+	  {"disk_id":"n-2","terms":{},"score":0,"refusal":"draining","detail":"it is being drained","place":null}],
+	 "open_volumes":[{"volume_id":5,"state":"open","members":[{"disk_id":"n-1"}],"decision":"n-1 0.60"},{"volume_id":6,"members":[{"disk_id":"n-2"},{"disk_id":"n-1"}]},{"volume_id":7,"members":[{"disk_id":"n-1"}]}],
+	 "current":{"version":4,"size_bytes":2048,"tier":2,"tier_reason":"asked for when it was stored","members":["n-3"],"volumes":[{"volume_id":2,"state":"sealed","members":[{"disk_id":"n-3"}],"decision":"n-3 0.50"}]}}`),
 		said(`{"path":"/x","tier":1,"current":null}`))
 	assert.Equal(t, `/models/a is on n-3
 version 4, 2.0 KiB, tier 2: asked for when it was stored

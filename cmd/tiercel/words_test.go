@@ -62,7 +62,7 @@ the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound 
 func TestExplain_SaysWhatASuspectIs(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("GET /cluster/placement/explain",
-		said(`{"path":"/a","tier":1,"workers":[{"worker_id":"n-1","refusal":"suspect","detail":"it did not open a `+
+		said(`{"path":"/a","tier":1,"workers":[{"disk_id":"n-1","refusal":"suspect","detail":"it did not open a `+
 			`volume in time"}],"current":null}`))
 	assert.Contains(t, lines(c.must("explain", "/a")),
 		"no: suspect, it did not open a volume in time; it gets no new data until its next heartbeat")

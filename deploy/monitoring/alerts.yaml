@@ -107,16 +107,46 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A tenth of the syncs of {{ $labels.instance }} take more than 250 ms.
-          description: Look for disk errors and for other load on the disk. To replace it, run 'tiercel drain WORKER'.
+          description: Look for disk errors and for other load on the disk. To replace it, run 'tiercel drain DISK'.
 
       - alert: TiercelDiskTakesNothing
-        expr: max by (job, problem) (last_over_time(tiercel_cluster_troubled_disks{problem!="slow"}[2m])) > 0
+        expr: max by (job, problem) (last_over_time(tiercel_cluster_troubled_disks{problem="full"}[2m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A disk is {{ $labels.problem }} and takes no new data.
+          description: Run 'tiercel status' to see which. Delete files, or add a disk.
+
+      # The first series also covers a data directory without volumes, and the second one a disk without a report.
+      - alert: TiercelDiskFailed
+        expr: |
+          max by (job) (last_over_time(tiercel_cluster_troubled_disks{problem="failing"}[2m]))
+          > max by (job) (last_over_time(tiercel_cluster_disks{state="missing"}[2m]))
+          or max by (job) (last_over_time(tiercel_cluster_disks{state="failed"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk returns errors or hangs.
           description: >-
-            Run 'tiercel status' to see which. Add space to a full one; for a failing one run 'tiercel drain WORKER'.
+            Run 'tiercel status' to see which, and why. Repair has started. Mount an empty file system in its place.
+
+      - alert: TiercelDiskMissing
+        expr: max by (job) (last_over_time(tiercel_cluster_disks{state="missing"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A running node does not find one of its disks.
+          description: Run 'tiercel disks' to see which. Mount it again, or mount an empty file system in its place.
+
+      - alert: TiercelScrubOverdue
+        expr: |
+          max by (job) (last_over_time(tiercel_cluster_oldest_check_seconds[2m]))
+          > max by (job) (last_over_time(tiercel_cluster_scrub_period_seconds[2m]))
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Some copies were not checked within scrub_period_seconds.
+          description: Run 'tiercel disks' to find the disk with the oldest check. Reduce its load, or raise the period.
 
       - alert: TiercelNetworkBetweenHosts
         expr: max by (job, problem) (last_over_time(tiercel_cluster_troubled_host_pairs{problem!="saturated"}[2m])) > 0
@@ -174,9 +204,9 @@ groups:
           or increase(tiercel_volume_failed_scrubs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} returned damaged data.
+          summary: A disk of {{ $labels.instance }} returned damaged data.
           description: >-
-            Run 'tiercel replication files' to see whether a file is affected. If it recurs, run 'tiercel drain WORKER'.
+            Run 'tiercel replication files' to see whether a file is affected. If it recurs, run 'tiercel drain DISK'.
 
       - alert: TiercelStormBrake
         expr: max by (job) (last_over_time(tiercel_cluster_storm_brake_engaged[2m])) == 1

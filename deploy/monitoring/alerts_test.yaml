@@ -283,6 +283,47 @@ tests:
         exp_samples:
           - {labels: '{alertname="TiercelDiskTakesNothing"}', value: 1}
 
+  - name: DiskFailed
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_disks{state="failed",job="tiercel",instance="a"}
+        values: 0x4 1x30
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TiercelDiskFailed"}', value: 1}
+
+  - name: DiskMissing
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_disks{state="missing",job="tiercel",instance="a"}
+        values: 0x4 1x30
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TiercelDiskMissing"}', value: 1}
+
+  - name: ScrubOverdue
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_oldest_check_seconds{job="tiercel",instance="a"}
+        values: 0+60x80
+      - series: tiercel_cluster_scrub_period_seconds{job="tiercel",instance="a"}
+        values: 250x80
+    promql_expr_test:
+      - {expr: *firing, eval_time: 64m, exp_samples: []}
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="TiercelScrubOverdue"}', value: 1}
+
   - name: NetworkBetweenHosts
     interval: 1m
     input_series:

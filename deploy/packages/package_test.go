@@ -44,14 +44,6 @@ func TestUnit_HasAnExposureOfAtMost15Of100(t *testing.T) {
 	run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=15", "../systemd/tiercel.service")
 }
 
-func TestUnit_TheTemplateDiffersOnlyInItsDisk(t *testing.T) {
-	common := func(unit string) string {
-		return run(t, "grep", "-Ev", "^(#|Description=|ExecStart=|StateDirectory)|=/srv/tiercel/%i$",
-			"../systemd/"+unit)
-	}
-	require.Equal(t, common("tiercel.service"), common("tiercel@.service"))
-}
-
 func TestAsRoot_TheGuideSecuresAClusterInEightCommands(t *testing.T) {
 	for _, variant := range []string{"packages", "program", "disks"} {
 		t.Run(variant, func(t *testing.T) {

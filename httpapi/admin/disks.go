@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/valyala/fasthttp"
+
 	"tiercel/cluster/model"
 	"tiercel/cluster/names"
 	"tiercel/httpapi/api"
@@ -144,6 +146,36 @@ func diskAt(c *request.Call, worker, dir string) (string, error) {
 	}
 	return "", model.Errorf(model.CodeInvalidArgument, "find disk",
 		"%d disks of %s were last seen at %q; use an id from 'tiercel disks'", len(ids), node, parse.Clip(dir))
+}
+
+// maxDiskPathBytes limits the path of an added disk, which is part of every report.
+const maxDiskPathBytes = 1024
+
+// AddDisk answers POST /cluster/workers/{id}/disks {"path", "disk_type"?, "capacity_bytes"?}: 201.
+func AddDisk(c *request.Call) error {
+	f := c.ReadObject("path", "disk_type", "capacity_bytes")
+	add := &messages.AddDisk{
+		Path: f.Text("path"), DiskType: f.Text("disk_type"), CapacityBytes: f.Count("capacity_bytes"),
+	}
+	f.Require(path.IsAbs(add.Path) && len(add.Path) <= maxDiskPathBytes,
+		`the field "path" must be an absolute path on the worker's host`)
+	f.Require(slices.Contains([]string{"", "nvme", "ssd", "hdd"}, add.DiskType),
+		`the field "disk_type" must be nvme, ssd or hdd`)
+	if f.Err != nil {
+		return f.Err
+	}
+	node, err := workerID(c)
+	if err != nil {
+		return err
+	}
+	if _, err := workers(c, node); err != nil { // a request to an unknown node would only time out
+		return err
+	}
+	disk, err := c.Env.Gateway.AddDisk(c.Context(), node, add)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValueAs(fasthttp.StatusCreated, api.AddedDisk{WorkerID: node, DiskID: disk})
 }
 
 // RemoveDisk answers DELETE /cluster/disks/{id}?force=true: 204.

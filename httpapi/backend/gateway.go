@@ -76,6 +76,8 @@ type Gateway interface {
 	History(ctx context.Context) (*messages.HistoryPoints, error)
 	// Actors returns the running actors of each node, or nil for one that does not respond.
 	Actors(ctx context.Context, nodes []string) [][]*messages.ActorInfo
+	// AddDisk makes a node use a directory as a disk, and returns the disk's id.
+	AddDisk(ctx context.Context, node string, add *messages.AddDisk) (string, error)
 	// Ready reports whether requests can be served, and if not, why.
 	Ready() (ok bool, reason string)
 }

@@ -22,6 +22,7 @@ type figures struct {
 	copies  *messages.DescribeReplicationReply
 	archive *messages.DescribeArchiveReply
 	links   []*messages.LinkStatus
+	disks   []meteredDisk
 }
 
 // readFigures returns nil unless a quorum confirms the status.
@@ -37,6 +38,7 @@ func readFigures(s *request.Env, ctx context.Context) *figures {
 	f.copies, _ = request.Ask[*messages.DescribeReplicationReply](ctx, s.Gateway, &messages.DescribeReplication{})
 	f.archive, _ = request.Ask[*messages.DescribeArchiveReply](ctx, s.Gateway, &messages.DescribeArchive{})
 	f.links = links.Warn(s, f.status)
+	f.disks = readDisks(s, ctx, s.LearnNames(reply))
 	return f
 }
 

@@ -3,6 +3,7 @@ package scrape
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,7 +28,7 @@ const (
 // Handler answers /metrics. Tenants may be many, so their series come only with ?tenants=true. It
 // registers every series in withTenants.
 func Handler(s *request.Env, withTenants *prometheus.Registry) func(*request.Call) error {
-	s.Config.Registry.MustRegister(ofMaster(s, readFigures, clusterFamilies))
+	s.Config.Registry.MustRegister(ofMaster(s, readFigures, slices.Concat(clusterFamilies, diskFamilies)))
 	withTenants.MustRegister(s.Config.Registry, ofMaster(s, readTenants, tenantFamilies))
 	usual, all := scraper(s, s.Config.Registry), scraper(s, withTenants)
 	return func(c *request.Call) error {

@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	// The data directories of 'tiercel server', tiercel.service and tiercel@.service.
+	// The data directories of 'tiercel server' and tiercel.service.
 	defaultDir = "tiercel-data"
 	serviceDir = "/var/lib/tiercel"
-	diskDirs   = "/srv/tiercel/*"
 
 	maxFileBytes = 16 << 10
 )
@@ -32,8 +31,7 @@ var ErrStopped = errors.New("is not running; start it, or choose another with --
 func Find(dataDir, server string) (_ *Node, skipped error) {
 	dirs := []string{dataDir}
 	if dataDir == "" {
-		disks, _ := filepath.Glob(diskDirs) // the pattern is valid
-		dirs = append([]string{defaultDir, serviceDir}, disks...)
+		dirs = []string{defaultDir, serviceDir}
 	}
 	server = strings.TrimSuffix(server, "/")
 	for _, dir := range dirs {

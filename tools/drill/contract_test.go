@@ -34,6 +34,7 @@ type contract struct {
 	open      bool                    // the cluster has no authentication
 	managed   bool                    // it runs with --secure
 	leaving   string                  // the worker that is removed in the end
+	added     string                  // the disk that is drained and removed
 	peer      string                  // URL of the cluster at the other end of the link
 }
 
@@ -82,6 +83,8 @@ var prepare = map[string]func(*contract) []string{
 	"listBackups": (*contract).backup, "releaseBackup": (*contract).backup,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
+	"addDisk":      (*contract).emptyDirectory, "startDiskDrain": (*contract).disk,
+	"cancelDiskDrain": (*contract).drainedDisk, "removeDisk": (*contract).drainedDisk,
 	"endMaintenance": func(w *contract) []string {
 		w.must("POST", "/cluster/hosts/host-2/maintenance", `{"duration_seconds":60,"force":true}`)
 		return nil
@@ -133,6 +136,7 @@ var needManaged = []string{
 var again = map[string]int{
 	"promote":      http.StatusConflict, // a follower is a few entries behind now and then
 	"removeWorker": http.StatusConflict, // its copies are not all elsewhere yet
+	"removeDisk":   http.StatusConflict, // as above
 	"switchLink":   http.StatusConflict, // its first copy has not ended yet
 }
 

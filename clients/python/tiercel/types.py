@@ -26,12 +26,13 @@ class TierState:
 
 @dataclass(frozen=True)
 class Replica:
-    """One worker's copy."""
+    """One disk's copy."""
 
     worker_id: str
     durable: bool
     in_sync: bool
     fragments: bool = False  # it has fragments of erasure-coded content, and no full copy
+    disk_id: str = ""
 
 
 @dataclass(frozen=True)
@@ -69,7 +70,8 @@ class Receipt:
                 tier.get("placement"),
             ),
             replicas=tuple(
-                Replica(r["worker_id"], r["durable"], r["in_sync"], r.get("fragments", False)) for r in wire["replicas"]
+                Replica(r["worker_id"], r["durable"], r["in_sync"], r.get("fragments", False), r["disk_id"])
+                for r in wire["replicas"]
             ),
             encoding=wire.get("encoding"),
             volume_ids=tuple(wire["volume_ids"]),

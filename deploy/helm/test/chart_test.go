@@ -50,7 +50,7 @@ priorityClassName: high
 func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 	for name, values := range map[string]string{
 		"defaults": "", "everything": everything, "one free node": `{replicas: 1, secrets: {license: ""}}`,
-		"own secrets":  ownSecrets,
+		"own secrets": ownSecrets, "two disks": twoDisks,
 		"init by hand": `{init: {enabled: false}, persistence: {size: 1.5Ti, storageClass: fast, diskType: nvme}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,6 +65,9 @@ func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 			}
 			s := makeSecrets(t, r)
 			s.mount(t, spec, root)
+			for _, mount := range spec.Containers[0].VolumeMounts {
+				require.NoError(t, os.MkdirAll(root+mount.MountPath, 0o755))
+			}
 			args, env := s.commandLine(t, &spec.Containers[0], "tiercel-0", "")
 			for i := range args {
 				args[i] = strings.Replace(args[i], "=/", "="+root+"/", 1)
@@ -76,6 +79,22 @@ func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 			assert.NotContains(t, r.text, "--insecure")
 			assert.Equal(t, values == everything, strings.Contains(r.text, "--keyring="))
 		})
+	}
+}
+
+const twoDisks = `persistence: {storageClass: fast,
+  disks: [{size: 1Ti}, {size: 8Ti, storageClass: slow, diskType: hdd}]}`
+
+func TestChart_EachDiskHasAClaimAMountAndAnArgument(t *testing.T) {
+	set := render(t, twoDisks).set.Spec
+	node := set.Template.Spec.Containers[0]
+	require.Len(t, set.VolumeClaimTemplates, 3)
+	for i, want := range []struct{ class, size, diskType string }{{"fast", "1Ti", "auto"}, {"slow", "8Ti", "hdd"}} {
+		claim, mount := set.VolumeClaimTemplates[i+1], node.VolumeMounts[i+1]
+		assert.Equal(t, want.class, *claim.Spec.StorageClassName)
+		assert.Equal(t, want.size, claim.Spec.Resources.Requests.Storage().String())
+		assert.Equal(t, claim.Name, mount.Name)
+		assert.Contains(t, node.Args, "--disk="+mount.MountPath+",type="+want.diskType)
 	}
 }
 

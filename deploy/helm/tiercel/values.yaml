@@ -45,6 +45,9 @@ persistence:
   storageClass: ""
   # auto, nvme, ssd or hdd. Network disks often report a wrong type.
   diskType: auto
+  # Further volumes of each pod, such as [{size: 4Ti}, {size: 8Ti, storageClass: slow, diskType: hdd}]. They hold the
+  # content, and the volume above only metadata. Class and type default to those above. Add new ones at the end.
+  disks: []
 
 topology:
   # Tiercel never puts two copies on one machine. false is for trials on one machine: each pod then counts as a machine.

@@ -12,8 +12,6 @@ fi
 systemctl daemon-reload || true
 if systemctl --quiet is-active tiercel.service; then
 	echo "The old program is still running. On one node at a time, run: systemctl restart tiercel"
-elif systemctl --quiet is-active 'tiercel@*.service'; then
-	echo "The old program is still running. On one host at a time, run: systemctl restart 'tiercel@*'"
 elif [ -z "${STARTING_TIERCEL:-}" ]; then
 	echo "Tiercel is installed and not running."
 	echo "  A single node: systemctl enable --now tiercel, then open http://127.0.0.1:8880"

@@ -86,6 +86,8 @@ follow() {
 
 has_voters() { [ "$(on 2 "$1 workers -o json" | grep -oE '"role": ?"(master|voter)"' | wc -l)" = 3 ]; }
 
+has_six_disks() { [ "$(on 3 'sudo tiercel disks' | grep -cE ':/srv/[ab] +healthy')" = 6 ]; }
+
 # check_cluster COMMAND checks the user on each node. COMMAND is how an admin runs the program.
 check_cluster() {
 	[ "$count" = 8 ] || fail "the guide has $count commands, and promises eight"
@@ -175,11 +177,15 @@ program)
 	check_cluster tiercel
 	;;
 disks)
-	for disk in /tmp/{1,2,3}/srv/tiercel/disk{1,2}; do mount -t tmpfs -o X-mount.mkdir,mode=755 none "$disk"; done
+	for disk in /tmp/{1,2,3}/srv/{a,b} /tmp/4/srv/a; do mount -t tmpfs -o X-mount.mkdir,mode=755 none "$disk"; done
 	/tmp/package/usr/bin/tiercel license issue --level enterprise >/tmp/1/home/license.txt
 	follow < <(commands many-disks.md 'Set up')
 	await has_voters 'sudo tiercel'
-	[ "$(on 3 'sudo tiercel access ca show' | grep -c ':1820[12]')" = 6 ] || fail "not every disk has a worker"
-	rejected 1 'sudo sh install.sh --disk 3 --secure' 'no disk is mounted'
+	on 1 'sudo systemctl stop tiercel; sh install.sh --disk /srv/a --disk /srv/b --secure'
+	await has_six_disks
+	rejected 1 'sudo sh install.sh --disk /srv/c --secure' 'tiercel disks add'
+	rejected 4 'sudo sh install.sh . --disk /srv/b --secure' 'no disk is mounted'
+	rejected 4 'sudo touch /srv/a/photo; sh install.sh --disk /srv/a --secure' 'use an empty file system'
+	[ "$(stat -c %u /tmp/4/srv/a)" = 0 ] || fail "a rejected disk has changed its owner"
 	;;
 esac

@@ -32,7 +32,7 @@ EOF
 
 /run/packages/old/install.sh /run/packages/old
 [ ! -e /var/lib/tiercel ] || fail "installing created data"
-[ -z "$(systemd-analyze verify --recursive-errors=no tiercel{,@disk1}.service 2>&1 | tee /dev/stderr || echo failed)" ]
+[ -z "$(systemd-analyze verify --recursive-errors=no tiercel.service 2>&1 | tee /dev/stderr || echo failed)" ]
 manual=$(zcat /usr/share/man/man1/tiercel.1.gz | groff -k -man -Tascii -P-cbou)
 [[ $manual == *$'\n   tiercel certs init-ca\n'* && $manual == *'--data-dir DIR'* ]] || fail "the manual is incomplete"
 bash -c '. /usr/share/bash-completion/completions/tiercel && complete -p tiercel'
@@ -62,7 +62,6 @@ wait "$node"
 if [ "$1" = deb ]; then dpkg --purge tiercel; else rpm --erase tiercel; fi
 [[ ! -e /usr/bin/tiercel && ! -e /usr/share/doc/tiercel ]] || fail "files are left"
 grep -q 'stop tiercel' /run/systemctl.log || fail "removal did not stop the service"
-grep -q 'stop .*tiercel@' /run/systemctl.log || fail "removal did not stop the workers of the disks"
 grep -q 'disable tiercel' /run/systemctl.log || fail "removal did not disable the service"
 [ "$(stat -c %U /var/lib/tiercel/node.yaml tokens.yaml)" = $'tiercel\ntiercel' ] || fail "removal lost data or the user"
 

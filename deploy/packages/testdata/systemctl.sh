@@ -5,7 +5,7 @@ unit=${*: -1}
 unit=${unit%.service}
 
 value() {
-	sed -n "s/%i/${unit#*@}/g; s/%N/$unit/g; s/^$1=-\?//p" "/usr/lib/systemd/system/${unit/@*/@}.service"
+	sed -n "s/%N/$unit/g; s/^$1=-\?//p" "/usr/lib/systemd/system/$unit.service"
 }
 
 running() { [ -e "/run/$unit.pid" ] && ! flock -n "/run/$unit.pid" true; }

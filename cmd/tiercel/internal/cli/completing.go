@@ -61,10 +61,21 @@ func hostNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.Sh
 	return slices.Compact(out), 0
 }
 
-func workerAndHostNames(ctx context.Context, c *Call, word string) ([]string, cobra.ShellCompDirective) {
+func diskNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := c.Conn.Workers(ctx)
+	for _, w := range list.Workers {
+		for _, d := range w.Disks {
+			out = append(out, cobra.CompletionWithDesc(cmp.Or(w.Name, w.WorkerID)+":"+d.Path, "disk, "+d.State))
+		}
+	}
+	return out, 0
+}
+
+func drainableNames(ctx context.Context, c *Call, word string) ([]string, cobra.ShellCompDirective) {
 	workers, _ := workerNames(ctx, c, word)
 	hosts, _ := hostNames(ctx, c, word)
-	return append(workers, hosts...), 0
+	disks, _ := diskNames(ctx, c, word)
+	return slices.Concat(workers, hosts, disks), 0
 }
 
 func tenantNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {

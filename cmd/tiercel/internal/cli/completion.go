@@ -67,8 +67,10 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 		return first1(completer(workerNames))
 	case "HOST":
 		return first1(completer(hostNames))
-	case "WORKER|HOST":
-		return first1(completer(workerAndHostNames))
+	case "DISK":
+		return first1(completer(diskNames))
+	case "DISK|WORKER|HOST":
+		return first1(completer(drainableNames))
 	case "TENANT":
 		return first1(completer(tenantNames))
 	case "LINK":

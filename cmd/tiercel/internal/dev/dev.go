@@ -30,6 +30,7 @@ type Options struct {
 	Binary         string // of the server
 	Dir            string
 	Nodes          int
+	Disks          int // of each node; 0: only its data directory
 	Heartbeat      time.Duration
 	MasterInterval time.Duration
 	Keyring        string // file for all nodes; empty: none
@@ -121,7 +122,7 @@ func (c *cluster) up(ctx context.Context) (err error) {
 	}
 	for _, n := range c.nodes {
 		if err := c.waitReady(ctx, n, readyWithin); exists && model.CodeOf(err) == model.CodeUnavailable {
-			c.printf("continuing without %s. If it was removed from the cluster, delete its directory, "+
+			c.printf("continuing without %s. If it was removed from the cluster, delete its directories, "+
 				"and 'tiercel dev start %[1]s' creates a new node", n.name)
 		} else if err != nil {
 			return err
@@ -179,6 +180,11 @@ func (c *cluster) start(i int) (*node, error) {
 		"--heartbeat-interval", c.opt.Heartbeat.String(), "--master-heartbeat-interval", c.opt.MasterInterval.String(),
 		"--name", name, "--license", licenseFile(c.opt.Dir),
 	}
+	disks, err := diskArgs(c.opt.Dir, name, c.opt.Disks, diskTypes[i%len(diskTypes)])
+	if err != nil {
+		return nil, model.Errorf(model.CodeUnavailable, "start "+name, "its disks cannot be created: %w", err)
+	}
+	args = append(args, disks...)
 	if c.opt.Keyring != "" {
 		args = append(args, "--keyring", c.opt.Keyring)
 	}

@@ -20,6 +20,15 @@ func (c *cluster) explain() {
 		more += fmt.Sprintf("\nThis cluster does not have the default port %d, so commands need that export.\n",
 			standard.HTTP)
 	}
+	if c.opt.Disks > 0 {
+		more += fmt.Sprintf(`
+Fail a disk, watch the repair, and replace the disk:
+
+  tiercel dev fail-disk node-1 1 --data-dir %s
+  tiercel disks
+  tiercel dev replace-disk node-1 1 --data-dir %[1]s
+`, c.opt.Dir)
+	}
 	c.printf(`
 %d nodes are up; data and logs are in %[2]s. Any of them takes requests:
 

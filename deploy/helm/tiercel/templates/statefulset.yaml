@@ -50,6 +50,9 @@ spec:
           args:
             - server
             - --disk-type={{ .Values.persistence.diskType }}
+            {{- range $i, $disk := .Values.persistence.disks }}
+            - --disk=/mnt/disk-{{ $i }},type={{ $disk.diskType | default $.Values.persistence.diskType }}
+            {{- end }}
             - --http=0.0.0.0:8880
             - --s3={{ .Values.s3.enabled | ternary "0.0.0.0:8890" "off" }}
             - --rpc=0.0.0.0:8892
@@ -111,6 +114,9 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/tiercel}
+            {{- range $i, $disk := .Values.persistence.disks }}
+            - {name: disk-{{ $i }}, mountPath: /mnt/disk-{{ $i }}}
+            {{- end }}
             {{- range $volume, $secret := .Values.secrets }}
             {{- if $secret }}
             - {name: {{ $volume }}, mountPath: /etc/tiercel/{{ $volume }}, readOnly: true}
@@ -134,3 +140,15 @@ spec:
         resources:
           requests:
             storage: {{ .Values.persistence.size }}
+    {{- range $i, $disk := .Values.persistence.disks }}
+    - metadata:
+        name: disk-{{ $i }}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $disk.storageClass | default $.Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ $disk.size }}
+    {{- end }}

@@ -85,7 +85,7 @@ function stateOf({ state, blockers, quarantined }: Job): string {
   return state === "done" && quarantined.length ? "incomplete" : state;
 }
 
-const workerOf = (job: Job) => job.subject_name ?? job.subject;
+const workerOf = (job: Job) => job.disk_name ?? job.disk_id ?? job.subject_name ?? job.subject;
 const noteOf = (job: Job) =>
   (active(job) && job.blockers[0]) || (job.cause.includes(workerOf(job)) ? "" : workerOf(job));
 
@@ -177,7 +177,7 @@ function JobPage({ id }: { id: string }) {
             <Card title={words(job.kind)} about={job.cause} actions={<Badge state={stateOf(job)} />}>
               <Facts
                 of={{
-                  Worker: job.subject && <WorkerLink id={job.subject} />,
+                  Worker: job.subject && <WorkerLink id={job.subject} disk={job.disk_name} />,
                   Tier: job.tier,
                   Progress: <Progress job={job} />,
                   Items: `${count(job.progress.done_items)} of ${count(job.progress.total_items)}`,

@@ -117,9 +117,9 @@ function Scores({ of: { workers, weights, erasure } }: { of: Explanation }) {
       <Table
         label="Scores of the workers"
         rows={rows}
-        rowKey={(w) => w.worker_id}
+        rowKey={(w) => w.disk_id}
         columns={[
-          ["Worker", (w) => <WorkerLink id={w.worker_id} />],
+          ["Worker", (w) => <WorkerLink id={w.worker_id} disk={w.disk_name} />],
           ["Score", (w) => <Bar share={w.score}>{w.score.toFixed(3)}</Bar>],
           ...terms.map(([term, title]): Column<(typeof rows)[number]> => [
             `${title} ${percent(weights[term])}`,
@@ -155,7 +155,7 @@ function Volumes({ label, volumes }: { label: string; volumes: Schema<"PlacedVol
           (v) =>
             v.members.map((m) => (
               <Noted note={m.cause}>
-                <WorkerLink id={m.worker_id} /> {m.primary && "primary"}
+                <WorkerLink id={m.worker_id} disk={m.disk_name} /> {m.primary && "primary"}
               </Noted>
             )),
         ],

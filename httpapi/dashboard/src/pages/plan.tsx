@@ -37,8 +37,8 @@ export function Moves({ moves, empty }: { moves: Schema<"Move">[]; empty: string
       empty={empty}
       columns={[
         ["Volume", (m) => m.volume_id],
-        ["From", (m) => <WorkerLink id={m.from} />],
-        ["To", (m) => <WorkerLink id={m.to} />],
+        ["From", (m) => <WorkerLink id={m.from} disk={m.from_disk_name} />],
+        ["To", (m) => <WorkerLink id={m.to} disk={m.to_disk_name} />],
         ["Size", (m) => bytes(m.bytes), "number"],
         ["Why", (m) => m.why, "prose"],
       ]}

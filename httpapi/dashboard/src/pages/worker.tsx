@@ -3,6 +3,7 @@ import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { bytes, diskName, millis, percent, tierName, time, words } from "../format";
 import { Badge, Card, DiskUsage, Facts, Loaded, Notice, Page, Table } from "../ui";
+import { Disks, hasBadDisk, hasDisks } from "./disks";
 import { WorkerActions } from "./worker-actions";
 
 /** The logged state stays "healthy" during the first missed heartbeats, and while no master counts them. */
@@ -17,7 +18,7 @@ export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
       <Badge state={healthOf(worker)} />
       {worker.maintenance_until && <Badge state="maintenance" />}
       {worker.draining && <Badge state="draining" />}
-      {worker.disk_error && <Badge state="disk_error" />}
+      {hasBadDisk(worker) && <Badge state="disk_error" />}
     </span>
   );
 }
@@ -45,7 +46,7 @@ export function WorkerPage({ id }: { id: string }) {
                   "RPC address": w.address,
                   "HTTP address": w.http_address,
                   Version: w.version,
-                  [`Disk (${diskName(w.disk_type)})`]: <DiskUsage of={w} />,
+                  [hasDisks(w) ? "All disks" : `Disk (${diskName(w.disk_type)})`]: <DiskUsage of={w} />,
                   Free: bytes(w.free_bytes),
                   "I/O load": percent(w.silent_since ? null : w.io_load),
                   Latency: millis(w.silent_since ? null : w.latency_ms),
@@ -55,6 +56,7 @@ export function WorkerPage({ id }: { id: string }) {
                 }}
               />
             </Card>
+{hasDisks(w) && <Disks workers={[w]} />}
             <Card title="State changes">
               <Table
                 label="List of changes"
@@ -75,7 +77,8 @@ export function WorkerPage({ id }: { id: string }) {
                 rows={w.volume_list ?? []}
                 columns={[
                   ["Volume", (v) => v.volume_id],
-                  ["Tier", (v) => tierName(v.tier)],
+hasDisks(w) && ["Disk", (v) => w.disks.find((d) => d.disk_id === v.disk_id)?.path],
+["Tier", (v) => tierName(v.tier)],
                   ["State", (v) => words(v.state) + (v.primary ? ", primary" : "")],
                   ["Verified", (v) => (v.verified ? "Yes" : "No")],
                   ["Live data", (v) => bytes(v.live_bytes), "number"],

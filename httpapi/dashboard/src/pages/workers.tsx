@@ -5,6 +5,7 @@ import type { Schema } from "../api/types";
 import { count, diskName, millis, percent, plural, words } from "../format";
 import { href, param } from "../route";
 import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf, workerName } from "../ui";
+import { Disks, hasBadDisk, hasDisks } from "./disks";
 import { HostHeader, Maintenance } from "./hosts";
 import { WorkerActions } from "./worker-actions";
 import { healthOf, WorkerPage, WorkerState } from "./worker";
@@ -21,7 +22,7 @@ const stateOf = (w: Worker) =>
     ? "maintenance"
     : healthOf(w) !== "healthy"
       ? healthOf(w)
-      : w.disk_error
+      : hasBadDisk(w)
         ? "disk_error"
         : w.draining
           ? "draining"
@@ -32,7 +33,7 @@ export const Workers = () => (param("id") ? <WorkerPage id={param("id")} /> : <A
 function AllWorkers() {
   const [filter, setFilter] = useState("");
   const matches = (w: Worker) =>
-    [w.worker_id, w.name, rackOf(w), w.host, w.address, words(stateOf(w)), w.role, w.disk_type]
+    [w.worker_id, w.name, rackOf(w), w.host, w.address, words(stateOf(w)), w.role, ...w.disks.map((d) => d.disk_type)]
       .join(" ")
       .toLowerCase()
       .includes(filter.toLowerCase());
@@ -71,7 +72,7 @@ function AllWorkers() {
                     ],
                     ["State", (w) => <WorkerState worker={w} />],
                     ["Role", (w) => (w.role === "master" ? <Badge state="master" /> : words(w.role))],
-                    ["Disk", (w) => diskName(w.disk_type)],
+                    ["Disk", (w) => hasDisks(w) ? plural(w.disks.length, "disk") : diskName(w.disk_type)],
                     ["Space used", (w) => <DiskUsage of={w} />],
                     ["I/O load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
                     ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
@@ -80,6 +81,7 @@ function AllWorkers() {
                   ]}
                 />
               </Card>
+{members.some(hasDisks) && <Disks workers={members.filter(matches)} />}
             </>
           );
         }}

@@ -20,10 +20,11 @@ export function useWorkerNames() {
   usePoll("names", load, 60_000);
 }
 
-export function WorkerLink({ id }: { id?: string }) {
+/** Links to a worker. With the name of one of its disks, it shows that instead. */
+export function WorkerLink({ id, disk }: { id?: string; disk?: string }) {
   if (!id) return <>–</>;
   if (!may.watch) return <span class="id">{id}</span>;
-  const name = names.value.get(id);
+  const name = disk ?? names.value.get(id);
   return (
     <a class={name ? "worker" : "worker id"} title={id} href={href("workers", { id })}>
       {name || id}

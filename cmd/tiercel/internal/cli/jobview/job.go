@@ -30,8 +30,8 @@ func (j *Job) isRunning() bool { return !j.Ended() && j.State != "paused" }
 // Ended reports whether the job is done, cancelled or failed.
 func (j *Job) Ended() bool { return j.State == "done" || j.State == "cancelled" || j.State == "failed" }
 
-// worker returns the name of the job's worker, or "".
-func (j *Job) worker() string { return cmp.Or(j.SubjectName, j.Subject) }
+// subject returns the name of the job's disk or worker, or "".
+func (j *Job) subject() string { return cmp.Or(j.DiskName, j.DiskID, j.SubjectName, j.Subject) }
 
 // About is the job in a few words: "drain 9 of n-1".
 func (j *Job) About() string {
@@ -40,7 +40,7 @@ func (j *Job) About() string {
 		out += fmt.Sprintf(" of tier %d", j.Tier)
 	}
 	if j.Subject != "" {
-		out += " of " + j.worker()
+		out += " of " + j.subject()
 	}
 	return out
 }
@@ -77,7 +77,7 @@ func (j *Job) amount() string {
 // PrintJobs prints a table of jobs.
 func PrintJobs(out io.Writer, jobs []Job) {
 	for row, j := range cli.Table(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE", jobs) {
-		of, speed, left := j.worker(), "", ""
+		of, speed, left := j.subject(), "", ""
 		if j.Tier != 0 {
 			of = fmt.Sprintf("tier %d", j.Tier)
 		}
@@ -118,13 +118,16 @@ func (j *Job) next() string {
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
 	}
+	if j.DiskID != "" {
+		return fmt.Sprintf("disk %s is empty: 'tiercel disks remove %[1]s' removes it from the cluster", j.subject())
+	}
 	return fmt.Sprintf("%s is empty: 'tiercel workers remove %[1]s' removes it from the cluster, "+
-		"'tiercel drain %[1]s --cancel' lets it accept new data", j.worker())
+		"'tiercel drain %[1]s --cancel' lets it accept new data", j.subject())
 }
 
 func printMoves(out io.Writer, moves []api.Move) {
 	for row, m := range cli.Table(out, "VOLUME\tFROM\tTO\tSIZE\tWHY", moves) {
-		row(m.VolumeID, cmp.Or(m.FromName, m.From, "-"), cmp.Or(m.ToName, m.To, "-"),
+		row(m.VolumeID, cmp.Or(m.FromDiskName, m.From, "-"), cmp.Or(m.ToDiskName, m.To, "-"),
 			cli.Bytes(m.Bytes), m.Why)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/cli/jobview"
 	"tiercel/httpapi/api"
+	"tiercel/messages"
 )
 
 // drain holds the flags of the command.
@@ -22,12 +23,13 @@ type drain struct {
 func drainCommand() *cli.Command {
 	var d drain
 	cmd := cli.Client(&cli.Command{
-		Use:   "drain WORKER|HOST",
-		Short: "Empty a worker or a whole host, so that it can be removed",
+		Use:   "drain DISK|WORKER|HOST",
+		Short: "Empty a disk, a worker or a whole host, so that it can be removed",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
 elsewhere. When the worker is empty, 'tiercel workers remove' removes it permanently.
 --cancel lets it accept new data again; moved copies do not move back.
 
+WORKER:PATH or the id of a disk drains only that disk; 'tiercel disks remove' removes it.
 The name of a host drains all its workers. If a worker has the same name, add --host.
 For a reboot, use 'tiercel maintenance' instead.
 
@@ -37,6 +39,7 @@ and leaves one copy on each remaining host. The same applies if too few hosts wo
 for an erasure scheme: its content moves to replicas, which take more space.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
+  tiercel drain store-2:/mnt/b --watch
   tiercel drain store-2 --cancel`,
 	}, d.run)
 	d.watch.AddTo(cmd.Flags())
@@ -59,8 +62,9 @@ func (d *drain) run(c *cli.Call) error {
 		return d.ofHost(c, name)
 	}
 	answer, err := d.ofWorker(c, name)
+	owner, _, isDisk := strings.Cut(name, ":")
 	// The workers of a host share its name by default, which makes the name invalid for a single worker.
-	if code := model.CodeOf(err); code == model.CodeNotFound || code == model.CodeInvalidArgument {
+	if code := model.CodeOf(err); !isDisk && (code == model.CodeNotFound || code == model.CodeInvalidArgument) {
 		if hostErr := d.ofHost(c, name); model.CodeOf(hostErr) != model.CodeNotFound {
 			return hostErr
 		}
@@ -73,15 +77,15 @@ func (d *drain) run(c *cli.Call) error {
 	case c.JSON && c.Raw != nil:
 		return c.ShowRaw(nil, nil)
 	}
-	drained, _ := c.Conn.Worker(c.Context(), name) // only for its id
-	result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, name), "draining": false}
+	drained, _ := c.Conn.Worker(c.Context(), owner) // only for its id
+	result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, messages.NodeOf(owner)), "draining": false}
 	return c.Result(result, nil, "%s accepts new data again\n", name)
 }
 
 // checksFirst reports whether a shortage keeps the drain from starting. In a script it does not.
 func (d *drain) checksFirst(c *cli.Call) bool { return !d.dryRun && !d.yes && cli.IsTerminal(c.Stderr) }
 
-// ofWorker sends the request for a worker.
+// ofWorker sends the request for a worker, or for one of its disks.
 func (d *drain) ofWorker(c *cli.Call, name string) (tiercel.Started, error) {
 	if d.cancel {
 		job, err := c.Conn.CancelDrain(c.KeepRaw(), name)

@@ -107,7 +107,7 @@ func printFileEncoding(out io.Writer, e *api.FileEncoding) {
 	}
 }
 
-// printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
+// printWorkers prints the disks' scores. The answer to a tenant's token has none, because they reflect all tenants.
 func (e *explanation) printWorkers(out io.Writer) {
 	if len(e.Workers) == 0 {
 		if choice := cmp.Or(strings.Join(e.ChoiceNames, ", "), strings.Join(e.Choice, ", ")); choice != "" {
@@ -135,18 +135,18 @@ func (e *explanation) printWorkers(out io.Writer) {
 				verdict += "; it gets no new data until its next heartbeat"
 			}
 		}
-		if verdict == "" && e.takesWrites(k.WorkerID) {
+		if verdict == "" && e.takesWrites(k.DiskID) {
 			verdict = "open"
 		}
 		if verdict == "" && k.Detail != "" {
 			verdict = "no: " + k.Detail
 		}
-		row(cmp.Or(k.WorkerName, k.WorkerID), fmt.Sprintf("%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f", k.Terms.FreeCapacity,
+		row(cmp.Or(k.DiskName, k.DiskID), fmt.Sprintf("%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f", k.Terms.FreeCapacity,
 			k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score), verdict)
 	}
 }
 
-// printOpen prints the open volumes, grouped by their workers.
+// printOpen prints the open volumes, grouped by their disks.
 func (e *explanation) printOpen(out io.Writer) {
 	var places []string
 	on := map[string][]string{}
@@ -170,12 +170,12 @@ func (e *explanation) printOpen(out io.Writer) {
 	}
 }
 
-// stranded reports whether too few workers of a volume are up to read it.
+// stranded reports whether too few disks of a volume are up to read it.
 func (e *explanation) stranded(v api.PlacedVolume) bool {
 	down := 0
 	for _, k := range e.Workers {
 		if refusal := placement.Refusal(cli.Text(k.Refusal)); (refusal == placement.NotHealthy ||
-			refusal == placement.Unreached) && isMember(v.Members, k.WorkerID) {
+			refusal == placement.Unreached) && isMember(v.Members, k.DiskID) {
 			down++
 		}
 	}
@@ -183,25 +183,25 @@ func (e *explanation) stranded(v api.PlacedVolume) bool {
 	return len(v.Members)-down < scheme.Data()
 }
 
-func isMember(members []api.VolumeMember, worker string) bool {
-	return slices.ContainsFunc(members, func(m api.VolumeMember) bool { return m.WorkerID == worker })
+func isMember(members []api.VolumeMember, disk string) bool {
+	return slices.ContainsFunc(members, func(m api.VolumeMember) bool { return m.DiskID == disk })
 }
 
-// takesWrites reports whether an open volume of the tier is on a worker.
-func (e *explanation) takesWrites(worker string) bool {
+// takesWrites reports whether an open volume of the tier is on a disk.
+func (e *explanation) takesWrites(disk string) bool {
 	for _, v := range e.OpenVolumes {
-		if isMember(v.Members, worker) {
+		if isMember(v.Members, disk) {
 			return true
 		}
 	}
 	return false
 }
 
-// replicasOf lists the names of the workers, each once.
+// replicasOf lists the names of the disks, each once.
 func replicasOf(members []api.VolumeMember) string {
 	var names []string
 	for _, m := range members {
-		if name := cmp.Or(m.WorkerName, m.WorkerID); !slices.Contains(names, name) {
+		if name := cmp.Or(m.DiskName, m.DiskID); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -220,7 +220,7 @@ func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 		}
 		for _, m := range v.Members {
 			if m.Cause != "" {
-				fmt.Fprintf(out, "    %s came later: %s\n", cmp.Or(m.WorkerName, m.WorkerID), m.Cause)
+				fmt.Fprintf(out, "    %s came later: %s\n", cmp.Or(m.DiskName, m.DiskID), m.Cause)
 			}
 		}
 	}

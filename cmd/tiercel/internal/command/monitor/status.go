@@ -21,8 +21,8 @@ func statusCommand() *cli.Command {
 		Use:   "status",
 		Short: "Show the state of the cluster",
 		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
-degraded, read_only or no_master), the master, workers, capacity, files, missing copies,
-and dead space: deleted content that is still on disk, with the pins that hold it.
+degraded, read_only or no_master), the master, workers, disks, capacity, files, missing
+copies, and dead space: deleted content that is still on disk, with the pins that hold it.
 It also works while parts of the cluster are down, and marks unknown values.
 
 Exit status: 0 if the cluster has a master, even if it is degraded or read-only; 1 if it has
@@ -63,6 +63,10 @@ func (s clusterStatus) table() string {
 		row("master", "none")
 	}
 	row("workers", "%s", s.workers())
+	if d := s.Disks; d != nil {
+		row("disks", "%s", diskCounts(d))
+		row("scrub", "the oldest check was %s ago", checkAge(d.OldestCheckSeconds))
+	}
 	if c := s.Capacity; c != nil {
 		row("capacity", "%s free of %s, %s used", cli.Bytes(c.FreeBytes), cli.Bytes(c.TotalBytes),
 			cli.Bytes(c.UsedBytes))

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	tiercel "tiercel/clients/go"
-	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi/api"
 )
@@ -23,11 +22,15 @@ type worker struct {
 	alive *bool // whether it answers; nil: it was not asked
 }
 
+// workersOf returns the workers, sorted by host and name.
 func workersOf(list []api.Worker) []worker {
 	out := make([]worker, len(list))
 	for i := range list {
 		out[i].Worker = list[i]
 	}
+	slices.SortStableFunc(out, func(a, b worker) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
+	})
 	return out
 }
 
@@ -37,7 +40,7 @@ func workersCommand() *cli.Command {
 		Use:   "workers",
 		Short: "List the data workers of the cluster",
 		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
-learner or none), its disk, and how far its copies are behind. The first column has the
+learner or none), its disks, and how far its copies are behind. The first column has the
 worker names that other commands take. After five seconds of silence, the state also shows
 for how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is
 degraded, unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may
@@ -50,9 +53,6 @@ Removed workers are shown only with --all or --output json.`,
 		list, err := c.Conn.Workers(c.KeepRaw())
 		return c.ShowRaw(err, func() {
 			shown := workersOf(list.Workers)
-			slices.SortStableFunc(shown, func(a, b worker) int {
-				return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
-			})
 			if !all {
 				shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
 			}
@@ -88,13 +88,21 @@ func printWorkers(out io.Writer, workers []worker) {
 		if w.DiskError != nil {
 			state += ", disk failing"
 		}
-		load := "unknown"
-		if w.IOLoad != nil {
-			load = fmt.Sprintf("%.0f %%", 100**w.IOLoad)
-		}
 		row(cmp.Or(w.Name, w.WorkerID), state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes,
-			load, w.lag(), w.Host, w.Address, w.WorkerID)
+			load(w.IOLoad), w.lag(), w.Host, w.Address, w.WorkerID)
+		for _, d := range w.listedDisks() {
+			row("  "+d.Path, d.condition(), "", d.DiskType, size(d.FreeBytes), size(d.TotalBytes), d.Volumes,
+				load(d.IOLoad), "", "", "", d.DiskID)
+		}
 	}
+}
+
+// listedDisks returns the worker's disks, or nil if its data directory is the only one.
+func (w *worker) listedDisks() []disk {
+	if len(w.Disks) == 1 && w.Disks[0].DiskID == w.WorkerID {
+		return nil
+	}
+	return disksOf(*w)
 }
 
 // condition returns the state of a worker, for how long it has been silent, and whether an operator planned that.
@@ -215,7 +223,12 @@ func (w *worker) print(out io.Writer) {
 	if w.DiskError != nil {
 		fmt.Fprintln(out, "\nThe disk rejects new data:", *w.DiskError)
 	}
-	for row, v := range cli.Table(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE", w.VolumeList) {
+	printCauses(out, w.listedDisks())
+	paths := map[string]string{}
+	for _, d := range w.Disks {
+		paths[d.DiskID] = d.Path
+	}
+	for row, v := range cli.Table(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE\tDISK", w.VolumeList) {
 		kind := "follower"
 		if v.Primary {
 			kind = "primary"
@@ -223,7 +236,7 @@ func (w *worker) print(out io.Writer) {
 		if !v.Verified {
 			kind += ", incomplete"
 		}
-		row(v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes))
+		row(v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes), cmp.Or(paths[v.DiskID], v.DiskID))
 	}
 	for row, c := range cli.Table(out, "\nAT\tFROM\tTO\tCAUSE", w.Transitions) {
 		row(c.At, c.From, c.To, c.Cause)
@@ -247,21 +260,15 @@ audit/ from its data directory before you erase the disk.`,
 	}, func(c *cli.Call) error {
 		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
 		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
-		lost := ""
-		err := c.Conn.RemoveWorker(c.Context(), id, false)
-		if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
-			lost, err = tiercel.Message(err), c.Conn.RemoveWorker(c.Context(), id, true)
-		}
+		lost, err := removeOrForce(force, func(force bool) error { return c.Conn.RemoveWorker(c.Context(), id, force) })
 		if err != nil {
 			return err
 		}
 		brought := warningsNow(c.Context(), c.Conn)
 		brought = slices.DeleteFunc(brought, func(w string) bool { return slices.Contains(before, w) })
-		if lost != "" {
-			brought = append([]string{"forced despite this error: " + lost}, brought...)
-		}
+		brought = append(lost, brought...)
 		result := map[string]any{
-			"worker_id": id, "removed": true, "already": already, "warnings": append([]string{}, brought...),
+			"worker_id": id, "removed": true, "already": already, "warnings": brought,
 		}
 		said := " was permanently removed from the cluster"
 		if already {

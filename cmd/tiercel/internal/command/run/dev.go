@@ -1,7 +1,9 @@
 package run
 
 import (
+	"fmt"
 	"os"
+	"strconv"
 	"time"
 
 	"tiercel/cluster/license"
@@ -28,6 +30,9 @@ The nodes are named node-1, node-2 and so on. node-1 listens on the default port
 are free, so other commands find the cluster without --server. 'tiercel dev stop', 'kill'
 and 'start' act on one node, from another terminal.
 
+With --disks each node has that many directories as disks, numbered from 1.
+'tiercel dev fail-disk' and 'replace-disk' act on one of them.
+
 With --tls the nodes require TLS and tokens. The files are created in --data-dir and reused:
 certs/ has the authority and the certificates, admin.token your admin token, and tokens.yaml
 the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' adds tokens and
@@ -35,12 +40,14 @@ the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' adds tok
 
 With --sites 2 it starts two clusters of --nodes each, and links all files of the default
 tenant from the first to the second (see 'tiercel link --help').`,
-		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n" +
+		Example: "  tiercel dev --disks 4\n  tiercel dev --nodes 5 --data-dir /tmp/five --heartbeat-interval 1s\n" +
 			"  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls\n  tiercel dev --sites 2 --nodes 3",
 	}, func(c *cli.Call) error {
 		switch {
 		case opt.Nodes < 1 || opt.Nodes > dev.MaxNodes:
 			return cli.Usagef("--nodes is %d; it must be 1 to %d", opt.Nodes, dev.MaxNodes)
+		case opt.Disks < 0 || opt.Disks > dev.MaxDisks:
+			return cli.Usagef("--disks is %d; it must be 0 to %d", opt.Disks, dev.MaxDisks)
 		case sites != 1 && sites != 2:
 			return cli.Usagef("--sites is %d; it must be 1 or 2", sites)
 		case opt.Heartbeat < 50*time.Millisecond || opt.MasterInterval < 50*time.Millisecond:
@@ -61,6 +68,7 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	})
 	flags := cmd.Flags()
 	flags.IntVar(&opt.Nodes, "nodes", 3, "number of nodes")
+	flags.IntVar(&opt.Disks, "disks", 0, "number of disks of each node (default: only its data directory)")
 	flags.IntVar(&sites, "sites", 1, "number of clusters: 1, or 2 that are linked")
 	flags.StringVar(&opt.Dir, "data-dir", "./tiercel-dev", "`DIR` for data and logs")
 	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, "+
@@ -74,7 +82,28 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	flags.StringVar(&opt.Keyring, "keyring", "", "`FILE` of encryption keys, from 'tiercel keyring create'")
 	cmd.AddCommand(devNodeCommand("stop", "Shut down one node of a running 'tiercel dev'"),
 		devNodeCommand("kill", "Crash one node of a running 'tiercel dev'"),
-		devNodeCommand("start", "Start a node of a running 'tiercel dev' again"))
+		devNodeCommand("start", "Start a node of a running 'tiercel dev' again"),
+		devDiskCommand("fail-disk", "Pull a disk out of a node of 'tiercel dev'", "pulled out", dev.FailDisk),
+		devDiskCommand("replace-disk", "Replace a disk of 'tiercel dev' with an empty one", "empty", dev.ReplaceDisk))
+	return cmd
+}
+
+func devDiskCommand(action, short, outcome string, apply func(dir, node string, number int) error) *cli.Command {
+	var dir string
+	cmd := cli.Plain(&cli.Command{
+		Use:     action + " NODE NUMBER",
+		Short:   short,
+		Long:    short + ". The node detects the change by itself.\nDisks are numbered from 1 to --disks.",
+		Example: "  tiercel dev " + action + " node-2 1",
+	}, func(c *cli.Call) error {
+		number, err := strconv.Atoi(c.Args[1])
+		if err != nil {
+			return cli.Usagef("%q is not the number of a disk", c.Args[1])
+		}
+		result := fmt.Sprintf("disk %d of %s is now %s; see 'tiercel disks'", number, c.Args[0], outcome)
+		return c.Result(result, apply(dir, c.Args[0], number), "%s\n", result)
+	})
+	cmd.Flags().StringVar(&dir, "data-dir", "./tiercel-dev", "`DIR` of the cluster")
 	return cmd
 }
 

@@ -1,0 +1,171 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+	"tiercel/node/config"
+)
+
+// disk is a disk with its worker.
+type disk struct {
+	api.Disk
+	of *worker
+}
+
+func disksOf(workers ...worker) (disks []disk) {
+	for i := range workers {
+		for _, d := range workers[i].Disks {
+			disks = append(disks, disk{d, &workers[i]})
+		}
+	}
+	return disks
+}
+
+func (d disk) name() string { return cmp.Or(d.of.Name, d.of.WorkerID) + ":" + d.Path }
+
+// condition returns the state of the disk, unless that is outdated.
+func (d disk) condition() string {
+	switch {
+	case d.of.down():
+		return "offline"
+	case d.State == api.DiskHealthy && (d.of.Role == "unknown" || d.of.SilentSince != nil):
+		return "unknown"
+	}
+	return d.State
+}
+
+func disksCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "disks",
+		Short: "List, add and remove the disks of the workers",
+		Long: `Lists the disks of all hosts. A disk is healthy, slow, draining, failed (it returns errors
+or hangs), missing (its worker does not find it) or offline (its worker is down).
+OLDEST CHECK is the longest time for which one of its copies has not been scrubbed.
+Other commands take a disk as WORKER:PATH, or by its id.
+
+The copies of a failed or missing disk are rebuilt on other disks. To replace it, mount an
+empty file system at its path; no command is needed.`,
+		Example: "  tiercel disks\n  tiercel disks --output json | jq '.workers[].disks[]'",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Workers(c.KeepRaw())
+		return c.ShowRaw(err, func() { printDisks(c, disksOf(workersOf(list.Workers)...)) })
+	}, addDiskCommand(), removeDiskCommand())
+}
+
+func printDisks(out io.Writer, disks []disk) {
+	const header = "HOST\tDISK\tSTATE\tTYPE\tUSED\tFREE\tTOTAL\tVOLUMES\tLOAD\tOLDEST CHECK\tID"
+	for row, d := range cli.Table(out, header, disks) {
+		checked := "unknown"
+		if age := d.OldestCheckSeconds; age != nil {
+			checked = checkAge(*age)
+		}
+		row(d.of.Host, d.name(), d.condition(), d.DiskType, size(d.UsedBytes), size(d.FreeBytes), size(d.TotalBytes),
+			d.Volumes, load(d.IOLoad), checked, d.DiskID)
+	}
+	printCauses(out, disks)
+}
+
+// printCauses prints why disks are failed or missing.
+func printCauses(out io.Writer, disks []disk) {
+	for _, d := range disks {
+		if d.Cause != "" {
+			fmt.Fprintf(out, "\n%s (%s): %s\n", d.name(), d.State, d.Cause)
+		}
+	}
+}
+
+func load(share *float64) string {
+	if share == nil {
+		return "unknown"
+	}
+	return fmt.Sprintf("%.0f %%", 100**share)
+}
+
+func checkAge(seconds int64) string {
+	const day = 24 * 60 * 60
+	if seconds >= 2*day {
+		return cli.Count(seconds/day, "day")
+	}
+	return cli.Seconds(float64(seconds))
+}
+
+// diskCounts returns a text such as "12: 11 healthy, 1 failed".
+func diskCounts(d *api.StatusDisks) string {
+	var states []string
+	count := func(n int, state string) {
+		if n > 0 {
+			states = append(states, fmt.Sprint(n, " ", state))
+		}
+	}
+	count(d.Healthy, api.DiskHealthy)
+	count(d.Slow, api.DiskSlow)
+	count(d.Draining, api.DiskDraining)
+	count(d.Failed, api.DiskFailed)
+	count(d.Missing, api.DiskMissing)
+	count(d.Offline, "offline")
+	return strings.TrimSuffix(fmt.Sprintf("%d: %s", d.Total, strings.Join(states, ", ")), ": ")
+}
+
+func addDiskCommand() *cli.Command {
+	var diskType, capacity string
+	cmd := cli.Client(&cli.Command{
+		Use:   "add WORKER DIR",
+		Short: "Add a disk to a running worker",
+		Long: `Makes a worker use DIR as a disk, now and after restarts. DIR is an absolute path on the
+worker's host. It must be empty, and writable for the user of the server. The disk gets
+new data immediately; 'tiercel rebalance' also moves old data to it.`,
+		Example: "  tiercel disks add store-2 /mnt/e\n  tiercel disks add store-2 /mnt/f --type hdd --capacity 4TiB",
+	}, func(c *cli.Call) error {
+		bytes, err := config.ParseBytes(cmp.Or(capacity, "0"))
+		if err != nil {
+			return cli.Usagef("--capacity: %w", err)
+		}
+		request := api.DiskRequest{Path: c.Args[1], DiskType: diskType, CapacityBytes: bytes}
+		added, err := c.Conn.AddDisk(c.Context(), c.Args[0], request)
+		return c.Result(added, err, "added %s:%s as disk %s\n", c.Args[0], c.Args[1], added.DiskID)
+	})
+	cmd.Flags().StringVar(&diskType, "type", "", "`TYPE` of the disk: nvme, ssd or hdd (default: detected)")
+	cmd.Flags().StringVar(&capacity, "capacity", "", "`SIZE` that volumes may take (default: the whole file system)")
+	cli.CompleteFlag(cmd, "type", "nvme", "ssd", "hdd")
+	return cmd
+}
+
+func removeDiskCommand() *cli.Command {
+	var force bool
+	cmd := cli.Client(&cli.Command{
+		Use:   "remove DISK",
+		Short: "Permanently remove a disk from the cluster",
+		Long: `Permanently removes a disk, which is given as WORKER:PATH or by its id. Empty it first with
+'tiercel drain'. The command is refused while the disk holds the only verified copy of any
+live data. --force removes it anyway and reports how much is lost. The disk is not erased.
+If the worker's settings name the disk, delete it there, too.`,
+		Example: "  tiercel disks remove store-2:/mnt/e",
+	}, func(c *cli.Call) error {
+		warnings, err := removeOrForce(force, func(force bool) error {
+			return c.Conn.RemoveDisk(c.Context(), c.Args[0], force)
+		})
+		return c.Show(map[string]any{"disk": c.Args[0], "removed": true, "warnings": warnings}, err, func() {
+			fmt.Fprintf(c, "disk %s was permanently removed from the cluster\n", c.Args[0])
+			cli.PrintWarnings(c, warnings)
+		})
+	})
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
+	return cmd
+}
+
+// removeOrForce forces a removal only after it was refused. It returns the refusal as a warning, because that names the
+// data that is lost.
+func removeOrForce(force bool, remove func(force bool) error) (warnings []string, err error) {
+	err = remove(false)
+	if force && model.CodeOf(err) == model.CodeConflict {
+		return []string{"forced despite this error: " + tiercel.Message(err)}, remove(true)
+	}
+	return []string{}, err
+}
