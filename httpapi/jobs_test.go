@@ -24,7 +24,7 @@ const rebalanceJob = `{"job_id":"9","kind":"rebalance","state":"running","subjec
 "bytes_per_second":50,
  "bandwidth_limit_bytes_per_second":50,"blockers":["n-2 is full"],
 "quarantined":[{"volume_id":4,"reason":"damaged","since":"1970-01-01T00:00:00.001Z"}],
- "moves":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],
+ "moves":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller","from_disk_id":"n-1","to_disk_id":"n-2"}],
  "created_at":"1970-01-01T00:00:00.001Z","changed_at":"1970-01-01T00:00:00.002Z","ended_at":null}`
 
 func TestJobs_AreShownAsTheContractNamesThem(t *testing.T) {
@@ -63,7 +63,8 @@ func TestJobs_TakeTheirOrders(t *testing.T) {
 }
 
 func TestOperations_StartJobsOrSayWhatTheyWouldDo(t *testing.T) {
-	const plan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],` +
+	const plan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller",` +
+		`"from_disk_id":"n-1","to_disk_id":"n-2"}],` +
 		`"plan_bytes":200,"plan_items":1,"estimate_seconds":2,"blockers":["n-3 is offline"],"warnings":["two stay"]}`
 	for _, c := range []struct {
 		method, path, body string

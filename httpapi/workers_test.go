@@ -32,7 +32,8 @@ func TestWorkers_AreShownAsTheContractNamesThem(t *testing.T) {
 
 	r = w.do("GET", clusterURL+"/workers/n-2", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.Contains(t, string(r.body), `"volume_list":[{"volume_id":7,"tier":1,"state":"sealed","primary":false,`+
+	assert.Contains(t, string(r.body), `"volume_list":[{"volume_id":7,"disk_id":"n-1",`+
+		`"tier":1,"state":"sealed","primary":false,`+
 		`"verified":true,"live_bytes":0,"total_bytes":9}]`)
 	assert.Contains(t, string(r.body), `"transitions":[{"from":"healthy","to":"degraded","missed_heartbeats":3,`+
 		`"cause":"3 heartbeats missed","at":"1970-01-01T00:00:00.001Z"}]`)

@@ -17,12 +17,13 @@ const (
 	exampleMount = "/mnt/new-disk"
 )
 
-// emptyDirectory creates a directory that the first node can add as a disk.
+// emptyDirectory creates a directory that the first worker can add as a disk.
 func (w *contract) emptyDirectory() []string {
-	node := w.c.Nodes[0]
-	dir, err := os.MkdirTemp(filepath.Dir(node.Dir), "disk")
+	var list api.WorkerList
+	require.NoError(w.t, json.Unmarshal(w.must("GET", "/cluster/workers", ""), &list))
+	dir, err := os.MkdirTemp(filepath.Dir(w.c.Nodes[0].Dir()), "disk")
 	require.NoError(w.t, err)
-	return []string{exampleWorker, node.ID, exampleMount, dir}
+	return []string{exampleWorker, list.Workers[0].WorkerID, exampleMount, dir}
 }
 
 // disk adds the disk of the examples, unless the cluster has it.

@@ -33,6 +33,16 @@ test("1,000 workers are paged and filtered", async () => {
   assert.equal(await row("host-").count(), 1);
 });
 
+test("disks are listed under their host, with the cause of a fault", async () => {
+  await answer("/cluster/workers", ({ workers: [w] }) => ({
+    workers: [
+      { ...w, disks: [{ ...w.disks[0], disk_id: "n-1.a", path: "/mnt/a", state: "failed", cause: "it hangs" }] },
+    ],
+  }));
+  await open("workers");
+  for (const text of [":/mnt/a", "it hangs", "1 disk error"]) await see(text);
+});
+
 test("the overview names lost files and the forecast, and releases the storm brake", async () => {
   const forecast_full_at = new Date(Date.now() + 12 * 86_400_000);
   await answer("/cluster/status", ({ capacity }) => ({

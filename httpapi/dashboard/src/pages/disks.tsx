@@ -49,7 +49,9 @@ function DiskActions({ disk }: { disk: Disk }) {
   if (disk.state === "healthy" || disk.state === "slow") return <Action run={() => drain(disk)}>Drain</Action>;
   return (
     <>
-      <Action kind="danger" run={() => remove(disk)}>Remove</Action>
+      <Action kind="danger" run={() => remove(disk)}>
+        Remove
+      </Action>
       {disk.state === "draining" && !disk.worker.draining && <Action run={() => stopDrain(disk)}>Stop drain</Action>}
     </>
   );
@@ -66,7 +68,15 @@ export function Disks({ workers }: { workers: Worker[] }) {
         group={(d) => d.worker.host}
         columns={[
           ["Disk", (d) => <Noted note={<span class="id">{d.disk_id}</span>}>{nameOf(d)}</Noted>],
-          ["State", (d) => <Noted note={d.cause}><Badge state={stateOf(d)} /></Noted>, "prose"],
+          [
+            "State",
+            (d) => (
+              <Noted note={d.cause}>
+                <Badge state={stateOf(d)} />
+              </Noted>
+            ),
+            "prose",
+          ],
           ["Type", (d) => diskName(d.disk_type)],
           ["Space used", (d) => <DiskUsage of={d} />],
           ["Volumes", (d) => count(d.volumes), "number"],

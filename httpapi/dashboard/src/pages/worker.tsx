@@ -56,7 +56,7 @@ export function WorkerPage({ id }: { id: string }) {
                 }}
               />
             </Card>
-{hasDisks(w) && <Disks workers={[w]} />}
+            {hasDisks(w) && <Disks workers={[w]} />}
             <Card title="State changes">
               <Table
                 label="List of changes"
@@ -77,8 +77,8 @@ export function WorkerPage({ id }: { id: string }) {
                 rows={w.volume_list ?? []}
                 columns={[
                   ["Volume", (v) => v.volume_id],
-hasDisks(w) && ["Disk", (v) => w.disks.find((d) => d.disk_id === v.disk_id)?.path],
-["Tier", (v) => tierName(v.tier)],
+                  hasDisks(w) && ["Disk", (v) => w.disks.find((d) => d.disk_id === v.disk_id)?.path],
+                  ["Tier", (v) => tierName(v.tier)],
                   ["State", (v) => words(v.state) + (v.primary ? ", primary" : "")],
                   ["Verified", (v) => (v.verified ? "Yes" : "No")],
                   ["Live data", (v) => bytes(v.live_bytes), "number"],

@@ -72,7 +72,7 @@ function AllWorkers() {
                     ],
                     ["State", (w) => <WorkerState worker={w} />],
                     ["Role", (w) => (w.role === "master" ? <Badge state="master" /> : words(w.role))],
-                    ["Disk", (w) => hasDisks(w) ? plural(w.disks.length, "disk") : diskName(w.disk_type)],
+                    ["Disk", (w) => (hasDisks(w) ? plural(w.disks.length, "disk") : diskName(w.disk_type))],
                     ["Space used", (w) => <DiskUsage of={w} />],
                     ["I/O load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
                     ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
@@ -81,7 +81,7 @@ function AllWorkers() {
                   ]}
                 />
               </Card>
-{members.some(hasDisks) && <Disks workers={members.filter(matches)} />}
+              {members.some(hasDisks) && <Disks workers={members.filter(matches)} />}
             </>
           );
         }}
