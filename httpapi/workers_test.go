@@ -32,7 +32,7 @@ func TestWorkers_AreShownAsTheContractNamesThem(t *testing.T) {
 
 	r = w.do("GET", clusterURL+"/workers/n-2", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.Contains(t, string(r.body), `"volume_list":[{"volume_id":7,"disk_id":"n-1",`+
+	assert.Contains(t, string(r.body), `"volume_list":[{"volume_id":7,"disk_id":"n-2",`+
 		`"tier":1,"state":"sealed","primary":false,`+
 		`"verified":true,"live_bytes":0,"total_bytes":9}]`)
 	assert.Contains(t, string(r.body), `"transitions":[{"from":"healthy","to":"degraded","missed_heartbeats":3,`+

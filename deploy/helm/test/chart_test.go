@@ -89,12 +89,12 @@ func TestChart_EachDiskHasAClaimAMountAndAnArgument(t *testing.T) {
 	set := render(t, twoDisks).set.Spec
 	node := set.Template.Spec.Containers[0]
 	require.Len(t, set.VolumeClaimTemplates, 3)
-	for i, want := range []struct{ class, size, diskType string }{{"fast", "1Ti", "auto"}, {"slow", "8Ti", "hdd"}} {
+	for i, want := range []struct{ class, size, options string }{{"fast", "1Ti", ""}, {"slow", "8Ti", ",type=hdd"}} {
 		claim, mount := set.VolumeClaimTemplates[i+1], node.VolumeMounts[i+1]
 		assert.Equal(t, want.class, *claim.Spec.StorageClassName)
 		assert.Equal(t, want.size, claim.Spec.Resources.Requests.Storage().String())
 		assert.Equal(t, claim.Name, mount.Name)
-		assert.Contains(t, node.Args, "--disk="+mount.MountPath+",type="+want.diskType)
+		assert.Contains(t, node.Args, "--disk="+mount.MountPath+want.options)
 	}
 }
 

@@ -180,7 +180,7 @@ func (c *cluster) start(i int) (*node, error) {
 		"--heartbeat-interval", c.opt.Heartbeat.String(), "--master-heartbeat-interval", c.opt.MasterInterval.String(),
 		"--name", name, "--license", licenseFile(c.opt.Dir),
 	}
-	disks, err := diskArgs(c.opt.Dir, name, c.opt.Disks, diskTypes[i%len(diskTypes)])
+	disks, err := diskArgs(c.opt.Dir, name, c.opt.Disks)
 	if err != nil {
 		return nil, model.Errorf(model.CodeUnavailable, "start "+name, "its disks cannot be created: %w", err)
 	}

@@ -25,7 +25,7 @@ func present(name string) bool {
 
 // diskArgs gives a node at least this many disks, and returns the server's arguments for all that it has. A failed
 // disk stays failed.
-func diskArgs(dir, node string, atLeast int, diskType string) (args []string, err error) {
+func diskArgs(dir, node string, atLeast int) (args []string, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func diskArgs(dir, node string, atLeast int, diskType string) (args []string, er
 				return nil, err
 			}
 		}
-		args = append(args, "--disk", disk+",type="+diskType)
+		args = append(args, "--disk", disk)
 	}
 }
 

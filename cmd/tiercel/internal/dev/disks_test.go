@@ -9,7 +9,7 @@ import (
 
 func TestDisks_AFailedDiskStaysFailedUntilItIsReplaced(t *testing.T) {
 	dir := t.TempDir()
-	first, err := diskArgs(dir, "node-1", 2, "ssd")
+	first, err := diskArgs(dir, "node-1", 2)
 	require.NoError(t, err)
 	require.Len(t, first, 4)
 	disk := diskDir(dir, "node-1", 1)
@@ -17,7 +17,7 @@ func TestDisks_AFailedDiskStaysFailedUntilItIsReplaced(t *testing.T) {
 
 	require.NoError(t, FailDisk(dir, "node-1", 1))
 	for _, atLeast := range []int{0, 2} {
-		again, err := diskArgs(dir, "node-1", atLeast, "ssd")
+		again, err := diskArgs(dir, "node-1", atLeast)
 		require.NoError(t, err)
 		require.Equal(t, first, again)
 		require.NoDirExists(t, disk)

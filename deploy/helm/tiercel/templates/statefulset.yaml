@@ -51,7 +51,7 @@ spec:
             - server
             - --disk-type={{ .Values.persistence.diskType }}
             {{- range $i, $disk := .Values.persistence.disks }}
-            - --disk=/mnt/disk-{{ $i }},type={{ $disk.diskType | default $.Values.persistence.diskType }}
+            - --disk=/mnt/disk-{{ $i }}{{ with $disk.diskType }},type={{ . }}{{ end }}
             {{- end }}
             - --http=0.0.0.0:8880
             - --s3={{ .Values.s3.enabled | ternary "0.0.0.0:8890" "off" }}
