@@ -40,8 +40,9 @@ type disk struct {
 	restOn    string // the id of the mount on which it failed
 	relapses  int
 
-	saving *job[struct{}]  // of disk.yaml
-	saved  []datadir.Mount // what the last attempt stored there
+	saving  *job[struct{}]  // of disk.yaml
+	saved   []datadir.Mount // what the last attempt stored there
+	savedAt time.Time
 }
 
 func (s *State) search(id string) (int, bool) {
@@ -106,7 +107,7 @@ func (w *Worker) attach(ctx *runtime.Context, m *mount) {
 	*d = disk{
 		KnownDisk: datadir.KnownDisk{ID: file.DiskID, Path: m.Path, Incarnation: file.Incarnation},
 		at:        m, attachment: ctx.Runtime().Incarnation()<<32 + w.attachments, readableAt: ctx.Now(),
-		restUntil: d.restUntil, relapses: d.relapses, saved: file.Mounts,
+		restUntil: d.restUntil, relapses: d.relapses,
 	}
 }
 

@@ -3,6 +3,7 @@ package worker
 import (
 	"path"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -155,7 +156,7 @@ func (w *Worker) save(ctx *runtime.Context) {
 	}
 	dir, node, epoch := w.cfg.Dir, w.cfg.Dir.Identity(), w.accepted
 	if slices.Equal(mounts, node.Mounts) && slices.Equal(known, node.Disks) && !node.HighestEpoch.Less(epoch) {
-		w.copyMounts(ctx, mounts)
+		w.keepDiskFiles(ctx, mounts)
 	} else if !ctx.Now().Before(w.saveAt) {
 		w.saving = start(ctx, runtime.DataDevice(ctx.Runtime()), func() (struct{}, error) {
 			return struct{}{}, dir.UpdateNode(func(n *datadir.NodeFile) {
@@ -168,12 +169,17 @@ func (w *Worker) save(ctx *runtime.Context) {
 	}
 }
 
-// copyMounts tries once for each change. After an error, the next start or epoch writes disk.yaml again.
-func (w *Worker) copyMounts(ctx *runtime.Context, mounts []datadir.Mount) {
+// keepFileEvery is how often disk.yaml is checked. Without it, the next start would refuse the disk.
+const keepFileEvery = 10 * time.Second
+
+// keepDiskFiles rewrites each disk.yaml that is lost or has other mounts. The disk's actor reports disk errors.
+func (w *Worker) keepDiskFiles(ctx *runtime.Context, mounts []datadir.Mount) {
 	for _, d := range w.disks {
-		if d.at != nil && !slices.Equal(d.saved, mounts) && (d.saving == nil || d.saving.ended.Load()) {
+		due := !slices.Equal(d.saved, mounts) || ctx.Now().Sub(d.savedAt) >= keepFileEvery
+		if due && d.at != nil && (d.saving == nil || d.saving.ended.Load()) {
 			h := d.at.handle
-			d.saved, d.saving = mounts, start(ctx, h, func() (struct{}, error) { return struct{}{}, h.disk.Save() })
+			d.saved, d.savedAt = mounts, ctx.Now()
+			d.saving = start(ctx, h, func() (struct{}, error) { return struct{}{}, h.disk.KeepFile() })
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (d *Dir) FormatDisk(fsys vfs.FS, id string) (*Disk, error) {
 	}
 	node := d.Identity()
 	disk.file.Store(&DiskFile{ClusterID: node.ClusterID, NodeID: node.NodeID, DiskID: id})
-	if err := disk.Save(); err != nil {
+	if err := disk.Prepare(); err != nil {
 		return nil, errors.Join(err, disk.Close())
 	}
 	return disk, nil
@@ -83,16 +83,28 @@ func (d *Disk) ID() string { return d.Identity().DiskID }
 // Identity returns disk.yaml as it is on disk. It never blocks.
 func (d *Disk) Identity() DiskFile { return *d.file.Load() }
 
-// Prepare empties tmp/, creates the layout and calls Save. After an error, the disk may still be readable.
+// Prepare empties tmp/, creates the layout and updates disk.yaml. After an error, the disk may still be readable.
 func (d *Disk) Prepare() error {
-	err := errors.Join(files.IgnoreMissing(emptyTmp(d.FS)), d.FS.MkdirAll(files.QuarantineDir))
-	return cmp.Or(d.Save(), files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
+	err := errors.Join(d.FS.MkdirAll(files.TmpDir), emptyTmp(d.FS), d.FS.MkdirAll(files.QuarantineDir))
+	return cmp.Or(d.save(), files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
 }
 
-// Save stores the node's incarnation and mounts in disk.yaml.
-func (d *Disk) Save() error { return d.RaiseEpoch(model.Epoch{}) }
+// KeepFile writes disk.yaml again if it was deleted or emptied, or if the node's mounts have changed.
+func (d *Disk) KeepFile() error {
+	info, _ := d.FS.Stat(diskFile) // the size is 0 after an error
+	if info.Size > 0 && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
+		return nil
+	}
+	if _, err := d.FS.Stat(files.VolumesDir); err != nil {
+		return err // an erased disk must stay empty
+	}
+	return d.save()
+}
 
-// RaiseEpoch is Save, and also makes it durable that the disk has accepted orders of this epoch.
+func (d *Disk) save() error { return d.RaiseEpoch(model.Epoch{}) }
+
+// RaiseEpoch makes it durable that the disk has accepted orders of this epoch. It also stores the node's incarnation
+// and mounts.
 func (d *Disk) RaiseEpoch(epoch model.Epoch) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -71,9 +71,6 @@ func (f DiskFile) checksum() string {
 func (f DiskFile) write(fsys vfs.FS) error {
 	body, err := yaml.Marshal(diskYAML{Format: model.Format, DiskFile: f, Checksum: f.checksum()})
 	if err == nil {
-		err = fsys.MkdirAll(files.TmpDir)
-	}
-	if err == nil {
 		err = files.Replace(fsys, diskFile, append([]byte(diskFileTitle), body...))
 	}
 	return files.Unavailable(err, opDisk, "disk.yaml cannot be written")

@@ -1,0 +1,83 @@
+package datadir
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/store/internal/files"
+	"tiercel/store/vfs"
+)
+
+func nodeWithDisk(t *testing.T, seed byte) (*Dir, *Disk) {
+	dir, err := Open(vfs.NewMemFS(1), rand.NewChaCha8([32]byte{seed}), false)
+	require.NoError(t, err)
+	require.NoError(t, dir.UpdateNode(func(n *NodeFile) { n.Mounts = []Mount{{Path: "/a", Added: true}} }))
+	disk, err := dir.FormatDisk(vfs.NewMemFS(2), "n.1")
+	require.NoError(t, err)
+	return dir, disk
+}
+
+func TestFormatDisk_ACrashLeavesADiskOrAnEmptyDirectory(t *testing.T) {
+	dir, _ := nodeWithDisk(t, 1)
+	for n := range 80 {
+		fs := vfs.NewMemFS(1)
+		require.NoError(t, fs.MkdirAll(dirLostFound))
+		var after *vfs.MemFS
+		fs.CrashAfter(1+n/4, func() { after = fs.Crash(rand.New(rand.NewPCG(1, uint64(n))), n%4 > 0) })
+		if _, err := dir.FormatDisk(fs, "n.2"); after == nil {
+			require.NoError(t, err)
+			return
+		}
+		content, err := ExamineDisk(after)
+		require.NoError(t, err)
+		require.Empty(t, content.Foreign)
+	}
+	t.Fatal("FormatDisk never finished")
+}
+
+func TestOpenDisk_RefusesWhatIsLockedForeignOrDamaged(t *testing.T) {
+	dir, disk := nodeWithDisk(t, 1)
+	_, err := dir.OpenDisk(disk.FS)
+	require.ErrorContains(t, err, "in use")
+	require.NoError(t, disk.Close())
+	other, _ := nodeWithDisk(t, 2)
+	_, err = other.OpenDisk(disk.FS)
+	require.Equal(t, model.CodeConflict, model.CodeOf(err))
+	_, err = dir.FormatDisk(disk.FS, "n.2")
+	require.Equal(t, model.CodeConflict, model.CodeOf(err))
+
+	text, err := vfs.ReadFile(disk.FS, diskFile, maxNodeFile)
+	require.NoError(t, err)
+	for key, want := range map[string]model.Code{"format: ": model.CodeInvalidArgument, "term: ": model.CodeCorrupt} {
+		require.NoError(t, files.Replace(disk.FS, diskFile, bytes.Replace(text, []byte(key), []byte(key+"9"), 1)))
+		_, err = dir.OpenDisk(disk.FS)
+		require.Equal(t, want, model.CodeOf(err), key)
+	}
+}
+
+func TestOpenToStart_ANewDirectoryTakesItsNodeFromTheDisks(t *testing.T) {
+	lost, disk := nodeWithDisk(t, 1)
+	_, foreign := nodeWithDisk(t, 2)
+	fs, random := vfs.NewMemFS(3), rand.NewChaCha8([32]byte{3})
+	_, err := OpenToStart(fs, random, false, disk.Identity())
+	require.ErrorContains(t, err, "--join")
+	_, err = OpenToStart(fs, random, true, disk.Identity(), foreign.Identity())
+	require.ErrorContains(t, err, "different nodes")
+
+	mistake, err := OpenToStart(fs, random, true, foreign.Identity())
+	require.NoError(t, err)
+	require.NoError(t, mistake.Close())
+	require.True(t, NeedsDisks(fs))
+
+	dir, err := OpenToStart(fs, random, true, disk.Identity())
+	require.NoError(t, err)
+	old, now := lost.Identity(), dir.Identity()
+	require.True(t, now.Returning())
+	require.Equal(t, []any{old.NodeID, old.ClusterID, old.Mounts}, []any{now.NodeID, now.Cluster(), now.Mounts})
+	require.NotEqual(t, old.RaftID, now.RaftID)
+	require.Greater(t, now.Incarnation, old.Incarnation)
+}
