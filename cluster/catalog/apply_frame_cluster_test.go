@@ -128,8 +128,17 @@ func (f *frame) transit(node string, to messages.WorkerState) {
 func (f *frame) leave(node string) {
 	f.transit(node, messages.WorkerState_LEFT)
 	f.relabel()
+	f.dropMembers(func(disk string) bool { return messages.NodeOf(disk) == node })
+}
+
+func (f *frame) drain(subject string, oneDisk bool) {
+	f.mayIf(!oneDisk, "w/"+subject, "draining")
+	f.mayIf(oneDisk, "w/"+messages.NodeOf(subject), "disks")
+}
+
+func (f *frame) dropMembers(left func(disk string) bool) {
 	for _, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
-		if v.MemberOn(node) != nil {
+		if slices.ContainsFunc(v.Nodes(), left) {
 			f.dropLeftMembers(v)
 		}
 	}
@@ -139,7 +148,8 @@ func (f *frame) leave(node string) {
 func (f *frame) dropLeftMembers(v *messages.VolumeRow) {
 	left, filled, intact := false, false, map[uint32]bool{}
 	for _, m := range v.Members {
-		if decodeRow("w", f.ix.rows["w/"+m.Disk]).(*messages.WorkerRow).State == messages.WorkerState_LEFT {
+		w := decodeRow("w", f.ix.rows["w/"+messages.NodeOf(m.Disk)]).(*messages.WorkerRow)
+		if w.ReadState(m.Disk) == messages.WorkerState_LEFT {
 			f.may(volumeKey(v.Id), memberFields(m.Disk, "-"))
 			left = true
 			continue
@@ -186,7 +196,9 @@ func (f *frame) changeJob(id uint64, to messages.JobState) {
 	}
 	f.may("b/"+hex16(id), "state changed_unix_ms ended_unix_ms")
 	f.mayIf(to == messages.JobState_FAILED, "b/"+hex16(id), "blockers")
-	f.mayIf(to == messages.JobState_CANCELLED && job.Kind == messages.JobKind_DRAIN, "w/"+job.Subject, "draining")
+	if to == messages.JobState_CANCELLED && job.Kind == messages.JobKind_DRAIN {
+		f.drain(job.Subject, job.OneDisk)
+	}
 	for key, other := range jobs {
 		f.mayIf(len(jobs) > storage.MaxEndedJobs && (other == job || !other.Active()), "b/"+key, "-")
 	}

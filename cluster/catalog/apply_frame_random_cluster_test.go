@@ -120,6 +120,26 @@ func (s *randomSite) adopt(v *messages.VolumeRow, member *messages.VolumeMember)
 	}
 }
 
+// disks changes a disk of a worker, and may use, drain, remove or forget it.
+func (s *randomSite) disks(node string) {
+	disk := node + "." + decimal(s.some(3))
+	s.send(&messages.ChangeDisks{Node: node, Disks: []*messages.DiskRow{{
+		Id: disk, Path: decimal(s.index), DiskType: "hdd", State: messages.DiskState(s.some(4)), Cause: "a test",
+		Unreadable: s.oneIn(2),
+	}}})
+	s.send(&messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: disk, OneDisk: true})
+	switch s.some(4) {
+	case 0:
+		s.send(&messages.CreateVolume{Tier: 3, Members: []string{disk}})
+	case 1:
+		s.send(&messages.SetDraining{Node: node, Disk: disk})
+	case 2:
+		s.send(&messages.RemoveWorker{Node: node, Disk: disk, Forced: s.oneIn(2)})
+	default:
+		s.send(&messages.ChangeDisks{Node: node, Forget: []string{disk}})
+	}
+}
+
 func (s *randomSite) workers() {
 	node, job := s.node(), oneOf(s, s.c.Jobs()...).GetId()
 	switch n := s.some(32); {
@@ -140,6 +160,7 @@ func (s *randomSite) workers() {
 	case n < 14:
 		s.send(&messages.OpenSession{Node: node, Incarnation: s.worker(node).Incarnation})
 	case n < 17:
+		s.disks(node)
 		s.send(&messages.SetDraining{Node: node, Draining: s.oneIn(2)})
 		s.send(&messages.SetMaintenance{Host: node, Name: node, DurationMs: int64(s.index % 3)})
 	case n < 19:

@@ -221,23 +221,34 @@ var frames = map[string]func(*frame){
 	// Workers and jobs.
 	"register_worker": frameFor(func(f *frame, m *messages.RegisterWorker) {
 		f.may("w/"+m.Node, "+ address http name disk_type dc dc_asked rack host version max_cluster_version",
-			"hostname incarnation changed_at")
+			"hostname incarnation changed_at metadata_only")
+		f.mayIf(m.Worker.MetadataOnly, "w/"+m.Node, "disks")
 		f.mayIf(m.Worker.RaftId != 0, "w/"+m.Node, "raft_id")
 		f.relabel()
 	}),
 	"change_worker_state": frameFor(func(f *frame, m *messages.ChangeWorkerState) { f.transit(m.Node, m.To) }),
-	"remove_worker":       frameFor(func(f *frame, m *messages.RemoveWorker) { f.leave(m.Node) }),
+	"remove_worker": frameFor(func(f *frame, m *messages.RemoveWorker) {
+		if m.Disk == "" {
+			f.leave(m.Node)
+			return
+		}
+		f.may("w/"+m.Node, "disks")
+		f.dropMembers(func(disk string) bool { return disk == m.Disk })
+	}),
+	"change_disks": frameFor(func(f *frame, m *messages.ChangeDisks) { f.may("w/"+m.Node, "disks") }),
 	"set_draining": frameFor(func(f *frame, m *messages.SetDraining) {
-		f.may("w/"+m.Node, "draining")
+		f.drain(m.Node, m.Disk != "")
 		for _, job := range rowsBefore[*messages.JobRow](f, "b/") {
-			if !m.Draining && job.Kind == messages.JobKind_DRAIN && job.Subject == m.Node {
+			if !m.Draining && job.Kind == messages.JobKind_DRAIN && job.Subject == max(m.Node, m.Disk) {
 				f.changeJob(job.Id, messages.JobState_CANCELLED)
 			}
 		}
 	}),
 	"create_job": frameFor(func(f *frame, m *messages.CreateJob) {
 		f.may("b/"+hex16(f.index), "+")
-		f.mayIf(m.Kind == messages.JobKind_DRAIN, "w/"+m.Subject, "draining")
+		if m.Kind == messages.JobKind_DRAIN {
+			f.drain(m.Subject, m.OneDisk)
+		}
 		for id, job := range rowsBefore[*messages.JobRow](f, "b/") {
 			same := job.Active() && job.Kind == m.Kind && job.Subject == m.Subject && job.Tier == m.Tier
 			f.mayIf(same && m.Kind == messages.JobKind_REWRITE, "b/"+id, "restarts changed_unix_ms")

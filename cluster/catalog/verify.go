@@ -168,6 +168,9 @@ func (a *audit) volumes() {
 			if f := (model.Fragment{Scheme: v.Row.Scheme(), Index: int(m.Fragment)}); !f.Valid() {
 				a.problem("volume %d has fragment %d on %s, which its scheme lacks", id, m.Fragment, m.Disk)
 			}
+			if w := a.c.state.WorkerByNode[messages.NodeOf(m.Disk)]; w != nil && w.Disk(m.Disk) == nil {
+				a.problem("volume %d has a member on %s, which its worker lacks", id, m.Disk)
+			}
 		}
 		if (v.Row.RetiredAt != 0) != (v.Row.State == messages.VolumeState_RETIRING) ||
 			v.Row.RetiredAt > a.c.state.AppliedIndex {

@@ -109,7 +109,6 @@ func (p *planner) rebalance() {
 			continue
 		}
 		p.reserve(m.to)
-		m.v.added = m.to
 		s := m.v.step(AddReplica, m.to, rebalanceKey, m.why)
 		s.From = m.from
 		p.emit(&p.adds, s)
@@ -144,7 +143,7 @@ func (p *planner) allMoves() (moves []move) {
 type holders struct {
 	disks     []string            // balanced, the fullest first
 	byType    map[string][]string // likewise
-	byDisk    map[string][]*volume
+	byDisk    map[string][]*messages.VolumeRow
 	complete  map[string]bool // byDisk also has the disk's volumes at rest, and is sorted
 	moved     map[uint64]bool
 	fruitless map[string]int // how many copies of each disk no move would improve
@@ -153,7 +152,7 @@ type holders struct {
 
 func (p *planner) newHolders() *holders {
 	h := &holders{
-		byDisk: make(map[string][]*volume), complete: make(map[string]bool), moved: make(map[uint64]bool),
+		byDisk: make(map[string][]*messages.VolumeRow), complete: make(map[string]bool), moved: make(map[uint64]bool),
 		disks: p.balanced(), byType: make(map[string][]string), fruitless: make(map[string]int),
 	}
 	tooFull := 1
@@ -167,21 +166,19 @@ func (p *planner) newHolders() *holders {
 			continue
 		}
 		for _, m := range v.good {
-			h.byDisk[m.Disk] = append(h.byDisk[m.Disk], v)
+			h.byDisk[m.Disk] = append(h.byDisk[m.Disk], v.row)
 		}
 	}
 	return h
 }
 
 // movableOn returns the stable volumes of a disk, the largest first.
-func (p *planner) movableOn(h *holders, disk string) []*volume {
+func (p *planner) movableOn(h *holders, disk string) []*messages.VolumeRow {
 	if !h.complete[disk] {
 		h.complete[disk] = true
-		for _, row := range p.in.restingOn(disk) {
-			h.byDisk[disk] = append(h.byDisk[disk], p.fragmentsOf(row)[row.MemberOn(disk).Fragment])
-		}
-		slices.SortFunc(h.byDisk[disk], func(a, b *volume) int {
-			return cmp.Or(cmp.Compare(b.row.SealedEnd, a.row.SealedEnd), cmp.Compare(a.row.Id, b.row.Id))
+		h.byDisk[disk] = append(h.byDisk[disk], p.in.restingOn(disk)...)
+		slices.SortFunc(h.byDisk[disk], func(a, b *messages.VolumeRow) int {
+			return cmp.Or(cmp.Compare(b.SealedEnd, a.SealedEnd), cmp.Compare(a.Id, b.Id))
 		})
 	}
 	return h.byDisk[disk]
@@ -203,11 +200,16 @@ func (p *planner) nextMove(held *holders) (move, bool) {
 		if !p.tooFull(held, from) {
 			break
 		}
-		for _, v := range p.movableOn(held, from) {
+		for _, row := range p.movableOn(held, from) {
+			if held.fruitless[from] >= held.patience {
+				held.byDisk[from] = nil
+				break
+			}
 			held.byDisk[from] = held.byDisk[from][1:]
-			if held.moved[v.row.Id] || held.fruitless[from] >= held.patience {
+			if held.moved[row.Id] {
 				continue
 			}
+			v := p.fragmentsOf(row)[row.MemberOn(from).Fragment]
 			if to := p.betterFor(held, v, from); to != "" {
 				return move{v: v, from: from, to: to, why: fmt.Sprintf("disk %s is %.0f%% full, disk %s %.0f%%",
 					from, 100*p.used(from), to, 100*p.used(to))}, true

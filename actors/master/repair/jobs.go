@@ -69,7 +69,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 
 func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 	for i, disk := range r.disks {
-		if state := r.diskRows[i].State; state != messages.WorkerState_LEFT {
+		if state := r.diskRows[i].State; !r.retired(i) {
 			if r.diskRows[i].Disk(disk).State == messages.DiskState_DISK_FAILED {
 				state = messages.WorkerState_UNREACHABLE // the scrub must not wait for it
 			}

@@ -191,6 +191,12 @@ func (r *Repair) serves(disk string) bool {
 	return r.reached(disk) && r.workerOf(disk).Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY
 }
 
+// retired reports whether the disk with this index was removed, or drained so that its worker may have closed it.
+func (r *Repair) retired(i int) bool {
+	row := r.diskRows[i]
+	return row.State == messages.WorkerState_LEFT || row.Disks[0].Draining && len(r.view.On(r.disks[i])) == 0
+}
+
 // workerOf returns the row of a disk's worker, or nil.
 func (r *Repair) workerOf(disk string) *messages.WorkerRow {
 	if i, found := slices.BinarySearch(r.status.WorkerNodes, messages.NodeOf(disk)); found {

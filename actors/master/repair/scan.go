@@ -79,7 +79,7 @@ func (r *Repair) giveUpTail(
 	ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
 	for i, disk := range r.disks {
-		if r.diskRows[i].State != messages.WorkerState_LEFT && !r.swept(disk, r.sweeps[m.Disk].requestedAt) {
+		if !r.retired(i) && !r.swept(disk, r.sweeps[m.Disk].requestedAt) {
 			return false
 		}
 	}
