@@ -44,7 +44,7 @@ func decodeRow(key, value string) proto.Message {
 
 // listKeys has the field that identifies an element of a list.
 var listKeys = map[protoreflect.Name]protoreflect.Name{
-	"members": "node", "tiers": "tier", "pins": "id", "leases": "id", "results": "sequence",
+	"members": "disk", "tiers": "tier", "pins": "id", "leases": "id", "results": "sequence",
 }
 
 // counters are the fields that no command may lower, even if it may change them.
