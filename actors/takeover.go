@@ -59,6 +59,7 @@ func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, apply bool) (
 	}
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.Generation, n.Fork, n.TakenOverAt, n.Superseded = t.Generation, t.Fork, t.At, t.Superseded
+		n.WithoutLogAt = 0
 	})
 }
 
@@ -79,7 +80,7 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 		return err
 	}
 	t.At, t.Committed, t.LastWritten = end.Last, end.Committed, end.LastWritten
-	if err := t.checkAllowed(end.Conf, node.RaftID); err != nil {
+	if err := t.checkAllowed(end.Conf, node); err != nil {
 		return err
 	}
 	// Best effort: a failure to count the loss must not block the takeover.
@@ -94,9 +95,10 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 	return nil
 }
 
-func (t *Takeover) checkAllowed(conf *raftpb.ConfState, self uint64) error {
+func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) error {
 	const op = "take over"
-	if !logconf.Contains(conf, self) {
+	self := node.RaftID
+	if !logconf.Contains(conf, self) || t.At <= node.WithoutLogAt {
 		return model.Errorf(model.CodeConflict, op,
 			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
 	}

@@ -215,6 +215,7 @@ func (t *tree) children() []node.Child {
 		{Name: "gateway", Producer: func() runtime.Actor {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
+				FormerVoter:   func() bool { return data.Dir.Identity().FormerVoter() },
 				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys,
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,

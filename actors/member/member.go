@@ -82,6 +82,7 @@ type Member struct {
 	report      *messages.WorkerReport
 	savedPeers  []string // addresses in node.yaml
 	saving      bool
+	savingRole  bool
 	adopting    uint64 // a higher generation that is being made durable, or 0
 	checks      map[uint64]*check
 	rosterSync  rosterSync
@@ -165,6 +166,8 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.report = msg
 	case *adopted:
 		m.onAdopted(ctx, msg)
+	case *roleSaved:
+		m.onRoleSaved(ctx, msg)
 	case *peersSaved:
 		m.onSaved(ctx, msg)
 	}

@@ -26,7 +26,7 @@ const leaderlessAfter = 3 * time.Second
 // actor.
 func (l *Log) reportLeaderless(ctx *runtime.Context) {
 	s, now := &l.leaderless, ctx.Now()
-	if !l.hasNoLeader(now) {
+	if !l.hasNoLeader(now) || l.replaced() {
 		*s = leaderless{}
 		return
 	}

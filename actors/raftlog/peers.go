@@ -192,7 +192,8 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 // while this node was offline, and its log may be a fork.
 func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, fork string) {
 	id := l.cfg.Identity()
-	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {
+	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) ||
+		l.replaced() {
 		return
 	}
 	update := l.cfg.UpdateNode

@@ -333,7 +333,7 @@ func (s *story) formed(n int) bool {
 	}
 	conf := m.conf()
 	settled := len(conf.VotersOutgoing) == 0 && len(conf.Voters)+len(conf.Learners) >= wanted
-	return len(nodes) >= n && held >= wanted && settled && s.disksListed(m.catalog)
+	return len(nodes) >= n && held >= wanted && settled && s.disksListed(m.catalog) && !m.voteMoveDue()
 }
 
 // disksListed reports whether the catalog has as many disks of each host as it is started with.

@@ -12,16 +12,18 @@ import (
 type Candidate struct {
 	Node     string
 	Host     string // failure domain; empty: a separate host
+	Rack, DC string
 	RaftID   uint64
 	State    messages.WorkerState
 	Licensed bool
 	Voter    bool
-	DiskType string // nvme, ssd, hdd
+	DiskType string // under the data directory: nvme, ssd, hdd
 	SlowDisk bool   // its disk, or its link, is much slower than the others at the moment
 	Free     uint64 // bytes
 	Total    uint64 // bytes
 
 	Maintenance bool // its host may be stopped at any moment
+	Leaving     bool // it is being drained, or its disk is failing
 }
 
 // diskWorth orders disk types: SSD is a strong preference, not a wall.

@@ -49,12 +49,9 @@ func Plan(in Input) *Change {
 	if in.Joint || len(in.Voters) == 0 {
 		return nil
 	}
-	byID := make(map[uint64]election.Candidate, len(in.Workers))
+	byID := byRaftID(in.Workers)
 	hosts := make(map[string]bool)
 	for _, w := range in.Workers {
-		if w.RaftID != 0 {
-			byID[w.RaftID] = w
-		}
 		if !gone(w.State) {
 			hosts[hostOf(w)] = true
 		}
@@ -72,7 +69,7 @@ func Plan(in Input) *Change {
 	need := size - len(stay)
 	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
 	if size > 1 && need == 0 && len(shared) == 0 {
-		return grow(in, stay, nil, nil, 0) // no candidate is needed, so the workers are not ranked
+		return moveToSSD(in, byID)
 	}
 	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
 	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
@@ -101,6 +98,16 @@ func Plan(in Input) *Change {
 	}
 	slices.SortStableFunc(left, func(a, b uint64) int { return elsewhere(a) - elsewhere(b) })
 	return grow(in, stay, append(left, doubled...), candidates, need+len(doubled))
+}
+
+func byRaftID(workers []election.Candidate) map[uint64]election.Candidate {
+	byID := make(map[uint64]election.Candidate, len(workers))
+	for _, w := range workers {
+		if w.RaftID != 0 {
+			byID[w.RaftID] = w
+		}
+	}
+	return byID
 }
 
 func hostOf(w election.Candidate) string { return cmp.Or(w.Host, "\x00"+w.Node) }

@@ -14,10 +14,10 @@ import (
 	"tiercel/messages"
 )
 
-// ReadsAlone implements httpapi.Node. That needs a catalog, and contact with a master since the start.
+// ReadsAlone implements httpapi.Node. That needs a current catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
-	return s.once.Load() && (id.HeldLog || !id.Joined)
+	return s.once.Load() && (id.HeldLog || !id.Joined) && !id.FormerVoter()
 }
 
 // lagEvery limits how often /startedz, which needs no token, causes a request to the master.

@@ -52,6 +52,9 @@ type NodeFile struct {
 	// HeldLog is true if this node was a member of the log. If its log is lost, it must not vote under its Raft id
 	// again.
 	HeldLog bool `yaml:"held_log,omitempty"`
+	// WithoutLogAt is a committed index at which this node was no longer a member of the log, according to the master.
+	// It is 0 for a member, and for a node without a log.
+	WithoutLogAt uint64 `yaml:"without_log_at,omitempty"`
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
 	SupersededBy uint64 `yaml:"superseded_by,omitempty"`
 	// Abandoned is true if that generation is known to come from a takeover, which has no use for this node's volumes.
@@ -77,6 +80,9 @@ type NodeFile struct {
 	Disks  []KnownDisk `yaml:"disks,omitempty"`
 }
 
+// FormerVoter reports whether this node was a voter or learner and has been replaced, so its catalog is out of date.
+func (n NodeFile) FormerVoter() bool { return n.WithoutLogAt != 0 }
+
 // nodeYAML is the content of node.yaml.
 type nodeYAML struct {
 	NodeFile `yaml:",inline"`
@@ -86,10 +92,10 @@ type nodeYAML struct {
 // checksum covers the values in a fixed order, so it does not depend on the form of the YAML. It also covers the
 // format, so that an edit of VERSION does not make a program open a directory of another format.
 func (n NodeFile) checksum() string {
-	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d %q %v %v", model.Format,
+	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d %q %v %v %d", model.Format,
 		n.NodeID, n.ClusterID, n.RaftID, n.Generation, n.Incarnation, n.HighestEpoch.Generation, n.HighestEpoch.Term,
 		n.Joined, n.Peers, n.Fork, n.TakenOverAt, n.SupersededBy, n.Superseded, n.HeldLog, n.Abandoned, n.StaleAt,
-		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.DisksOf, n.Mounts, n.Disks)
+		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.DisksOf, n.Mounts, n.Disks, n.WithoutLogAt)
 	return fmt.Sprintf("%08x", crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
 }
 

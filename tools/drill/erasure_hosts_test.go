@@ -72,6 +72,9 @@ func TestErasure_AnyTwoHostsMayBeLostAndThreeGiveAnError(t *testing.T) {
 			})
 		}
 	}, h.c.Nodes[5])
+	three := slices.Clone(h.c.Nodes) // with the one node that does not vote, so that a majority remains
+	worker := slices.IndexFunc(three, func(n *procs.Node) bool { return h.worker(n).Role == "none" })
+	three[worker], three[5] = three[5], three[worker]
 	h.without(func(n *procs.Node) {
 		for path := range h.sums {
 			resp, err := patient.Get(n.URL() + "/files" + path)
@@ -81,7 +84,7 @@ func TestErasure_AnyTwoHostsMayBeLostAndThreeGiveAnError(t *testing.T) {
 			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 			require.Contains(t, string(text), "needs 4 of its 6 fragments")
 		}
-	}, h.c.Nodes[3:]...)
+	}, three[3:]...)
 	h.readAll(h.via, nil)
 }
 
@@ -94,6 +97,7 @@ func TestErasure_ASeventhHostRebuildsALostOne(t *testing.T) {
 	h.c.Nodes[5].Kill()
 	h.until("the rebuild", procs.Timeout, func() bool { return h.overhead(late) >= 0.25 && h.quiet() })
 	require.Less(t, h.overhead(h.c.Nodes[:5]...)+h.overhead(late), 1.55)
+	h.until("its vote to be replaced", procs.Timeout, func() bool { return h.worker(h.c.Nodes[5]).Role == "none" })
 	h.c.Nodes[4].Kill()
 	h.c.Nodes[3].Kill()
 	h.readAll(h.via, nil)

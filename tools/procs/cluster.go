@@ -226,11 +226,7 @@ func (c *Cluster) formed() error {
 			return fmt.Errorf("%s is not ready", n)
 		}
 	}
-	var list struct {
-		Workers []struct {
-			State, Role, Host string
-		}
-	}
+	var list struct{ Workers []listedWorker }
 	if err := c.get(c.quick, c.Nodes[0], "/cluster/workers", &list); err != nil {
 		return err
 	}
@@ -252,6 +248,9 @@ func (c *Cluster) formed() error {
 	}
 	if healthy < len(c.Nodes) || voters < wanted {
 		return fmt.Errorf("%d of %d workers are healthy and %d of %d vote", healthy, len(c.Nodes), voters, wanted)
+	}
+	if voteMoveDue(list.Workers) {
+		return errors.New("a vote has yet to move to an SSD")
 	}
 	return nil
 }

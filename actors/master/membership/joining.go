@@ -58,11 +58,8 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 	// A heartbeat does not say whether its list of disks is complete.
 	ms.onDisks(ctx, m.Node,
 		&messages.WorkerReport{DataDir: m.Capacity, Disks: m.Disks, Opening: true, Incarnation: m.Incarnation}, false)
-	ack := ms.ack(ctx, m)
+	ack := ms.ackWithRole(ctx, m)
 	ack.Disks = row.GetDisks()
-	if ms.holdsLog(row) {
-		ack.Candidates = ms.candidates // other nodes never campaign
-	}
 	ctx.Send(to, ack)
 }
 

@@ -234,12 +234,14 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 }
 
-func (ms *Membership) onLog(_ *runtime.Context, m *messages.DescribeLogReply) {
+func (ms *Membership) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
 	conf := &raftpb.ConfState{}
 	if err := proto.Unmarshal(m.ConfState, conf); err != nil {
 		return // cannot happen: this node has encoded it
 	}
+	old := ms.conf
 	ms.log, ms.conf = m, conf
+	ms.announceRemovals(ctx, old)
 }
 
 // updateWorkerStates proposes the changes of workers' states that are due.
@@ -358,7 +360,8 @@ func (ms *Membership) asCandidates() []election.Candidate {
 			Node: node, Host: row.Host, RaftID: row.RaftId, State: row.State, Licensed: true,
 			Voter: slices.Contains(ms.conf.Voters, row.RaftId), DiskType: row.DiskType,
 			SlowDisk: slices.Contains(ms.slow, node), Free: capacity.GetFreeBytes(), Total: capacity.GetTotalBytes(),
-			Maintenance: ms.cluster.InMaintenance(node, row),
+			Maintenance: ms.cluster.InMaintenance(node, row), Rack: row.Rack, DC: row.Dc,
+			Leaving: row.Draining || capacity.GetFailing() != "",
 		})
 	}
 	return out

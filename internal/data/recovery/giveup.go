@@ -27,6 +27,7 @@ import (
 // GivenUp describes a log that was given up, because its node must not follow it any more.
 type GivenUp struct {
 	Reason string
+	Unused bool   // the node was a former voter
 	Aside  string // where the log and its snapshots are now, below the data directory; "" if there were none
 }
 
@@ -35,6 +36,9 @@ func (g *GivenUp) Notice() string {
 	s := fmt.Sprintf(
 		"its log had lost entries or votes (%s), so it follows the log under a new Raft id; its volumes stay in use",
 		g.Reason)
+	if g.Unused {
+		s = fmt.Sprintf("it has quarantined the log from its time as a voter (%s); its volumes stay in use", g.Reason)
+	}
 	if g.Aside != "" {
 		s += ". The old log is in " + g.Aside + " of its data directory, and may be deleted"
 	}
@@ -46,7 +50,7 @@ func (g *GivenUp) Notice() string {
 // It deletes nothing. If it is interrupted, the next start continues.
 func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, error) {
 	id := dir.Identity()
-	out := &GivenUp{Reason: id.GaveUpLog}
+	out := &GivenUp{Reason: id.GaveUpLog, Unused: id.FormerVoter()}
 	if id.ReplacedFrom != 0 {
 		if err := keepReplaced(dir, open); err != nil {
 			return nil, err

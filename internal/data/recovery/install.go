@@ -77,7 +77,7 @@ func becomeWorker(dir *datadir.Dir, generation uint64, random io.Reader) error {
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.RaftID, n.Joined, n.HeldLog, n.SupersededBy = raftID, true, false, 0
 		n.Fork, n.TakenOverAt, n.Superseded, n.Abandoned = "", 0, nil, false
-		n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom = "", "", 0
+		n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.WithoutLogAt = "", "", 0, 0
 		n.Generation = max(n.Generation, generation)
 		// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it
 		// may start again, even if it was refused as an old copy.
@@ -119,6 +119,7 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.ClusterID, n.RaftID, n.Generation, n.Fork = report.ClusterID, raftID, report.Generation, report.Fork
 		n.Joined, n.HeldLog, n.SupersededBy, n.TakenOverAt, n.Superseded, n.RestoredDisk = false, true, 0, 0, nil, ""
+		n.WithoutLogAt = 0
 		n.Abandoned = false
 		n.Peers = nil // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
 	})
