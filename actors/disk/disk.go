@@ -75,8 +75,9 @@ type Disk struct {
 	epoch                model.Epoch // highest accepted epoch; durable
 	raising              bool        // a higher one is being made durable
 	lastRaise            *raiseAttempt
-	orders               []order    // orders that wait for the higher epoch
-	master               *actor.PID // coordinator of the newest epoch; nil before its first order
+	orders               []order     // orders that wait for the higher epoch
+	master               *actor.PID  // coordinator of the newest epoch; nil before its first order
+	masterEpoch          model.Epoch // of master; it may not be durable yet
 	load                 load
 	inbound, outbound    rate // of the host
 	settling             map[uint64]*settling
@@ -117,7 +118,7 @@ func New(cfg Config) *Disk {
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
 		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
 		records: make(map[uint64]*recordCopy), fragments: make(map[uint64]*fragmentRequest),
-		silentAt: make(map[string]time.Time),
+		silentAt: make(map[string]time.Time), masterEpoch: cfg.Epoch,
 		incoming: turns{node: &cfg.Budget.incoming}, verifies: turns{node: &cfg.Budget.verifies},
 	}
 }

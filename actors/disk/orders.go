@@ -35,6 +35,10 @@ func epochOf(order messages.Headed) model.Epoch {
 // still refused after a restart.
 func (d *Disk) onOrder(ctx *runtime.Context, o order) {
 	epoch := epochOf(o.m)
+	// Reports do not wait for the epoch: a new master must learn that the disk is too full or broken to store it.
+	if !epoch.Less(d.masterEpoch) {
+		d.master, d.masterEpoch = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath), epoch
+	}
 	switch {
 	case epoch.Less(d.epoch):
 		d.refuse(ctx, o,
@@ -88,10 +92,6 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 		for _, o := range orders {
 			d.refuse(ctx, o, m.err)
 		}
-		// The new master, whose order is the first, must learn that the disk is full. It would call the disk silent.
-		if len(orders) > 0 && d.capacity != nil && !d.capacity.AcceptsWrites {
-			d.master = actor.NewPID(orders[0].from.GetAddress(), d.cfg.CoordinatorPath)
-		}
 		return
 	}
 	if d.epoch.Less(m.epoch) {
@@ -118,7 +118,6 @@ func (d *Disk) rejection(m messages.Headed) error {
 }
 
 func (d *Disk) execute(ctx *runtime.Context, o order) {
-	d.master = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath)
 	if err := d.rejection(o.m); err != nil {
 		d.refuse(ctx, o, err)
 		return

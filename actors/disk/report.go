@@ -166,7 +166,7 @@ func (d *Disk) reportCapacity(ctx *runtime.Context, urgent bool) {
 	d.capacity = d.capacityReport(ctx)
 	ctx.Send(ctx.Runtime().Local(d.cfg.WorkerPath), &messages.DiskReport{
 		Capacity: d.capacity, Urgent: urgent,
-		Master: d.master.GetAddress(), EpochGeneration: d.epoch.Generation, EpochTerm: d.epoch.Term,
+		Master: d.master.GetAddress(), EpochGeneration: d.masterEpoch.Generation, EpochTerm: d.masterEpoch.Term,
 	})
 }
 

@@ -17,6 +17,9 @@ import (
 	"tiercel/store/vfs"
 )
 
+// openAttempts is how often Open reads a copy before a disk error counts as damage. A damaged copy is not rescued.
+const openAttempts = 4
+
 // Open reads the meta of every volume under volumes/ and finds the end of
 // its intact records, from its watermark on. A volume that is damaged says so in
 // its state and does not stop the others; an error means that the directories
@@ -90,6 +93,9 @@ func (v *Store) openTier(tier model.Tier) error {
 			continue
 		}
 		vol, err := v.openVolume(tier, id, p.vol, p.meta)
+		for attempt := 1; attempt < openAttempts && vol != nil && vol.unread; attempt++ {
+			vol, err = v.openVolume(tier, id, p.vol, p.meta)
+		}
 		if err != nil {
 			return err
 		}
@@ -147,6 +153,7 @@ func (v *volume) readMeta(fsys vfs.FS) (damage string) {
 	name := metaName(v.tier, v.id)
 	data, err := vfs.ReadFile(fsys, name, maxMetaFile)
 	if err != nil {
+		v.unread = vfs.IsDiskFailure(err)
 		return fmt.Sprintf("%s cannot be read: %v", name, err)
 	}
 	m, err := decodeVolumeMeta(data)
@@ -165,11 +172,12 @@ func (v *volume) findEnd(fsys vfs.FS) (end uint64, damage string) {
 	name := volName(v.tier, v.id)
 	f, err := fsys.OpenReadOnly(name)
 	if err != nil {
-		v.broken = true
+		v.broken, v.unread = true, v.unread || vfs.IsDiskFailure(err)
 		return 0, fmt.Sprintf("%s cannot be opened: %v", name, err)
 	}
 	end, damage, err = v.scanFile(f, name)
 	if err = errors.Join(err, f.Close()); err != nil {
+		v.unread = v.unread || vfs.IsDiskFailure(err)
 		damage = fmt.Sprintf("%s cannot be read: %v", name, err)
 	}
 	return end, damage

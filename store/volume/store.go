@@ -70,6 +70,7 @@ type volume struct {
 	broken bool // meta or header cannot be read: there is no writer, and only record reads still work
 	gone   bool // dropped or quarantined; check it after taking the work lock
 	writer *Writer
+	unread bool // Open met a disk error
 
 	stateMu sync.Mutex
 	state   State
