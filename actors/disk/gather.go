@@ -113,3 +113,25 @@ func (d *Disk) onSilent(ctx *runtime.Context, disk string, request uint64) {
 func (d *Disk) answers(ctx *runtime.Context, disk string) bool {
 	return ctx.Now().Sub(d.silentAt[disk]) >= avoidSilentFor
 }
+
+// onProgress restarts the timeouts of pieces and of record copies, and passes the latter's progress to the compactor.
+func (d *Disk) onProgress(ctx *runtime.Context, m *messages.Progress) {
+	for _, id := range slices.Sorted(maps.Keys(d.settling)) {
+		if s := d.settling[id]; (s.awaits == awaitPiece || s.awaits == awaitHeader) &&
+			slices.Contains(m.Requests, s.requestID) {
+			s.timeout.Restart(ctx)
+		}
+	}
+	var orders runtime.Requesters
+	for _, number := range m.Requests {
+		if r := d.fragments[number]; r != nil {
+			r.timer.Restart(ctx)
+			r.of.advanced(ctx)
+		}
+		if c := d.records[number]; c != nil {
+			c.timer.Restart(ctx)
+			orders.Add(c.to, c.req.Header.GetRequest())
+		}
+	}
+	orders.Progress(ctx)
+}

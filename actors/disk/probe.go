@@ -18,8 +18,8 @@ const (
 	probeAgain = 250 * time.Millisecond
 )
 
-// probes tests a disk whatever its load. A probe reads one block past the page cache. Then it syncs a small file, unless
-// a volume has just synced. At most one read and one write are pending.
+// probes tests a disk whatever its load. A probe reads one block past the page cache. Then it syncs a small file,
+// unless a volume has just synced. At most one read and one write are pending.
 type probes struct {
 	number           uint64
 	reading, writing bool
