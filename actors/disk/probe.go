@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// probeEvery is the time between two probes, unless heartbeats are more frequent.
-	probeEvery = 2 * time.Second
+	// probeEvery is the time between two probes, unless heartbeats are more frequent. It matches the
+	// measurements of an idle disk, so that one write serves both.
+	probeEvery = (idleReports + 1) * time.Second
 	// probeAgain is that time after an error. Frequent probes also reveal a disk that fails only some calls.
 	probeAgain = 250 * time.Millisecond
 )

@@ -108,7 +108,8 @@ func (r *rig) header() *messages.Header {
 // send puts a message on its way to an actor of the worker's node; answers are heard.
 func (r *rig) send(path string, msg proto.Message) {
 	host := r.master.Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer(r.node.ID(), on(r.node.ID(), path)), msg, host.Local(masterPath))
+	to := host.Peer(r.node.ID(), on(r.node.ID(), path))
+	host.System().Root.RequestWithCustomSender(to, msg, host.Local(masterPath))
 }
 
 // on turns the path of an actor of workerNode into that of the same actor of another node.
