@@ -210,7 +210,7 @@ func parseServer(text string) (*url.URL, error) {
 type call struct {
 	op     string // "put /a/b", begins every error
 	method string
-	path   string // below basePath, percent-decoded
+	path   string // below basePath. A file's path is not percent-encoded; an id is, because it may contain slashes
 	query  url.Values
 	header http.Header
 	// body makes the content afresh for each attempt; nil: none.
@@ -255,6 +255,9 @@ func (c *Client) sendTo(
 	k.server = server
 	u := *k.server
 	u.Path, u.RawPath = basePath+k.path, basePath+escapePath(k.path)
+	if plain, err := url.PathUnescape(k.path); err == nil && !strings.HasPrefix(k.path, "/files") {
+		u.Path, u.RawPath = basePath+plain, basePath+k.path
+	}
 	u.RawQuery = k.query.Encode()
 	if c.readsRelease(k) {
 		u.RawQuery = strings.TrimPrefix(u.RawQuery+"&release="+url.QueryEscape(c.release), "&")

@@ -148,17 +148,13 @@ func diskAt(c *request.Call, worker, dir string) (string, error) {
 		"%d disks of %s were last seen at %q; use an id from 'tiercel disks'", len(ids), node, parse.Clip(dir))
 }
 
-// maxDiskPathBytes limits the path of an added disk, which is part of every report.
-const maxDiskPathBytes = 1024
-
 // AddDisk answers POST /cluster/workers/{id}/disks {"path", "disk_type"?, "capacity_bytes"?}: 201.
 func AddDisk(c *request.Call) error {
 	f := c.ReadObject("path", "disk_type", "capacity_bytes")
 	add := &messages.AddDisk{
 		Path: f.Text("path"), DiskType: f.Text("disk_type"), CapacityBytes: f.Count("capacity_bytes"),
 	}
-	f.Require(path.IsAbs(add.Path) && len(add.Path) <= maxDiskPathBytes,
-		`the field "path" must be an absolute path on the worker's host`)
+	f.Require(path.IsAbs(add.Path), `the field "path" must be an absolute path on the worker's host`)
 	f.Require(slices.Contains([]string{"", "nvme", "ssd", "hdd"}, add.DiskType),
 		`the field "disk_type" must be nvme, ssd or hdd`)
 	if f.Err != nil {

@@ -183,6 +183,10 @@ disks)
 	await has_voters 'sudo tiercel'
 	on 1 'sudo systemctl stop tiercel; sh install.sh --disk /srv/a --disk /srv/b --secure'
 	await has_six_disks
+	on 3 'sudo systemctl stop tiercel; rm -r /var/lib/tiercel'
+	on 3 "sudo sh install.sh $(on 2 'sudo tiercel access join-token create --rejoin' | cut -d ' ' -f 3-)"
+	await has_six_disks
+	[ "$(on 3 'sudo tiercel disks' | grep -c :/srv/)" = 6 ] || fail "the node did not get its disks back"
 	rejected 1 'sudo sh install.sh --disk /srv/c --secure' 'tiercel disks add'
 	rejected 4 'sudo sh install.sh . --disk /srv/b --secure' 'no disk is mounted'
 	rejected 4 'sudo touch /srv/a/photo; sh install.sh --disk /srv/a --secure' 'use an empty file system'

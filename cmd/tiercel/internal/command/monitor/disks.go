@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	tiercel "tiercel/clients/go"
@@ -111,6 +112,33 @@ func diskCounts(d *api.StatusDisks) string {
 	count(d.Missing, api.DiskMissing)
 	count(d.Offline, "offline")
 	return strings.TrimSuffix(fmt.Sprintf("%d: %s", d.Total, strings.Join(states, ", ")), ": ")
+}
+
+// hostLines returns a line such as "store-1: 3 healthy, /mnt/d failed" for each host, troubled hosts first. disks is
+// sorted by host.
+func hostLines(disks []disk) []string {
+	const maxHosts = 8
+	var troubled, others []string
+	for len(disks) > 0 {
+		host, healthy, faults := disks[0].of.Host, 0, ""
+		for ; len(disks) > 0 && disks[0].of.Host == host; disks = disks[1:] {
+			if state := disks[0].condition(); state == api.DiskHealthy {
+				healthy++
+			} else {
+				faults += ", " + disks[0].Path + " " + state
+			}
+		}
+		if line := fmt.Sprintf("%s: %d healthy%s", host, healthy, faults); faults != "" {
+			troubled = append(troubled, line)
+		} else {
+			others = append(others, line)
+		}
+	}
+	lines := slices.Concat(troubled, others)
+	if len(lines) > maxHosts {
+		return append(lines[:maxHosts], "'tiercel disks' lists the other hosts")
+	}
+	return lines
 }
 
 func addDiskCommand() *cli.Command {

@@ -33,7 +33,11 @@ none, or if no node answers.`,
 		s := clusterStatus(answer)
 		err = c.ShowRaw(err, func() {
 			s.printProblems(c)
-			fmt.Fprint(c, s.table())
+			var list api.WorkerList
+			if s.Disks != nil && s.Workers != nil && s.Disks.Total > s.Workers.Total {
+				list, _ = c.Conn.Workers(c.Context()) // without it, only the counts are shown
+			}
+			fmt.Fprint(c, s.table(disksOf(workersOf(list.Workers)...)))
 		})
 		if err == nil && answer.State == "no_master" {
 			return cli.Reported(model.CodeNoMaster, "the cluster has no master; the warnings of the status say why")
@@ -43,7 +47,7 @@ none, or if no node answers.`,
 }
 
 // table renders the status for a person, "unknown" for missing parts.
-func (s clusterStatus) table() string {
+func (s clusterStatus) table(disks []disk) string {
 	var b strings.Builder
 	row := cli.RowPrinter(&b, 10)
 	if s.State == "healthy" && s.warns(warning.WorkersUnreported) {
@@ -65,6 +69,9 @@ func (s clusterStatus) table() string {
 	row("workers", "%s", s.workers())
 	if d := s.Disks; d != nil {
 		row("disks", "%s", diskCounts(d))
+		for _, line := range hostLines(disks) {
+			row("", "%s", line)
+		}
 		row("scrub", "the oldest check was %s ago", checkAge(d.OldestCheckSeconds))
 	}
 	if c := s.Capacity; c != nil {

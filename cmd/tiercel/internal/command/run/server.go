@@ -45,6 +45,7 @@ Exit status: 0 clean shutdown, or --check found nothing wrong; 1 failed; 2 the
 settings are wrong.`,
 		Example: `  tiercel server
   tiercel server --data-dir /srv/tiercel --disk-type nvme --capacity 500GiB
+  tiercel server --data-dir /var/lib/tiercel --disk /mnt/a --disk /mnt/b,type=hdd,capacity=4TiB
   tiercel server --secure --license license.txt
   tiercel server --rpc 127.0.0.1:8893 --http 127.0.0.1:8881 --data-dir ./second --join 127.0.0.1:8892
   tiercel server --http 10.0.0.12:8880 --rpc 10.0.0.12:8892 --auth-tokens tokens.yaml --tls-ca ca.crt --tls-cert node-2.crt --tls-key node-2.key
