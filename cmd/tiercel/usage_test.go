@@ -76,7 +76,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"dev --nodes abc", "--nodes \"abc\" is not a number"},
 		{"quota set A_ 10", "TENANT \"A_\": the tenant must"},
 		{"scrub --limt 5", "unknown flag: --limt; did you mean --limit?"},
-		{"drain", "missing argument WORKER|HOST; usage: tiercel "},
+		{"drain", "missing argument DISK|WORKER|HOST; usage: tiercel "},
 		{"drain n-1 --dry-run --cancel", "only one of --dry-run, --cancel and --watch"},
 		{"drain n-1 --cancel --watch", "only one of --dry-run, --cancel and --watch"},
 		{"jobs 1 2", `unexpected argument "2"`},

@@ -19,7 +19,7 @@ func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
 }
 
 func TestStatus_MarksMissingPartsAsUnknown(t *testing.T) {
-	table := clusterStatus{}.table()
+	table := clusterStatus{}.table(nil)
 	for _, want := range []string{"state      unknown", "capacity   unknown", "master     none", "debt       unknown"} {
 		assert.Contains(t, table, want)
 	}
@@ -27,8 +27,8 @@ func TestStatus_MarksMissingPartsAsUnknown(t *testing.T) {
 
 func TestStatus_SaysThatANewMasterHasNotHeardFromAllWorkers(t *testing.T) {
 	s := clusterStatus{State: "healthy", Workers: &api.StatusWorkers{Total: 3, Healthy: new(3)}}
-	assert.Contains(t, s.table(), "state      healthy\n")
+	assert.Contains(t, s.table(nil), "state      healthy\n")
 	s.Warnings = []api.Warning{{Code: "workers_unreported"}}
-	assert.Contains(t, s.table(), "state      healthy, not confirmed yet\n")
+	assert.Contains(t, s.table(nil), "state      healthy, not confirmed yet\n")
 	assert.Equal(t, "3: not all have reported to the new master", s.workers())
 }

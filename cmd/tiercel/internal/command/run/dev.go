@@ -90,7 +90,7 @@ tenant from the first to the second (see 'tiercel link --help').`,
 
 func devDiskCommand(action, short, outcome string, apply func(dir, node string, number int) error) *cli.Command {
 	var dir string
-	cmd := cli.Plain(&cli.Command{
+	cmd := cli.Local(&cli.Command{
 		Use:     action + " NODE NUMBER",
 		Short:   short,
 		Long:    short + ". The node detects the change by itself.\nDisks are numbered from 1 to --disks.",
