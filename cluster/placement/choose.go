@@ -12,15 +12,18 @@ const LargeWriteBytes = 256 << 10
 // Open is one volume that takes appends, as the master sees it.
 type Open struct {
 	Volume      uint64
-	Outstanding int64 // bytes granted and not yet committed or given up
-	End         int64 // bytes in the file, grants included
-	Reserve     bool  // it takes writes only while the others cannot
-	Large       bool  // it takes only large writes
+	Outstanding int64   // bytes granted and not yet committed or given up
+	End         int64   // bytes in the file, grants included
+	Reserve     bool    // it takes writes only while the others cannot
+	Large       bool    // it takes only large writes
+	Deficit     int     // how far its disks score below the best ones; 0: not clearly
+	Excess      float64 // from Traffic.Excess
 }
 
-// Choose returns the index in open of the volume for the next write. Reserve volumes come last. It prefers the fewest
-// outstanding bytes, so that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then
-// the lowest id. Volumes in avoid are left out; ok is false when there is no other.
+// Choose returns the index in open of the volume for the next write. Reserve volumes come last. It prefers a volume
+// whose disks and links are not busy, or else least so; then the highest score; then the fewest outstanding bytes, so
+// that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then the lowest id.
+// Volumes in avoid are left out; ok is false when there is no other.
 //
 // One caller grants all writes and counts each immediately, so concurrent writers do not all pick the same volume.
 func Choose(open []Open, avoid []uint64) (index int, ok bool) {
@@ -42,5 +45,6 @@ func compare(a, b *Open) int {
 		}
 		return -1
 	}
-	return cmp.Or(cmp.Compare(a.Outstanding, b.Outstanding), cmp.Compare(a.End, b.End), cmp.Compare(a.Volume, b.Volume))
+	return cmp.Or(cmp.Compare(a.Excess, b.Excess), cmp.Compare(a.Deficit, b.Deficit),
+		cmp.Compare(a.Outstanding, b.Outstanding), cmp.Compare(a.End, b.End), cmp.Compare(a.Volume, b.Volume))
 }

@@ -5,17 +5,19 @@ import "time"
 const (
 	// GatherBytes may be outstanding on one volume before a write goes to another.
 	GatherBytes = 1 << 20
+	// minGatherBytes take a disk about as long as the sync that they share.
+	minGatherBytes = 64 << 10
 	// GatherFor is how long small writes gather on one volume before the next one has its
 	// turn: long enough for many group commits, and short enough to spread any real load.
 	GatherFor = 50 * time.Millisecond
 )
 
 // Gather returns the index in open of volume, the current target of small writes. ok is false if the write would exceed
-// GatherBytes or there is no pending fsync to share; the caller then uses Choose. Small writes to one volume share an
+// limit or there is no pending fsync to share; the caller then uses Choose. Small writes to one volume share an
 // fsync, so one busy volume is faster than two half-busy ones.
-func Gather(open []Open, volume uint64, bytes int64, avoid []uint64) (index int, ok bool) {
+func Gather(open []Open, volume uint64, bytes, limit int64, avoid []uint64) (index int, ok bool) {
 	i, ok := Together(open, volume, avoid)
-	return i, ok && open[i].Outstanding > 0 && open[i].Outstanding+bytes <= GatherBytes
+	return i, ok && open[i].Outstanding > 0 && open[i].Outstanding+bytes <= limit
 }
 
 // Together returns the volume that an earlier item of the same batch was given, so that one group commit makes both

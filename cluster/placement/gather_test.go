@@ -30,7 +30,7 @@ func TestGather_KeepsSmallWritesTogetherUntilTheVolumeIsBusy(t *testing.T) {
 		{"it is sealed by now", 4, 1, nil, false},
 		{"none has been chosen yet", 0, 1, nil, false},
 	} {
-		index, ok := placement.Gather(open, c.volume, c.bytes, c.avoid)
+		index, ok := placement.Gather(open, c.volume, c.bytes, placement.GatherBytes, c.avoid)
 		assert.Equal(t, c.ok, ok, c.name)
 		if ok {
 			assert.Equal(t, c.volume, open[index].Volume, c.name)

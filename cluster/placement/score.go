@@ -19,6 +19,7 @@ type Disk struct {
 	Suspect string // why it gets no new data for now, or ""
 	Slow    string // why its disk or link is slow, or ""; a slow worker is the last resort
 	Failing string // the error of its disk, or ""
+	Busy    string // from Traffic.WhyBusy; it concerns a write, and not the members of a new volume
 	// SlowLink: Slow is about the link.
 	SlowLink bool
 	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.
@@ -91,6 +92,7 @@ const (
 	InMaintenance  Refusal = "maintenance"
 	SlowLink       Refusal = "slow_link"
 	SlowDisk       Refusal = "slow_disk"
+	Busy           Refusal = "busy"
 	SameHost       Refusal = "same_host"
 )
 
@@ -202,6 +204,11 @@ func lift(judged []Evaluation, refusal Refusal) {
 // stay where they are for small differences, so others may score higher.
 func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluation {
 	byID, judged := evaluate(req, disks, by)
+	for i := range judged {
+		if j := &judged[i]; j.Refusal == "" && byID[j.ID].Busy != "" {
+			j.Refusal, j.Detail = Busy, byID[j.ID].Busy
+		}
+	}
 	d := domainsOf(members, byID)
 	return mark(judged, members, byID, d,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
@@ -209,7 +216,7 @@ func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluati
 
 // evaluate lists the workers with their scores, the best first, and applies refuse to each.
 func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, judged []Evaluation) {
-	byID = make(map[string]*Disk, len(disks))
+	byID, judged = make(map[string]*Disk, len(disks)), make([]Evaluation, 0, len(disks))
 	for i := range disks {
 		d := &disks[i]
 		if d.State == messages.WorkerState_LEFT {
@@ -255,14 +262,17 @@ func mark(
 			j.Detail = passedOver
 		}
 	}
-	slices.SortStableFunc(judged, func(a, b Evaluation) int {
+	slices.SortFunc(judged, func(a, b Evaluation) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), order(a, b))
 	})
 	return judged
 }
 
 func order(a, b Evaluation) int {
-	return cmp.Or(cmp.Compare(b.Score, a.Score), strings.Compare(a.ID, b.ID))
+	if a.Score != b.Score {
+		return cmp.Compare(b.Score, a.Score)
+	}
+	return strings.Compare(a.ID, b.ID)
 }
 
 // rank groups judgements: chosen in their order, then eligible, then refused.

@@ -30,7 +30,7 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 		ID: disk, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
-		Maintenance: cluster.InMaintenance(disk, row),
+		Maintenance: cluster.InMaintenance(disk, row), Busy: v.GetBusy(),
 	}
 	if l := v.GetSlowLink(); l != nil {
 		d.Slow, d.SlowLink = l.Reason(), true

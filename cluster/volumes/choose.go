@@ -149,10 +149,23 @@ func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([
 	return p.pickFrom(disks, t, lead, lasting)
 }
 
+// A plan places at least minPicks new volumes of a lane, and more until it has judged maxJudged disks for them.
+const (
+	minPicks  = 4
+	maxJudged = 1 << 15
+)
+
+// mayPick counts an attempt to place a volume, and reports whether it is within those limits. They keep a round short
+// in a large cluster. Each new volume starts another round, which continues the work.
+func (p *planner) mayPick(l Lane) bool {
+	p.picks[l]++
+	return p.picks[l] <= max(minPicks, maxJudged/len(p.in.Disks))
+}
+
 func (p *planner) pickFrom(
 	disks []placement.Disk, t Class, lead string, lasting bool,
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
-	}, disks, p.in.Ranking)
+	}, disks, p.ranking)
 }

@@ -23,7 +23,7 @@ func (p *planner) codedClasses() []Class {
 	return slices.DeleteFunc(slices.Compact(classes), func(t Class) bool { return !t.Scheme.Coded() })
 }
 
-// countLarge returns the number of volumes that maxLarge limits. All schemes of a tier count together.
+// countLarge returns the number of volumes that maxVolumes limits. All schemes of a tier count together.
 func (p *planner) countLarge(t Class) (n int) {
 	if !t.Scheme.Coded() {
 		return len(p.large[t])

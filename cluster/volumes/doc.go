@@ -11,5 +11,5 @@
 // is made and takes over.
 //
 // It imports cluster/model, cluster/placement, cluster/tier and messages. Read plan.go,
-// then follow.go, place.go, large.go and coded.go.
+// then follow.go, place.go, large.go, spread.go and coded.go.
 package volumes

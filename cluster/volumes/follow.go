@@ -5,18 +5,24 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	"tiercel/messages"
 )
 
-// maxOpen returns the most volumes that a tier has open. With one for every four workers, the copies of the three tiers
-// can cover all workers. The upper bound exists because each write looks at all open volumes of its tier.
-func maxOpen(disks int) int { return min(max(32, disks/4), 256) }
+// maxVolumes limits the open volumes of a lane, because each write looks at all of them. The coded lanes of a tier
+// count together.
+const maxVolumes = 256
+
+// maxOpen returns the most ordinary volumes that a tier has open without load. With one for every four workers, the
+// copies of the three tiers can cover all workers.
+func maxOpen(workers int) int { return min(max(32, workers/4), maxVolumes) }
 
 // follow lets the open volumes follow the workers:
 //
 //   - a volume moves when a new one would be at a clearly better place (whyMove): first the
 //     new one is made, and when it takes writes the old one is sealed;
-//   - every worker that scores like the best one is the primary of a volume of the tier, so
-//     that the load is spread, up to maxOpen volumes; a second one is sealed;
+//   - every node with a disk that scores like the best one has the primary of a volume of the tier,
+//     up to maxOpen volumes; a second one is sealed;
+//   - a lane under load has further volumes (spread.go);
 //   - each tier has at least Input.PerTier volumes, so that one is left when another is full;
 //   - where all of them need the same worker, one more is kept in reserve on others. It
 //     takes writes only while the others cannot.
@@ -35,9 +41,15 @@ func (p *planner) follow() {
 		}
 		plan := &tierPlan{best: p.placeOf(t, members), leaders: p.leaders(t, members[0], judged)}
 		plan.stay, plan.move, plan.ready = p.sort(t, plan.best)
+		plan.spread = p.spreadOf(Lane{Class: t}, plan)
 		p.sealSpare(plan)
+		p.keepSpread(t, plan)
 		p.move(t, plan)
 		p.stay(plan.stay)
+		for _, o := range plan.further {
+			p.rate(t, o, plan)
+		}
+		p.stay(plan.further)
 		plans[tier] = plan
 	}
 	for _, t := range model.Tiers {
@@ -63,12 +75,14 @@ type tierPlan struct {
 	best       place    // of a new volume
 	leaders    []string // workers that should be the primary of a volume
 	stay, move []*open
-	ready      bool // a volume in stay takes writes
-	reserve    bool // there is a volume in reserve
+	ready      bool    // a volume in stay takes writes
+	reserve    bool    // there is a volume in reserve
+	spread     *spread // nil without load
+	further    []*open // the volumes that stay only because of the load
 }
 
 // sealSpare seals a primary's extra writable volumes while the tier has more than PerTier volumes on its best
-// primaries.
+// primaries. Without load, the disks of a node count as one primary.
 func (p *planner) sealSpare(plan *tierPlan) {
 	spare, writes := -p.in.PerTier, make(map[string]bool)
 	for _, o := range plan.stay {
@@ -78,10 +92,13 @@ func (p *planner) sealSpare(plan *tierPlan) {
 	}
 	for _, o := range slices.Clone(plan.stay) {
 		lead := o.replicas[0]
-		if o.usable == nil {
+		if plan.spread == nil && !p.in.DemandUnknown {
+			lead = messages.NodeOf(lead)
+		}
+		if o.usable == nil || !slices.Contains(plan.leaders, o.replicas[0]) {
 			continue
 		}
-		if spare <= 0 || !writes[lead] || !slices.Contains(plan.leaders, lead) {
+		if spare <= 0 || !writes[lead] {
 			writes[lead] = true
 			continue
 		}
@@ -138,10 +155,13 @@ func overlap(a, b []string) bool {
 func (p *planner) fill(t Class, plan *tierPlan) {
 	n, leads := len(plan.stay), make(map[string]bool)
 	for _, o := range plan.stay {
-		leads[o.replicas[0]] = true
+		if slices.Contains(plan.leaders, o.replicas[0]) {
+			leads[messages.NodeOf(o.replicas[0])] = true
+		}
 	}
-	for _, lead := range plan.leaders {
-		if !leads[lead] && n < maxOpen(p.in.Workers) && p.create(t, lead, plan.best) {
+	for _, lead := range onePerNode(plan.leaders) {
+		if !leads[messages.NodeOf(lead)] && n < maxOpen(p.in.Workers) && p.mayPick(Lane{Class: t}) &&
+			p.create(t, lead, plan.best) {
 			n++
 		}
 	}
@@ -151,7 +171,11 @@ func (p *planner) fill(t Class, plan *tierPlan) {
 		members, judged := p.pick(t, "", true, common...)
 		if len(members) >= p.minCopies(t) && p.whyMove(t, members, plan.best) == CauseHigherScore {
 			p.created(t, members, judged)
+			n++
 		}
+	}
+	if plan.spread != nil && n == len(plan.stay) { // else the next round knows the new volumes
+		p.fillSpread(t, plan)
 	}
 }
 

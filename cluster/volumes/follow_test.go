@@ -27,6 +27,7 @@ type cluster struct {
 	entries map[volumes.Class][]string
 	full    uint64 // the volume that is full
 	job     bool   // a job needs room
+	demand  map[volumes.Lane]volumes.Demand
 }
 
 // newCluster reads workers written as "name disk free% dc/rack"; what is left out at the
@@ -72,6 +73,7 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
 		Rows: c.rows, Disks: c.workers, PerTier: 2, ReplicationFactor: 2,
 		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries, JobNeedsRoom: c.job,
+		Demand: c.demand,
 	}))
 	return usable, actions
 }

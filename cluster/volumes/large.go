@@ -5,14 +5,11 @@ import (
 	"slices"
 
 	"tiercel/cluster/placement"
+	"tiercel/messages"
 )
 
-const (
-	// maxLarge limits the volumes that a tier has open for large writes. It may have as many coded ones.
-	maxLarge = 256
-	// maxPrimaries limits the workers over which the large writes of one entry node are spread.
-	maxPrimaries = 4
-)
+// maxPrimaries limits the nodes over which the large writes of one entry node are spread without load.
+const maxPrimaries = 4
 
 // routeLarge assigns volumes to the large writes of each entry node, and creates those that are missing. Where none can
 // be created, the entry node uses the ordinary volumes. plan is nil if the class has no place for a new volume.
@@ -23,7 +20,7 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	}
 	for _, entry := range p.in.Entries[t] {
 		r := Route{t, entry}
-		served := p.routeTo(r, p.primariesFor(p.byNode[entry], plan), byPrimary, plan)
+		served := p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
 		if !served && t.Scheme.Coded() { // any coded volume is better than replicas
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
@@ -32,12 +29,22 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 			p.serveFromOrdinary(r)
 		}
 	}
+	p.spreadLarge(t, plan, byPrimary)
+	routed := make(map[string]bool) // nodes with the primary of a volume in use
+	for _, o := range p.large[t] {
+		if o.usable != nil && len(o.usable.Routes) > 0 {
+			routed[messages.NodeOf(o.replicas[0])] = true
+		}
+	}
 	for _, o := range p.large[t] {
 		switch cause := p.whyReplace(t, o, plan); {
 		case o.usable == nil:
 		case cause != "" && len(o.usable.Routes) == 0:
 			p.seal(o.usable, cause)
+		case len(o.usable.Routes) == 0 && routed[messages.NodeOf(o.replicas[0])] && !p.in.DemandUnknown:
+			p.seal(o.usable, CauseSpare)
 		default:
+			p.rate(t, o, plan)
 			p.usable = append(p.usable, *o.usable)
 		}
 	}
@@ -78,7 +85,9 @@ func (p *planner) serve(r Route, volumes []*open, plan *tierPlan) {
 	for _, cause := range []string{"", causeFull} {
 		for _, o := range volumes {
 			if o.usable != nil && p.whyReplace(r.Class, o, plan) == cause {
-				o.usable.Routes = append(o.usable.Routes, r)
+				if !slices.Contains(o.usable.Routes, r) {
+					o.usable.Routes = append(o.usable.Routes, r)
+				}
 				return
 			}
 		}
@@ -93,9 +102,35 @@ func (p *planner) serveFromOrdinary(r Route) {
 	}
 }
 
-// primariesFor returns the best-scoring workers that are nearest to an entry node: on its host, else in its
-// datacenter, else anywhere.
-func (p *planner) primariesFor(entry *Disk, plan *tierPlan) []string {
+// primariesFor returns the primaries for the large writes of an entry node without load: one disk on each of the
+// nearest nodes.
+func (p *planner) primariesFor(entry string, plan *tierPlan, byPrimary map[string][]*open) []string {
+	near := p.nearest(entry, plan)
+	primaries := onePerNode(near)
+	primaries, near = primaries[:min(len(primaries), maxPrimaries)], preferOpen(near, byPrimary)
+	for i, first := range primaries {
+		sameNode := func(disk string) bool { return messages.NodeOf(disk) == messages.NodeOf(first) }
+		primaries[i] = near[slices.IndexFunc(near, sameNode)]
+	}
+	return primaries
+}
+
+// preferOpen moves to the front the disks that are a primary already, so that changing scores open no further volumes.
+func preferOpen(disks []string, byPrimary map[string][]*open) []string {
+	var first, rest []string
+	for _, disk := range disks {
+		if len(byPrimary[disk]) > 0 {
+			first = append(first, disk)
+		} else {
+			rest = append(rest, disk)
+		}
+	}
+	return append(first, rest...)
+}
+
+// nearest returns the leaders on the host of an entry node, else those in its datacenter, else all.
+func (p *planner) nearest(node string, plan *tierPlan) []string {
+	entry := p.byNode[node]
 	if plan == nil || entry == nil {
 		return nil
 	}
@@ -107,65 +142,82 @@ func (p *planner) primariesFor(entry *Disk, plan *tierPlan) []string {
 		} else if d.DC == entry.DC {
 			distance = 1
 		}
-		byDistance[distance] = append(byDistance[distance], disk)
+		if distance == 0 || len(byDistance[0]) == 0 {
+			byDistance[distance] = append(byDistance[distance], disk)
+		}
 	}
 	for _, disks := range byDistance {
 		if len(disks) > 0 {
 			slices.Sort(disks)
-			from, _ := slices.BinarySearch(disks, entry.ID) // so that entry nodes use different workers
-			return slices.Concat(disks[from:], disks[:from])[:min(len(disks), maxPrimaries)]
+			from, _ := slices.BinarySearch(disks, node) // so that entry nodes use different disks
+			return slices.Concat(disks[from:], disks[:from])
 		}
 	}
 	return nil
 }
 
-// createLarge plans a volume for large writes, which replaces the primary's volumes in old. It returns nil if the
-// volume would not stay, or is premature.
+// createLarge plans a volume for large writes, which replaces the primary's volumes in old. It returns nil if it cannot.
 func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPlan) *open {
-	if plan == nil || len(old) == 0 && p.countLarge(t) >= maxLarge {
+	if plan == nil || len(old) == 0 && p.countLarge(t) >= maxVolumes || !p.mayPick(Lane{t, true}) {
 		return nil
 	}
 	after := primary
 	for _, o := range old {
 		after = o.replicas[len(o.replicas)-1]
 	}
-	members, judged := p.pickFrom(p.inTurn(t, after, plan), t, primary, true)
-	if len(members) < p.minCopies(t) || p.whyMove(t, members, plan.best) != "" || p.premature(t, members) {
+	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
+	members := p.createInTurn(Lane{t, true}, primary, after, others, plan.best)
+	if members == nil {
 		return nil
 	}
-	for i := range judged {
-		judged[i].Open = p.load[judged[i].ID] // the decision shows the count, not the turn
-	}
-	if t.Scheme.Coded() {
-		members = p.rotateFollowers(members)
-	}
-	p.actions = append(p.actions, Action{
-		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: true, Replicas: members,
-		Cause: placement.Decision(judged, p.wanted(t)),
-	})
 	created := &open{replicas: members}
 	p.large[t] = append(p.large[t], created)
 	return created
 }
 
-// inTurn returns the workers with Open set to the order in which equal ones become followers: round-robin from the
-// worker after the given one, and those that already follow their share of the volumes last. Equal workers thus receive
-// equal traffic, in whatever order their volumes are created.
-func (p *planner) inTurn(t Class, after string, plan *tierPlan) []placement.Disk {
-	follows := make(map[string]int)
-	for _, o := range p.large[t] {
-		if p.whyReplace(t, o, plan) == "" {
-			for _, disk := range o.replicas[1:] {
-				follows[disk]++
+// createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if the volume would
+// not stay, or is premature.
+func (p *planner) createInTurn(l Lane, primary, after string, others []*open, best place) []string {
+	t := l.Class
+	members, judged := p.pickFrom(p.inTurn(t, primary, after, others), t, primary, true)
+	if len(members) < p.minCopies(t) || p.whyMove(t, members, best) != "" || p.premature(t, members) {
+		return nil
+	}
+	for i, disk := range members { // the decision shows neither the turn nor the score of a spread
+		judged[i].Open, judged[i].Score = p.load[disk], p.in.Ranking[t.Tier][disk].GetStableScore()
+	}
+	if t.Scheme.Coded() {
+		members = p.rotateFollowers(members)
+	}
+	p.actions = append(p.actions, Action{
+		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Replicas: members,
+		Cause: placement.Decision(judged, p.wanted(t)),
+	})
+	return members
+}
+
+// inTurn returns the disks with Open set to the order in which equal ones become followers. Those come last that follow
+// the primary's node in other volumes, then those that follow their share of all of them, then those on the nodes that
+// follow most. The rest is round-robin from the disk after the given one. Equal disks and links thus receive equal
+// traffic, in whatever order the volumes are created, and also if only one node writes.
+func (p *planner) inTurn(t Class, primary, after string, others []*open) []placement.Disk {
+	follows, followsNode, byNode := make(map[string]int), make(map[string]int), make(map[string]int)
+	for _, o := range others {
+		for _, disk := range o.replicas[1:] {
+			follows[disk]++
+			byNode[messages.NodeOf(disk)]++
+			if messages.NodeOf(o.replicas[0]) == messages.NodeOf(primary) {
+				followsNode[disk]++
 			}
 		}
 	}
-	n, share := len(p.in.Disks), max(1, p.wanted(t)-1)
+	n, share, base := len(p.in.Disks), max(1, p.wanted(t)-1), len(others)+1
 	first := 1 + slices.IndexFunc(p.in.Disks, func(d Disk) bool { return d.ID == after })
 	disks := make([]placement.Disk, n)
 	for i := range disks {
 		disks[i] = p.within(t, p.in.Disks[(first+i)%n].Disk)
-		disks[i].Open = follows[disks[i].ID]/share*n + i
+		id := disks[i].ID
+		disks[i].Open = ((followsNode[id]*base+follows[id]/share)*base+byNode[messages.NodeOf(id)]/share)*n + i
 	}
 	return disks
 }

@@ -19,7 +19,7 @@ const (
 	CauseFewerCopies     = "it has more copies than its tier asks for"
 	CauseMoreDatacenters = "the copies of a new volume can be in more datacenters"
 	CauseMoreRacks       = "the copies of a new volume can be in more racks"
-	CauseSpare           = "its primary has another open volume, and other workers have taken over the rest"
+	CauseSpare           = "the node of its primary has another open volume, and the load needs no more"
 	CauseCut             = "the network between its primary and a follower is cut"
 	CauseSlow            = "a new volume needs no slow disk or link, or has its primary on another"
 	CauseHigherScore     = "other workers have disks that suit the tier better, or much more free space"
@@ -121,5 +121,5 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 }
 
 func (p *planner) stableScore(t Class, d *Disk) float64 {
-	return p.in.Ranking[t.Tier][d.ID].GetStableScore()
+	return p.ranking[t.Tier][d.ID].GetStableScore()
 }

@@ -64,6 +64,8 @@ type Usable struct {
 	ReplacementPending bool
 	// Reserve: it takes writes only while the others of its tier cannot.
 	Reserve bool
+	// Deficit is as in placement.Open. Above 0, it takes writes only while the better volumes are busy.
+	Deficit int
 	// Headroom: clients may write beyond disk.full_used_share, because a worker is out of order and there is no other
 	// place.
 	Headroom bool
@@ -102,6 +104,9 @@ type Input struct {
 	Pending, PendingLarge map[Class][][]string
 	// Entries are the nodes through which large or coded writes have arrived, as in Route.
 	Entries map[Class][]string
+	// Demand has the lanes under load. DemandUnknown is set while a new master cannot tell that a lane has none.
+	Demand        map[Lane]Demand
+	DemandUnknown bool
 	// Closing has the causes of the planned seals that were postponed, by volume.
 	Closing map[uint64]string
 	// JobNeedsRoom is true while a job NeedsRoom. Volumes then leave the disks that are too full for jobs, if another
@@ -124,7 +129,8 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
 		in: in, byID: make(map[string]*Disk, len(in.Disks)), load: make(map[string]int),
 		open: pendingOf(in.Pending), short: Short{}, reach: make(map[Class]reach),
-		large: pendingOf(in.PendingLarge), byNode: make(map[string]*Disk),
+		large: pendingOf(in.PendingLarge), byNode: make(map[string]*Disk), ranking: in.Ranking,
+		picks: make(map[Lane]int),
 	}
 	for i := range in.Disks {
 		d := &in.Disks[i]
@@ -174,6 +180,8 @@ type planner struct {
 	actions []Action
 	short   Short
 	reach   map[Class]reach
+	ranking placement.Ranking // that of the input, or of a spread
+	picks   map[Lane]int      // see mayPick
 }
 
 // row judges one open volume.

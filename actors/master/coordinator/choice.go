@@ -29,7 +29,7 @@ type gathering struct {
 }
 
 // choose returns the index in open of the volume for one write: that of its batch, else the one that takes small
-// writes, else the least loaded one.
+// writes, else the best one that is not busy.
 func (c *Coordinator) choose(
 	now time.Time, open []placement.Open, item *messages.BeginItem, batch uint64,
 ) (index int, ok bool) {
@@ -38,10 +38,12 @@ func (c *Coordinator) choose(
 	}
 	t, small := model.Tier(item.Tier), item.LargeFrom == "" && item.Erasure == 0
 	if g := c.gathers[t]; small && now.Sub(g.since) < placement.GatherFor {
-		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), item.Avoid); ok {
+		limit := c.volumes.Traffic.GatherLimit()
+		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), limit, item.Avoid); ok {
 			return i, true
 		}
 	}
+	c.weigh(open)
 	i, ok := placement.Choose(open, c.avoid(open, item.Avoid))
 	if !ok {
 		i, ok = placement.Choose(open, item.Avoid)
@@ -54,6 +56,13 @@ func (c *Coordinator) choose(
 		c.gathers[t] = gathering{open[i].Volume, now}
 	}
 	return i, ok
+}
+
+// weigh updates how busy the disks and links of volumes are.
+func (c *Coordinator) weigh(open []placement.Open) {
+	for i := range open {
+		open[i].Excess = c.volumes.Traffic.Excess(c.grants[open[i].Volume].replicas)
+	}
 }
 
 // avoid returns the volumes that a write should not go to after it has failed on some. If one of those is still open

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/actors/master/coordinator/volumes"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -50,13 +51,17 @@ func (c *Coordinator) grant(
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume for large writes is being opened"))
 	case ok:
-		c.volumes.Granted(open[i].Volume, now)
+		gr := c.grants[open[i].Volume]
+		c.volumes.Granted(ctx, &volumes.Write{
+			Volume: open[i].Volume, Replicas: gr.replicas, Bytes: gr.scheme.MemberBytes(item.Bytes),
+			Lane:     rules.Lane{Class: rules.Class{Tier: tier, Scheme: gr.scheme}, Large: open[i].Large},
+			Internal: session == 0 || item.Reserved || item.ForJob,
+		})
 		c.take(tier, open[i].Volume, item.Bytes)
 		c.granted(item)
 		if item.Batch != 0 {
 			given[batchOf(session, item)] = open[i].Volume
 		}
-		gr := c.grants[open[i].Volume]
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
 		g.Erasure = uint32(gr.scheme)
 	case c.opening && !full:
@@ -83,7 +88,7 @@ func (c *Coordinator) grant(
 
 // onExplainPlacement adds to a request which volume the write would get, and leaves the answer to the placement actor.
 func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.ExplainPlacement) {
-	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.volumes.Newest}
+	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.withBusy(c.volumes.Newest)}
 	usable := c.usable[model.Tier(m.Tier)]
 	for _, o := range usable {
 		e.Usable = append(e.Usable, o.Volume)
@@ -97,10 +102,25 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		}
 	}
 	fit, _ := c.candidates(item)
+	c.weigh(fit)
 	if i, ok := placement.Choose(fit, nil); ok {
 		e.Chosen = c.grants[fit[i].Volume].replicas
 	}
 	ctx.Forward(ctx.Runtime().Local(messages.PlacementPath), e)
+}
+
+// withBusy returns a copy of a round, which may be nil, that says which disks are busy now.
+func (c *Coordinator) withBusy(round *messages.VolumeRound) *messages.VolumeRound {
+	if round == nil {
+		return nil
+	}
+	reached := maps.Clone(round.Reached)
+	for _, disk := range c.Disks {
+		if v, busy := reached[disk], c.volumes.Traffic.WhyBusy(disk); v != nil && busy != "" {
+			reached[disk] = &messages.DiskView{Report: v.Report, GrantedBytes: v.GrantedBytes, Busy: busy}
+		}
+	}
+	return &messages.VolumeRound{Status: round.Status, Reached: reached}
 }
 
 // SetUsable replaces the list of volumes that take writes. It keeps the outstanding bytes of each.
@@ -122,6 +142,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 		}
 		c.usable[u.Tier] = append(c.usable[u.Tier], placement.Open{
 			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve, Large: u.Large,
+			Deficit: u.Deficit,
 		})
 		c.grants[u.Volume] = grant{
 			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
@@ -135,8 +156,8 @@ func (c *Coordinator) Withdraw(volume uint64) {
 	for _, tier := range model.Tiers {
 		c.usable[tier] = slices.DeleteFunc(c.usable[tier], func(o placement.Open) bool { return o.Volume == volume })
 	}
-	for r, volumes := range c.routes {
-		c.routes[r] = slices.DeleteFunc(volumes, func(v uint64) bool { return v == volume })
+	for r, routed := range c.routes {
+		c.routes[r] = slices.DeleteFunc(routed, func(v uint64) bool { return v == volume })
 	}
 }
 

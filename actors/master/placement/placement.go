@@ -130,6 +130,7 @@ func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*m
 	for disk := range p.Reporters() {
 		v, seen := p.view(now, disk), round.Reached[disk]
 		v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(disk)
+		v.Busy = seen.GetBusy()
 		// If a second disk fails or is silent, the fault is probably in the node or its network.
 		if others := suspects[messages.NodeOf(disk)]; len(others) > 1 || len(others) == 1 && !v.Reached {
 			v.Suspect = cmp.Or(v.Suspect, others[0])

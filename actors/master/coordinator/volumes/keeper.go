@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	rules "tiercel/cluster/volumes"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
@@ -40,6 +41,7 @@ type Keeper struct {
 	// Squeezed has the disks that the compactor has found under that pressure (compaction.Squeezed).
 	Squeezed []string
 	Newest   *messages.VolumeRound // the newest round that has ended, or nil
+	Traffic  placement.Traffic
 
 	cfg  Config
 	host Host
@@ -68,6 +70,11 @@ type Keeper struct {
 	closing   map[uint64]string         // as in rules.Input
 	routes    map[rules.Route]time.Time // when each was last requested
 	idleSince map[uint64]time.Time      // since when a coded volume has had no route
+
+	flights   map[uint64]flight // by volume
+	meters    map[rules.Lane]*rules.Meter
+	lanes     []rules.Lane // of the meters
+	firstPlan time.Time
 }
 
 // New makes the keeper of one master. It shares the view of the workers with its host.
@@ -77,6 +84,7 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
 		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
 		routes: make(map[rules.Route]time.Time), doubts: make(map[string]string),
+		flights: make(map[uint64]flight), meters: make(map[rules.Lane]*rules.Meter),
 	}
 }
 

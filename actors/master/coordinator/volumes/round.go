@@ -198,11 +198,14 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[messages.NodeOf(disk)]
 	}
 	k.expireUses(ctx, r)
+	entries := k.entries(ctx)
+	k.firstPlan = cmp.Or(k.firstPlan, ctx.Now())
 	usable, actions, short := rules.Plan(rules.Input{
 		Rows: r.rows, Disks: disks, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
-		Entries: k.entries(ctx), Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
+		Demand: k.measureLoad(ctx, entries), DemandUnknown: ctx.Now().Sub(k.firstPlan) < demandHold.Get(ctx),
+		Entries: entries, Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Workers: k.CountWorkers(), Ranking: placement.RankingOf(scores.Rankings),
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom),
 	})

@@ -19,12 +19,14 @@ type use struct {
 }
 
 // Granted notes that a write is on its way to a volume.
-func (k *Keeper) Granted(volume uint64, now time.Time) {
-	k.uses[volume] = use{k.uses[volume].writes + 1, now}
+func (k *Keeper) Granted(ctx *runtime.Context, w *Write) {
+	k.uses[w.Volume] = use{k.uses[w.Volume].writes + 1, ctx.Now()}
+	k.addLoad(ctx, w)
 }
 
 // Arrived notes that the commit of a granted write has arrived.
 func (k *Keeper) Arrived(ctx *runtime.Context, volume uint64) {
+	k.removeLoad(ctx.Now(), volume, 1)
 	u, found := k.uses[volume]
 	if u.writes > 1 {
 		k.uses[volume] = use{u.writes - 1, u.at}

@@ -1,0 +1,82 @@
+package volumes
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/placement"
+	rules "tiercel/cluster/volumes"
+)
+
+// Write describes a grant.
+type Write struct {
+	Volume   uint64
+	Lane     rules.Lane // of the volume
+	Replicas []string
+	Bytes    uint64 // for each member
+	Internal bool   // it is of a job, of compaction or of the archive
+}
+
+// flight is the load of the writes in flight to one volume.
+type flight struct {
+	lane     rules.Lane
+	replicas []string
+	writes   int
+	bytes    int64
+}
+
+// addLoad counts a granted write.
+func (k *Keeper) addLoad(ctx *runtime.Context, w *Write) {
+	f := k.flights[w.Volume]
+	k.flights[w.Volume] = flight{w.Lane, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes)}
+	k.Traffic.Add(w.Replicas, int64(w.Bytes))
+	if k.meters[w.Lane] == nil {
+		k.meters[w.Lane], k.lanes = &rules.Meter{}, append(k.lanes, w.Lane)
+	}
+	k.meters[w.Lane].Add(1, ctx.Now())
+	if !w.Internal && k.meters[w.Lane].Begin(ctx.Now(), demandHold.Get(ctx)) && len(k.Disks) > len(k.Nodes) {
+		k.Reconcile(ctx)
+	}
+}
+
+// removeLoad ends some writes to a volume. They count as of average size, so that no bytes are left after the last one.
+func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
+	f, found := k.flights[volume]
+	if !found {
+		return
+	}
+	bytes := f.bytes * int64(writes) / int64(f.writes)
+	k.Traffic.Add(f.replicas, -bytes)
+	k.meters[f.lane].Add(-writes, now)
+	k.flights[volume] = flight{f.lane, f.replicas, f.writes - writes, f.bytes - bytes}
+	if f.writes == writes {
+		delete(k.flights, volume)
+	}
+}
+
+// measureLoad forgets the writes whose lease has expired, recounts the others for the present disks, and returns the
+// demand as in rules.Input.
+func (k *Keeper) measureLoad(ctx *runtime.Context, entries map[rules.Class][]string) map[rules.Lane]rules.Demand {
+	now, hold := ctx.Now(), demandHold.Get(ctx)
+	k.Traffic = placement.NewTraffic(k.Disks, k.DiskRows)
+	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
+		f := k.flights[volume]
+		k.Traffic.Add(f.replicas, f.bytes)
+		if _, leased := k.uses[volume]; !leased {
+			k.removeLoad(now, volume, f.writes)
+		}
+	}
+	demand := make(map[rules.Lane]rules.Demand)
+	for _, lane := range k.lanes {
+		d := k.meters[lane].Demand(now, hold)
+		for _, entry := range entries[lane.Class] {
+			if lane.Large && now.Sub(k.routes[rules.Route{Class: lane.Class, Entry: entry}]) < hold {
+				d.Entries = append(d.Entries, entry)
+			}
+		}
+		demand[lane] = d
+	}
+	return demand
+}

@@ -1,0 +1,90 @@
+package placement
+
+import (
+	"fmt"
+
+	"tiercel/messages"
+)
+
+// Traffic accounts for the bytes of the writes in flight, by disk and by each direction of a host's link. A resource
+// is busy if it has more than the average. A bottleneck keeps its writes for longer, so no speed needs to be known.
+type Traffic struct {
+	disks, inbound, outbound account
+	hosts                    map[string]string // by disk
+}
+
+// account has the bytes in flight at the resources of one kind.
+type account struct {
+	bytes map[string]int64
+	total int64
+	count int // of the resources that could share them
+}
+
+func (a *account) add(name string, bytes int64) {
+	if a.bytes == nil {
+		a.bytes = make(map[string]int64)
+	}
+	a.bytes[name] += bytes
+	a.total += bytes
+}
+
+// excess returns by how many shares a resource exceeds its share, or 0.
+func (a *account) excess(name string) float64 {
+	if a.total == 0 {
+		return 0
+	}
+	return max(0, float64(a.bytes[name]*int64(a.count))/float64(a.total)-1)
+}
+
+// NewTraffic returns an empty account for these disks. rows is as in messages.DisksOf.
+func NewTraffic(disks []string, rows []*messages.WorkerRow) Traffic {
+	t, hosts := Traffic{hosts: make(map[string]string, len(disks))}, make(map[string]bool)
+	for i, disk := range disks {
+		t.hosts[disk] = rows[i].Host
+		if rows[i].State == messages.WorkerState_HEALTHY && !rows[i].Draining {
+			t.disks.count++
+			hosts[rows[i].Host] = true
+		}
+	}
+	t.inbound.count, t.outbound.count = len(hosts), len(hosts)
+	return t
+}
+
+// Add counts bytes for each member of a volume, whose primary sends them to the others. bytes may be negative.
+func (t *Traffic) Add(members []string, bytes int64) {
+	t.outbound.add(t.hosts[members[0]], bytes*int64(len(members)-1))
+	for _, disk := range members {
+		t.disks.add(disk, bytes)
+		t.inbound.add(t.hosts[disk], bytes)
+	}
+}
+
+// Excess sums up how busy the disks and links of a volume are. It is 0 if none of them is busy.
+func (t *Traffic) Excess(members []string) float64 {
+	sum := t.outbound.excess(t.hosts[members[0]]) * float64(len(members)-1)
+	for _, disk := range members {
+		sum += t.disks.excess(disk) + t.inbound.excess(t.hosts[disk])
+	}
+	return sum
+}
+
+// WhyBusy explains that a disk or its link is busy, or returns "".
+func (t *Traffic) WhyBusy(disk string) string {
+	what, excess := "it", t.disks.excess(disk)
+	if link := max(t.inbound.excess(t.hosts[disk]), t.outbound.excess(t.hosts[disk])); link > excess {
+		what, excess = "the link of its host", link
+	}
+	if excess == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s has more than its share of the current writes (%.0f %% of it)", what, 100*(1+excess))
+}
+
+// GatherLimit returns how many bytes of small writes may gather on one volume. Where hosts have several disks, that is
+// a quarter of the share of one disk, or the others would be idle.
+func (t *Traffic) GatherLimit() int64 {
+	if t.disks.count == t.inbound.count {
+		return GatherBytes
+	}
+	return min(max(minGatherBytes, t.disks.total/int64(4*t.disks.count)), GatherBytes)
+}

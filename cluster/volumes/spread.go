@@ -1,0 +1,153 @@
+package volumes
+
+import (
+	"cmp"
+	"slices"
+
+	"tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+// A lane under load gets further volumes, so that writes have somewhere to go while the best disks or their links are
+// busy. They are planned by the usual rules, with a ranking in which more disks count as equal.
+
+// spread is the plan for the further volumes of a lane.
+type spread struct {
+	Demand
+	tierPlan
+	ranking placement.Ranking
+}
+
+// tieBreak scales a term of the score down, so that it only orders disks that count as equal.
+const tieBreak = 0.01
+
+// spreadOf returns nil if a lane needs no further volumes. plan is that of its best volumes, and may be nil.
+func (p *planner) spreadOf(l Lane, plan *tierPlan) *spread {
+	s := &spread{Demand: p.in.Demand[l], ranking: p.in.Ranking}
+	if plan == nil || s.Pressure == Light {
+		return nil
+	}
+	s.best, s.leaders = plan.best, plan.leaders
+	if s.Pressure >= Concurrent {
+		p.relax(l.Class, s, func(d *Disk, score *messages.DiskScore) float64 {
+			return score.StableScore - (1-tieBreak)*score.CostPerByte*float64(min(d.Free, d.Total))
+		})
+	}
+	if s.Pressure == Backlogged && 2*len(onePerNode(s.leaders)) < len(p.byNode) {
+		p.relax(l.Class, s, func(_ *Disk, score *messages.DiskScore) float64 { return tieBreak * score.StableScore })
+	}
+	return s
+}
+
+// relax gives a spread other stable scores, and the best place and leaders that follow from them.
+func (p *planner) relax(t Class, s *spread, relaxed func(*Disk, *messages.DiskScore) float64) {
+	scores := make(map[string]*messages.DiskScore, len(p.in.Disks))
+	for i := range p.in.Disks {
+		d := &p.in.Disks[i]
+		if score := p.in.Ranking[t.Tier][d.ID]; score != nil {
+			scores[d.ID] = &messages.DiskScore{
+				StableScore: relaxed(d, score), Free: score.Free, DiskType: score.DiskType,
+			}
+		}
+	}
+	s.ranking = placement.Ranking{t.Tier: scores}
+	defer p.rankBy(s)()
+	members, judged := p.pick(t, "", true)
+	at := p.placeOf(t, members)
+	if !at.asSafeAs(s.best) { // another first member can lead to a worse place
+		s.best.scores, s.leaders = nil, nil
+		return
+	}
+	s.best.scores, s.leaders = at.scores, p.leaders(t, members[0], judged)
+}
+
+// rankBy makes the planner use the ranking of a spread until restore is called.
+func (p *planner) rankBy(s *spread) (restore func()) {
+	p.ranking = s.ranking
+	return func() { p.ranking = p.in.Ranking }
+}
+
+// keepSpread takes from plan.move the ordinary volumes that only score too low, one for each primary.
+func (p *planner) keepSpread(t Class, plan *tierPlan) {
+	s := plan.spread
+	if s == nil {
+		return
+	}
+	defer p.rankBy(s)()
+	common, leads := shared(plan.stay), make(map[string]bool)
+	plan.move = slices.DeleteFunc(plan.move, func(o *open) bool {
+		if leads[o.replicas[0]] || p.whyMove(t, o.replicas, s.best) != "" {
+			return false
+		}
+		leads[o.replicas[0]], plan.further = true, append(plan.further, o)
+		plan.reserve = plan.reserve || !overlap(o.replicas, common)
+		return true
+	})
+}
+
+// fillSpread creates ordinary volumes until each leader of the spread is a primary, or the demand is met. The nodes
+// take turns, and the disks with the fewest volumes come first.
+func (p *planner) fillSpread(t Class, plan *tierPlan) {
+	s := plan.spread
+	defer p.rankBy(s)()
+	leaders, led, held := slices.Clone(s.leaders), make(map[string]int), make(map[string]int)
+	volumes, primaries := slices.Concat(plan.stay, plan.further), make(map[string]bool)
+	count := func(members []string) {
+		primaries[members[0]] = true
+		led[messages.NodeOf(members[0])]++
+		for _, disk := range members {
+			held[disk]++
+		}
+	}
+	for _, o := range volumes {
+		count(o.replicas)
+	}
+	leaders = slices.DeleteFunc(leaders, func(disk string) bool { return primaries[disk] })
+	for len(leaders) > 0 && len(volumes) < min(s.Volumes, maxVolumes) && p.mayPick(Lane{Class: t}) {
+		lead := slices.MinFunc(leaders, func(a, b string) int {
+			return cmp.Or(cmp.Compare(led[messages.NodeOf(a)], led[messages.NodeOf(b)]), cmp.Compare(held[a], held[b]))
+		})
+		leaders = slices.DeleteFunc(leaders, func(disk string) bool { return disk == lead })
+		if members := p.createInTurn(Lane{Class: t}, lead, lead, volumes, s.best); members != nil {
+			volumes = append(volumes, &open{replicas: members})
+			count(members)
+		}
+	}
+}
+
+// spreadLarge gives the entry nodes under load a volume on each of the nearest leaders of the spread.
+func (p *planner) spreadLarge(t Class, plan *tierPlan, byPrimary map[string][]*open) {
+	s := p.spreadOf(Lane{t, true}, plan)
+	if s == nil {
+		return
+	}
+	defer p.rankBy(s)()
+	for _, entry := range s.Entries {
+		primaries := preferOpen(p.nearest(entry, &s.tierPlan), byPrimary)
+		most := min(len(primaries), s.Volumes, maxVolumes/len(p.in.Entries[t]))
+		p.routeTo(Route{t, entry}, primaries[:most], byPrimary, &s.tierPlan)
+	}
+}
+
+// rate sets the Deficit of a volume that would move to a better place if there were no load.
+func (p *planner) rate(t Class, o *open, plan *tierPlan) {
+	if o.usable == nil || plan == nil || p.whyMove(t, o.replicas, plan.best) != CauseHigherScore {
+		return
+	}
+	sum := 0.0
+	for i, score := range p.placeOf(t, o.replicas).scores {
+		sum += plan.best.scores[i] - score
+	}
+	o.usable.Deficit = 1 + int(sum/clearlyHigher)
+}
+
+// onePerNode returns the first disk of each node.
+func onePerNode(disks []string) (first []string) {
+	seen := make(map[string]bool)
+	for _, disk := range disks {
+		if node := messages.NodeOf(disk); !seen[node] {
+			seen[node], first = true, append(first, disk)
+		}
+	}
+	return first
+}
