@@ -49,6 +49,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	var profiles string
 	flags := newFlags("master")
 	flags.Var(&workers, "workers", "`sizes` of cluster, one run each")
+	flags.IntVar(&o.Disks, "disks", 0, "of each worker; 0: only its data directory")
 	flags.Uint64Var(&o.Seed, "seed", 1, "of all chance in the simulation")
 	flags.DurationVar(&o.Interval, "interval", 30*time.Second, "of the workers' heartbeats, in virtual time")
 	flags.IntVar(&o.Killed, "killed", 20, "workers that fall silent")
@@ -59,6 +60,9 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	restart := flags.Int("restart", 0, "measure how a voter opens an index with this many `volumes` instead")
 	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
+	}
+	if o.Disks < 0 || o.Disks > 0 && *volumes+*repair+*restart > 0 {
+		return fmt.Errorf("%w: --disks cannot be negative, or go with --volumes, --repair or --restart", errUsage)
 	}
 	if profiles != "" {
 		if err := os.MkdirAll(profiles, 0o755); err != nil {

@@ -48,7 +48,9 @@ func newCluster(o Options) (*cluster, error) {
 	if !c.world.RunUntil(c.formed, time.Minute) {
 		return nil, fmt.Errorf("the real nodes did not form a cluster within a virtual minute")
 	}
-	c.swarm = &swarm{world: c.world, master: c.meter.node, interval: o.Interval, usedBytes: diskBytes / 2}
+	c.swarm = &swarm{
+		world: c.world, master: c.meter.node, interval: o.Interval, usedBytes: diskBytes / 2, disksEach: o.Disks,
+	}
 	return c, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // mode selects what the meter measures.
@@ -18,9 +19,9 @@ const (
 
 // turns sums one actor's turns for one message type.
 type turns struct {
-	Count         int
-	Processor     time.Duration
-	Allocs, Bytes uint64
+	Count              int
+	Processor, Longest time.Duration
+	Allocs, Bytes      uint64
 }
 
 type turnKey struct{ actor, message string }
@@ -75,7 +76,7 @@ func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
 	took := threadTime() - before
 	t := m.of(actor, message)
 	t.Count++
-	m.longest = max(m.longest, took)
+	m.longest, t.Longest = max(m.longest, took), max(t.Longest, took)
 	t.Processor += max(0, took-m.overhead)
 }
 
@@ -97,6 +98,13 @@ func (m *meter) actor(path string) (sum time.Duration) {
 		}
 	}
 	return sum
+}
+
+// longestRound adds up the longest turns of the three stages of a round of the coordinator.
+func (m *meter) longestRound() time.Duration {
+	return m.of(messages.CoordinatorPath, nameOf(&messages.LookupReply{})).Longest +
+		m.of(messages.PlacementPath, nameOf(&messages.ScoreDisks{})).Longest +
+		m.of(messages.CoordinatorPath, nameOf(&messages.ScoreDisksReply{})).Longest
 }
 
 // totalTime returns the processor time of all actors.

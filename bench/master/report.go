@@ -33,6 +33,9 @@ var lines = []line{
 	{"concurrent joins: virtual time until the last has joined", func(r Result) string {
 		return r.JoinTook.Round(time.Millisecond).String()
 	}},
+	{"the longest planning round, CPU", func(r Result) string { return r.Round.Round(time.Millisecond).String() }},
+	{"connections of the master (peers)", func(r Result) string { return fmt.Sprint(r.Connections) }},
+	{"disks asked for their volumes, per second", func(r Result) string { return fmt.Sprint(r.Asked) }},
 	{"heap of membership per worker", func(r Result) string { return fmt.Sprintf("%d B", r.MembershipBytes) }},
 	{"heap of the coordinator per worker", func(r Result) string { return fmt.Sprintf("%d B", r.CoordinatorBytes) }},
 	{"heap of the master's node per worker", func(r Result) string { return fmt.Sprintf("%d B", r.NodeBytes) }},

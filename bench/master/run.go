@@ -9,12 +9,14 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
 // Options of a run.
 type Options struct {
 	Workers  int
+	Disks    int // of each worker, besides its data directory; only for Run
 	Seed     uint64
 	Interval time.Duration // of heartbeats
 	Killed   int           // killed simultaneously, to measure the detection time
@@ -49,6 +51,10 @@ type Result struct {
 
 	// Bytes of heap per worker.
 	MembershipBytes, CoordinatorBytes, NodeBytes int64
+
+	Round       time.Duration // processor time of the longest planning round
+	Connections int           // nodes to which the master sends
+	Asked       int           // requests to disks for their volumes, per second
 
 	Detected [3]span // degraded, unreachable, decommissioned
 	False    int     // state changes of live workers
@@ -161,11 +167,24 @@ func (c *cluster) join(r *Result, o Options) error {
 
 // serve measures the steady state: heartbeats, reports and announcements.
 func (c *cluster) serve(r *Result, o Options) error {
-	c.world.Run(o.Interval + 2*time.Second) // everybody has begun to beat
+	c.meter.begin(processor)
+	c.world.Run(o.Interval + 2*time.Second) // everybody has begun to beat, and the volumes are open
+	r.Round = c.meter.longestRound()
+	peers, asked := make(map[model.NodeID]bool), 0
+	c.world.Tap(func(from, to model.NodeID, message string, _ int) {
+		if from == c.meter.node && to != from {
+			peers[to] = true
+			if message == reportVolumesName {
+				asked++
+			}
+		}
+	})
 	done := o.measuring("serve")
 	c.meter.begin(processor)
 	c.world.Run(intervalsMeasured * o.Interval)
 	done()
+	c.world.Tap(nil)
+	r.Connections, r.Asked = len(peers), int(float64(asked)/(intervalsMeasured*o.Interval).Seconds())
 	r.Heartbeat = *c.meter.of(messages.MembershipPath, heartbeatName)
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {
 		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers,

@@ -106,7 +106,7 @@ func (c *cluster) preload(volumes int, deadShare float64) error {
 	}
 	for i, row := range rows {
 		for n, w := range holders[i] {
-			w.loaded = append(w.loaded, loadedCopy{row.Id, row.Members[n].ReplicaGen})
+			w.disks[0].loaded = append(w.disks[0].loaded, loadedCopy{row.Id, row.Members[n].ReplicaGen})
 		}
 	}
 	return nil
@@ -220,7 +220,7 @@ func RunRepair(o Options, copies int) (took time.Duration, err error) {
 				return m.Disk == node || !m.Verified
 			})) < 3
 		}
-		for ; slices.ContainsFunc(lost.loaded, lacks); took += time.Second {
+		for ; slices.ContainsFunc(lost.disks[0].loaded, lacks); took += time.Second {
 			if took > time.Hour {
 				return errors.New("the repair did not end within a virtual hour")
 			}

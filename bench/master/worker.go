@@ -1,9 +1,7 @@
 package master
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -26,22 +24,19 @@ const (
 	copyBytesPerSecond = 100 << 20        // that one worker receives or verifies
 )
 
-// worker is a stub of a worker. It has no actors and stores no data; three endpoints answer the master's messages.
+// worker is a stub of a worker. It has no actors and stores no data; endpoints answer the master's messages.
 type worker struct {
-	swarm     *swarm
-	node      *sim.Node
-	number    int
-	raftID    uint64
-	cluster   string // that took it in
-	accepted  bool
-	dead      bool
-	beats     uint64
-	lastBeat  time.Time
-	master    *actor.PID                        // receives the disk reports
-	copies    map[uint64]*messages.VolumeReport // by volume, as a real worker would report them
-	loaded    []loadedCopy                      // further copies, by volume
-	copying   map[uint64]bool                   // by volume
-	busyUntil time.Duration                     // when the last of those is complete
+	swarm    *swarm
+	node     *sim.Node
+	number   int
+	raftID   uint64
+	cluster  string // that took it in
+	accepted bool
+	dead     bool
+	beats    uint64
+	lastBeat time.Time
+	master   *actor.PID // receives the disk reports
+	disks    []*disk    // the data directory is the first
 }
 
 // loadedCopy is a copy of a preloaded volume.
@@ -55,17 +50,24 @@ type swarm struct {
 	workers   []*worker
 	accepted  int
 	usedBytes uint64 // of each disk
+	disksEach int    // as Options.Disks
 }
 
 // add boots one worker; it does nothing until it is told to join.
 func (s *swarm) add() *worker {
 	w := &worker{swarm: s, number: len(s.workers) + 1, raftID: s.world.Rand().Uint64() | 1}
-	w.copying = make(map[uint64]bool)
 	s.workers = append(s.workers, w)
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))
 	registry := w.host().System().ProcessRegistry
 	registry.Add(endpoint(w.member), messages.MemberPath)
-	registry.Add(endpoint(w.orders), messages.DiskPath(string(w.node.ID())))
+	for i := range 1 + s.disksEach {
+		d := &disk{worker: w, id: string(w.node.ID()), copying: make(map[uint64]bool)}
+		if i > 0 {
+			d.id += fmt.Sprintf(".%08x", i)
+		}
+		w.disks = append(w.disks, d)
+		registry.Add(endpoint(d.orders), messages.DiskPath(d.id))
+	}
 	registry.Add(endpoint(w.gateway), messages.GatewayPath)
 	return w
 }
@@ -138,6 +140,7 @@ func (w *worker) row() *messages.WorkerRow {
 		Address: string(w.node.ID()), DiskType: "hdd", Dc: "dc-1", Rack: fmt.Sprintf("rack-%d", w.number%100),
 		Host:    fmt.Sprintf("host-%05d", w.number),
 		Version: "bench", Incarnation: 1, RaftId: w.raftID, MaxClusterVersion: upgrade.Newest,
+		MetadataOnly: len(w.disks) > 1,
 	}
 }
 
@@ -190,10 +193,12 @@ func (w *worker) beat() {
 }
 
 func (w *worker) heartbeat(number uint64) *messages.Heartbeat {
+	r := w.reports()
 	return &messages.Heartbeat{
 		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
 		Address:  string(w.node.ID()),
-		Capacity: w.capacity(), Worker: w.row(), Latency: w.latencies(), Sequence: number, ClusterId: w.cluster,
+		Capacity: r.DataDir, Disks: r.Disks,
+		Worker: w.row(), Latency: w.latencies(), Sequence: number, ClusterId: w.cluster,
 	}
 }
 
@@ -206,12 +211,13 @@ func (w *worker) latencies() []*messages.PeerLatency {
 	return out
 }
 
-func (w *worker) capacity() *messages.CapacityReport {
-	free := diskBytes - w.swarm.usedBytes
-	return &messages.CapacityReport{
-		Disk: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: free, UsedBytes: w.swarm.usedBytes,
-		DiskType: "hdd", AcceptsWrites: true, WritableBytes: free, IoLoad: 0.1, IoLoadKnown: true,
+// reports returns the reports of all disks.
+func (w *worker) reports() *messages.WorkerReport {
+	m := &messages.WorkerReport{DataDir: w.disks[0].capacity(), Incarnation: 1}
+	for _, d := range w.disks[1:] {
+		m.Disks = append(m.Disks, d.capacity())
 	}
+	return m
 }
 
 // report sends a disk report to the master.
@@ -219,123 +225,6 @@ func (w *worker) report() {
 	if w.dead {
 		return
 	}
-	w.host().System().Root.Send(w.master, &messages.WorkerReport{DataDir: w.capacity()})
+	w.host().System().Root.Send(w.master, w.reports())
 	w.host().StartTimer(reportEvery, w.report)
-}
-
-// orders handles the messages for a node's worker actor.
-func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
-	if w.dead {
-		return
-	}
-	node := string(w.node.ID())
-	switch e.GetType() {
-	case reportVolumesName:
-		w.send(messages.DiskPath(string(w.node.ID())), sender, w.volumes(decode(e, &messages.ReportVolumes{})))
-		if w.master == nil {
-			w.host().StartTimer(time.Duration(w.swarm.world.Rand().Int64N(int64(reportEvery))), w.report)
-		}
-		w.master = actor.NewPID(sender.Address, messages.CoordinatorPath)
-	case openVolumeName:
-		m := decode(e, &messages.OpenVolume{})
-		w.keep(&messages.VolumeReport{
-			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart,
-			Watermark: volumeStart, Writable: true,
-		})
-		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.OpenVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: node,
-		})
-	case fenceVolumeName:
-		m := decode(e, &messages.FenceVolume{})
-		if c := w.copies[m.Volume]; c != nil {
-			c.Writable, c.Fenced, c.Sealed = false, true, true
-		}
-		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.FenceVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: node,
-			Watermark: volumeStart, Digest: []byte("empty"),
-		})
-	case settleVolumeName:
-		w.settle(sender, decode(e, &messages.SettleVolume{}))
-	case verifyCopyName:
-		m := decode(e, &messages.VerifyCopy{})
-		w.useDisk(m.Volume, m.SealedEnd, func() {
-			w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.VerifyCopyReply{
-				Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Disk: node,
-			})
-		})
-	case dropCopyName:
-		m := decode(e, &messages.DropCopy{})
-		delete(w.copies, m.Volume)
-		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.DropCopyReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Disk: node,
-		})
-	}
-}
-
-// volumes returns the requested copies, or else one page of all copies.
-func (w *worker) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply {
-	r := &messages.ReportVolumesReply{
-		Header: messages.ReplyHeader(req.Header), Disk: string(w.node.ID()), Incarnation: 1, Capacity: w.capacity(),
-	}
-	for id, c := range w.copies { // sorted below
-		if len(req.Volumes) == 0 && id > req.After || slices.Contains(req.Volumes, id) {
-			r.Volumes = append(r.Volumes, c)
-		}
-	}
-	for i := 0; i < len(w.loaded) && len(req.Volumes) == 0; i++ {
-		if c := w.loaded[i]; c.volume > req.After {
-			r.Volumes = append(r.Volumes, &messages.VolumeReport{
-				Volume: c.volume, Tier: 1, Generation: 1, ReplicaGen: c.replicaGen, End: volumeBytes,
-				Watermark: volumeBytes, Fenced: true, Sealed: true,
-			})
-		}
-	}
-	slices.SortFunc(r.Volumes, func(a, b *messages.VolumeReport) int { return cmp.Compare(a.Volume, b.Volume) })
-	r.Volumes, r.More = r.Volumes[:min(len(r.Volumes), reportPage)], len(r.Volumes) > reportPage
-	return r
-}
-
-// settle completes a copy. Only the copy of a job takes time.
-func (w *worker) settle(sender *actor.PID, m *messages.SettleVolume) {
-	done := func() {
-		w.keep(&messages.VolumeReport{
-			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: m.SealedEnd,
-			Watermark: m.SealedEnd, Fenced: true, Sealed: true,
-		})
-		digest := m.Digest
-		if len(digest) == 0 {
-			digest = []byte("empty")
-		}
-		w.send(messages.DiskPath(string(w.node.ID())), sender, &messages.SettleVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
-			ReplicaGen: m.ReplicaGen, Disk: string(w.node.ID()), End: m.SealedEnd, Digest: digest,
-		})
-	}
-	if m.Job == 0 || w.copies[m.Volume] != nil {
-		done()
-	} else {
-		w.useDisk(m.Volume, m.SealedEnd, done)
-	}
-}
-
-// useDisk calls done when a copy has been written or read. Copies share copyBytesPerSecond, one after the other. A
-// repeated order for the same volume is ignored.
-func (w *worker) useDisk(volume, bytes uint64, done func()) {
-	if w.copying[volume] {
-		return
-	}
-	w.copying[volume] = true
-	now := w.swarm.world.Elapsed()
-	w.busyUntil = max(w.busyUntil, now) + time.Duration(bytes)*time.Second/copyBytesPerSecond
-	w.host().StartTimer(w.busyUntil-now, func() {
-		delete(w.copying, volume)
-		done()
-	})
-}
-
-func (w *worker) keep(copy *messages.VolumeReport) {
-	if w.copies == nil {
-		w.copies = make(map[uint64]*messages.VolumeReport)
-	}
-	w.copies[copy.Volume] = copy
 }

@@ -9,10 +9,11 @@ import (
 	"tiercel/messages"
 )
 
-// Space is what a worker last reported of its disk, and what was granted on it since.
+// Space is the newest report of a disk, and what was granted on it since.
 type Space struct {
 	Report  *messages.CapacityReport
 	Granted uint64    // bytes
+	Earlier uint64    // the part of Granted from before the report arrived
 	At      time.Time // of the report
 }
 

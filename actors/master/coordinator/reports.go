@@ -34,7 +34,8 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 	first, changed := false, before.GetOpening() != m.Opening
 	renewed := make(map[string]*placement.Space, 1+len(m.Disks))
 	for _, r := range append([]*messages.CapacityReport{m.DataDir}, m.Disks...) {
-		switch old := c.Space[r.Disk]; {
+		old, s := c.Space[r.Disk], &placement.Space{Report: r, At: ctx.Now()}
+		switch {
 		case old == nil:
 			first = true
 		case len(m.Disks) > 0 && ctx.Now().Sub(old.At) < c.cfg.ReconcileTick/2 && proto.Equal(old.Report, r):
@@ -42,8 +43,11 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 		case old.Report.AcceptsWrites != r.AcceptsWrites || old.Report.Missing != r.Missing:
 			changed = true
 		}
-		renewed[r.Disk] = &placement.Space{Report: r, At: ctx.Now()}
-		c.Space[r.Disk] = renewed[r.Disk]
+		if old != nil && r != m.DataDir { // it may have waited in the worker for a tick, and lack that tick's writes
+			s.Earlier = old.Granted - old.Earlier
+			s.Granted = s.Earlier
+		}
+		c.Space[r.Disk], renewed[r.Disk] = s, s
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), r)
 	}
 	c.carryOutstanding(renewed)
@@ -67,6 +71,7 @@ func (c *Coordinator) carryOutstanding(renewed map[string]*placement.Space) {
 			for _, disk := range c.grants[open[i].Volume].replicas {
 				if s := renewed[disk]; s != nil {
 					s.Granted += uint64(open[i].Outstanding)
+					s.Earlier = s.Granted
 					open[i].Outstanding = 0
 				}
 			}

@@ -196,6 +196,9 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	for i, disk := range k.Disks {
 		disks[i].Disk = placement.DiskOf(disk, k.DiskRows[i], scores.Disks[disk], k.Cluster)
 		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[messages.NodeOf(disk)]
+		if !disks[i].Reached { // an unreadable disk is closed, and will not answer
+			disks[i].State = max(disks[i].State, k.DiskRows[i].ReadState(disk))
+		}
 	}
 	k.expireUses(ctx, r)
 	entries := k.entries(ctx)

@@ -137,7 +137,7 @@ func (k *Keeper) awaited(round uint64) []string {
 // giveUp continues the round without an awaited disk.
 func (k *Keeper) giveUp(ctx *runtime.Context, disk string) {
 	k.contact(disk).silent = true
-	if node := messages.NodeOf(disk); !k.round.answered[node] {
+	if node := messages.NodeOf(disk); !k.round.answered[node] && !k.contact(disk).doubted {
 		k.doubts[node] = disk
 	}
 	delete(k.round.expected, disk)
