@@ -183,7 +183,6 @@ func (c *cluster) serve(r *Result, o Options) error {
 	c.meter.begin(processor)
 	c.world.Run(intervalsMeasured * o.Interval)
 	done()
-	c.world.Tap(nil)
 	r.Connections, r.Asked = len(peers), int(float64(asked)/(intervalsMeasured*o.Interval).Seconds())
 	r.Heartbeat = *c.meter.of(messages.MembershipPath, heartbeatName)
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {

@@ -34,6 +34,16 @@ func TestRun_TheRealMasterHearsSimulatedWorkersAndMissesTheDead(t *testing.T) {
 	assert.Equal(t, first.JoinTook, again.JoinTook)
 }
 
+func TestRun_ConnectionsAndRequestsDoNotGrowWithTheDisks(t *testing.T) {
+	o := Options{Workers: 10, Disks: 24, Seed: 3, Interval: 2 * time.Second, Killed: 1}
+	r, err := Run(o)
+	require.NoError(t, err)
+	assert.Equal(t, o.Workers+voters-1, r.Connections)
+	assert.InDelta(t, o.Workers, r.Asked, float64(o.Workers)-1)
+	assert.Positive(t, r.Round)
+	assert.Zero(t, r.Oversize)
+}
+
 func TestWrite_SaysWhetherCostsGrewWithTheSize(t *testing.T) {
 	cost := func(workers int, heartbeat time.Duration) Result {
 		return Result{

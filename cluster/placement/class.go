@@ -54,7 +54,7 @@ func Shortfall(r *messages.CapacityReport, fullShare float64, freeing int64) uin
 // restore a lost copy stop there, so that they cause no eviction and no rejected write.
 func JobRoom(r *messages.CapacityReport, fullShare float64) int64 {
 	space := usable(r, Room(r, fullShare, model.TierCritical))
-	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Worker.Crowded needs
+	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Disk.Crowded needs
 	return Room(r, fullShare, model.TierRebuildable) - least
 }
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// maxListedBytes ends the list of workers in a decision, so that the text for a wide volume fits into its row.
+// maxListedBytes ends the list of disks in a decision, so that the text for a wide volume fits into its row.
 const maxListedBytes = 600
 
-// Decision describes a choice for the volume's row: the chosen workers with their terms, and how many were eligible.
+// Decision describes a choice for the volume's row: the chosen disks with their terms, and how many were eligible.
 func Decision(judged []Evaluation, copies int) string {
 	var b strings.Builder
 	eligible := 0
@@ -27,11 +27,11 @@ func Decision(judged []Evaluation, copies int) string {
 		fmt.Fprintf(&b, "%s %.2f (free %.2f, disk %.2f, load %.2f, latency %.2f, %d open)",
 			j.ID, j.Score, j.Terms.Free, j.Terms.Disk, j.Terms.Load, j.Terms.Latency, j.Open)
 	}
-	fmt.Fprintf(&b, "; %d of %d workers eligible, %d wanted", eligible, len(judged), copies)
+	fmt.Fprintf(&b, "; %d of %d disks eligible, %d wanted", eligible, len(judged), copies)
 	return b.String()
 }
 
-// Refusals sums up in words why workers were refused, such as " (2 disk full)"; empty: none was.
+// Refusals sums up in words why disks were refused, such as " (2 disk full)"; empty: none was.
 func Refusals(judged []Evaluation) string {
 	counts := make(map[string]int)
 	for _, j := range judged {

@@ -82,7 +82,7 @@ func diskMatch(t model.Tier, preference, diskType string) float64 {
 	return unknown
 }
 
-// score weighs one worker for a tier; preference is a type of disk, any, or empty for the tier's own.
+// score weighs one disk for a tier; preference is a type of disk, any, or empty for the tier's own.
 func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskScore {
 	s := &messages.DiskScore{
 		Disk: d.ID, DiskType: diskMatch(t, preference, d.DiskType), Load: unknown, Latency: unknown,
@@ -102,7 +102,7 @@ func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskS
 	return s
 }
 
-// Rank scores the workers for each tier and orders them, the best first. Only the placement actor calls it.
+// Rank scores the disks for each tier and orders them, the best first. Only the placement actor calls it.
 func Rank(disks []Disk, tiers []*messages.TierRow, by Weights) (rankings []*messages.TierRanking) {
 	for _, t := range model.Tiers {
 		scores, preference := make([]*messages.DiskScore, len(disks)), tier.Preference(tiers, t)
@@ -117,18 +117,18 @@ func Rank(disks []Disk, tiers []*messages.TierRow, by Weights) (rankings []*mess
 	return rankings
 }
 
-// Ranking is the result of Rank, indexed by tier and node.
+// Ranking is the result of Rank, indexed by tier and disk.
 type Ranking map[model.Tier]map[string]*messages.DiskScore
 
 // RankingOf indexes the rankings in the placement actor's reply.
 func RankingOf(rankings []*messages.TierRanking) Ranking {
 	r := make(Ranking)
 	for _, ranking := range rankings {
-		byNode := make(map[string]*messages.DiskScore, len(ranking.Disks))
+		byDisk := make(map[string]*messages.DiskScore, len(ranking.Disks))
 		for _, s := range ranking.Disks {
-			byNode[s.Disk] = s
+			byDisk[s.Disk] = s
 		}
-		r[model.Tier(ranking.Tier)] = byNode
+		r[model.Tier(ranking.Tier)] = byDisk
 	}
 	return r
 }

@@ -12,13 +12,13 @@ import (
 	"tiercel/messages"
 )
 
-// Worker is a node that may hold copies, as the master knows it at this moment.
+// Disk is a disk that may hold copies, as the master knows it at this moment.
 type Disk struct {
 	ID      string
 	State   messages.WorkerState
 	Suspect string // why it gets no new data for now, or ""
-	Slow    string // why its disk or link is slow, or ""; a slow worker is the last resort
-	Failing string // the error of its disk, or ""
+	Slow    string // why it or its link is slow, or ""; a slow disk is the last resort
+	Failing string // its error, or ""
 	Busy    string // from Traffic.WhyBusy; it concerns a write, and not the members of a new volume
 	// SlowLink: Slow is about the link.
 	SlowLink bool
@@ -57,14 +57,14 @@ type Disk struct {
 	Open int
 	// Planned is how many bytes the current plan adds to it; negative if the plan frees more.
 	Planned float64
-	// CutFrom has the workers with which it cannot exchange messages. It is set only for open volumes.
+	// CutFrom has the nodes with which its node cannot exchange messages. It is set only for open volumes.
 	CutFrom []string
 }
 
 // Terms are the parts of a score, each 0..1, before they are weighted.
 type Terms struct{ Free, Disk, Load, Latency float64 }
 
-// Evaluation is the result of one choice for one worker.
+// Evaluation is the result of one choice for one disk.
 type Evaluation struct {
 	ID      string
 	Terms   Terms
@@ -75,7 +75,7 @@ type Evaluation struct {
 	Chosen  int     // its place in the choice, from 1; 0: not chosen
 }
 
-// Refusal names the filter that kept a worker out.
+// Refusal names the filter that kept a disk out.
 type Refusal string
 
 // The filters, in the order in which they are applied.
@@ -97,13 +97,13 @@ const (
 )
 
 const (
-	// SimilarScore is the largest score difference that counts as a tie. In a tie, the worker with the fewest open
+	// SimilarScore is the largest score difference that counts as a tie. In a tie, the disk with the fewest open
 	// volumes is chosen. It lies between the differences inside a class of disks and those between classes, so an SSD
 	// is still preferred to a hard disk.
 	SimilarScore = 0.05
 )
 
-// refuse applies the filters that do not depend on the other chosen workers.
+// refuse applies the filters that do not depend on the other chosen disks.
 func refuse(d *Disk, bytes uint64) (Refusal, string) {
 	switch {
 	case d.State != messages.WorkerState_HEALTHY:
@@ -145,15 +145,15 @@ type Request struct {
 	Least int
 	// Stable chooses by the stable scores, which ignore load and latency.
 	Stable bool
-	// First must be the first member, whatever its score; empty: the best worker is.
+	// First must be the first member, whatever its score; empty: the best disk is.
 	First string
-	// Existing are nodes that hold a copy already and keep it. New copies go to other hosts, and away from their racks
+	// Existing are disks that hold a copy already and keep it. New copies go to other hosts, and away from their racks
 	// and datacenters where that is possible.
 	Existing []string
 }
 
-// Pick judges every worker and chooses members, the best first. There may be fewer than were asked for; the caller
-// checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
+// Pick judges every disk and chooses members, the best first. There may be fewer than were asked for; the caller
+// checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower id, so
 // the same input gives the same choice.
 func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Evaluation) {
 	byID, judged := evaluate(req, disks, by)
@@ -178,7 +178,7 @@ func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Eva
 		members = choose(req, members, judged, byID, d)
 	}
 	return members, mark(judged, members, byID, d,
-		"another rack or datacenter comes first, and among similar scores the worker with fewer open volumes")
+		"another rack or datacenter comes first, and among similar scores the disk with fewer open volumes")
 }
 
 // cutFollowers returns how many members the first one cannot reach.
@@ -191,7 +191,7 @@ func cutFollowers(members []string, byID map[string]*Disk) (n int) {
 	return n
 }
 
-// lift lets the workers with this refusal be chosen.
+// lift lets the disks with this refusal be chosen.
 func lift(judged []Evaluation, refusal Refusal) {
 	for i := range judged {
 		if judged[i].Refusal == refusal {
@@ -200,7 +200,7 @@ func lift(judged []Evaluation, refusal Refusal) {
 	}
 }
 
-// Explain judges every worker for a write that goes to an open volume on members. Volumes
+// Explain judges every disk for a write that goes to an open volume on members. Volumes
 // stay where they are for small differences, so others may score higher.
 func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluation {
 	byID, judged := evaluate(req, disks, by)
@@ -214,7 +214,7 @@ func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluati
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
-// evaluate lists the workers with their scores, the best first, and applies refuse to each.
+// evaluate lists the disks with their scores, the best first, and applies refuse to each.
 func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, judged []Evaluation) {
 	byID, judged = make(map[string]*Disk, len(disks)), make([]Evaluation, 0, len(disks))
 	for i := range disks {
@@ -223,7 +223,7 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, jud
 			continue // not even listed as refused
 		}
 		byID[d.ID] = d
-		s := by[req.Tier][d.ID] // nil for a worker that has not reported, which is refused
+		s := by[req.Tier][d.ID] // nil for a disk that has not reported, which is refused
 		j := Evaluation{
 			ID: d.ID, Open: d.Open, Score: s.GetScore() - d.Planned*s.GetCostPerByte(),
 			Terms: Terms{s.GetFree(), s.GetDiskType(), s.GetLoad(), s.GetLatency()},
@@ -241,7 +241,7 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, jud
 	return byID, judged
 }
 
-// mark records which workers were chosen, which share a host with them, and why higher scores were passed over.
+// mark records which disks were chosen, which share a host with them, and why higher scores were passed over.
 func mark(
 	judged []Evaluation, members []string, byID map[string]*Disk, d *domains, passedOver string,
 ) []Evaluation {
@@ -286,7 +286,7 @@ func rank(j Evaluation) int {
 	return 1 << 21
 }
 
-// choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
+// choose adds disks to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
 // a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
 // Avoiding a cut comes before all of these. It returns nothing if req.First cannot be chosen.
 func choose(req Request, members []string, judged []Evaluation, byID map[string]*Disk, d *domains) []string {
@@ -323,7 +323,7 @@ func newDomains() *domains {
 	return &domains{hosts: make(map[string]bool), racks: make(map[string]bool), dcs: make(map[string]bool)}
 }
 
-// domainsOf returns the failure domains that the known workers among nodes use.
+// domainsOf returns the failure domains that the known disks use.
 func domainsOf(disks []string, byID map[string]*Disk) *domains {
 	d := newDomains()
 	for _, disk := range disks {
@@ -338,7 +338,7 @@ func (d *domains) use(w *Disk) {
 	d.hosts[w.Machine()], d.racks[w.DC+"\x00"+w.Rack], d.dcs[w.DC] = true, true, true
 }
 
-// Spread returns over how many hosts, datacenters and racks workers are spread.
+// Spread returns over how many hosts, datacenters and racks disks are spread.
 func Spread(disks []*Disk) (hosts, dcs, racks int) {
 	d := newDomains()
 	for _, w := range disks {
@@ -347,7 +347,7 @@ func Spread(disks []*Disk) (hosts, dcs, racks int) {
 	return len(d.hosts), len(d.dcs), len(d.racks)
 }
 
-// Machine identifies the host of a worker. A worker without a host label counts as a separate host.
+// Machine identifies the host of a disk. A node without a host label counts as a separate host.
 func (d *Disk) Machine() string {
 	if d.Host == "" {
 		return "\x00" + messages.NodeOf(d.ID)

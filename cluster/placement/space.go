@@ -23,7 +23,7 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// DiskOf describes a worker to placement by its row and its view, which may be nil. It clears the disk type and the
+// DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type and the
 // datacenter if the licence does not cover placement by them.
 func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
 	grant := license.Of(cluster.GetLicense())

@@ -41,7 +41,7 @@ const (
 	intoReserve
 )
 
-// within returns a worker as placement should see it for a tier.
+// within returns a disk as placement should see it for a tier.
 func (p *planner) within(t Class, d placement.Disk) placement.Disk {
 	switch p.reach[t] {
 	case withinJobRoom:
@@ -57,7 +57,7 @@ func (p *planner) within(t Class, d placement.Disk) placement.Disk {
 	return d
 }
 
-// best returns the workers on which a new volume of a tier would be if nothing but the
+// best returns the disks on which a new volume of a tier would be if nothing but the
 // lasting part of their scores counted, the primary first. It returns no members, with the
 // reason, when there are too few for the tier.
 func (p *planner) best(t Class) (members []string, judged []placement.Evaluation, why string) {
@@ -132,8 +132,8 @@ func outOfOrder(d Disk) bool {
 		(d.State != messages.WorkerState_HEALTHY || d.Failing != "" || d.Suspect != "")
 }
 
-// pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
-// out load, latency and open volumes. Workers in without are not chosen.
+// pick chooses disks by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
+// out load, latency and open volumes. Disks in without are not chosen.
 func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
 	disks := make([]placement.Disk, 0, len(p.in.Disks))
 	for i := range p.in.Disks {
@@ -152,7 +152,7 @@ func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([
 // A plan places at least minPicks new volumes of a lane, and more until it has judged maxJudged disks for them.
 const (
 	minPicks  = 4
-	maxJudged = 1 << 15
+	maxJudged = 1 << 14
 )
 
 // mayPick counts an attempt to place a volume, and reports whether it is within those limits. They keep a round short

@@ -37,7 +37,7 @@ func (p *planner) countLarge(t Class) (n int) {
 }
 
 // planCoded returns where new volumes of a coded class go, or nil if there is no place. The best primary is the first
-// leader. A worker that scores like any member may be a primary, because that stores no more than a follower.
+// leader. A disk that scores like any member may be a primary, because that stores no more than a follower.
 func (p *planner) planCoded(t Class) *tierPlan {
 	members, judged, _ := p.best(t)
 	plan := &tierPlan{best: p.placeOf(t, members)}
@@ -69,7 +69,7 @@ func (p *planner) whyNotCoded(t Class, at place) string {
 	return when(at.slow > 0, CauseSlow)
 }
 
-// rotateFollowers varies between volumes which workers get the data fragments, and thus the reads.
+// rotateFollowers varies between volumes which disks get the data fragments, and thus the reads.
 func (p *planner) rotateFollowers(members []string) []string {
 	var newest uint64
 	for _, row := range p.in.Rows {

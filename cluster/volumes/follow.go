@@ -16,7 +16,7 @@ const maxVolumes = 256
 // copies of the three tiers can cover all workers.
 func maxOpen(workers int) int { return min(max(32, workers/4), maxVolumes) }
 
-// follow lets the open volumes follow the workers:
+// follow lets the open volumes follow the disks:
 //
 //   - a volume moves when a new one would be at a clearly better place (whyMove): first the
 //     new one is made, and when it takes writes the old one is sealed;
@@ -24,7 +24,7 @@ func maxOpen(workers int) int { return min(max(32, workers/4), maxVolumes) }
 //     up to maxOpen volumes; a second one is sealed;
 //   - a lane under load has further volumes (spread.go);
 //   - each tier has at least Input.PerTier volumes, so that one is left when another is full;
-//   - where all of them need the same worker, one more is kept in reserve on others. It
+//   - where all of them need the same disk, one more is kept in reserve on others. It
 //     takes writes only while the others cannot.
 func (p *planner) follow() {
 	plans := make(map[model.Tier]*tierPlan)
@@ -73,7 +73,7 @@ func (p *planner) follow() {
 // tierPlan is the working state of follow for one class.
 type tierPlan struct {
 	best       place    // of a new volume
-	leaders    []string // workers that should be the primary of a volume
+	leaders    []string // disks that should be the primary of a volume
 	stay, move []*open
 	ready      bool    // a volume in stay takes writes
 	reserve    bool    // there is a volume in reserve
@@ -103,7 +103,7 @@ func (p *planner) sealSpare(plan *tierPlan) {
 			continue
 		}
 		rest := slices.DeleteFunc(slices.Clone(plan.stay), func(other *open) bool { return other == o })
-		needed := len(shared(plan.stay)) == 0 && len(shared(rest)) > 0 // only o avoids the worker that the rest share
+		needed := len(shared(plan.stay)) == 0 && len(shared(rest)) > 0 // only o avoids the disk that the rest share
 		if !needed {
 			p.seal(o.usable, CauseSpare)
 			plan.stay = rest
@@ -136,7 +136,7 @@ func (p *planner) move(t Class, plan *tierPlan) {
 	}
 }
 
-// shared returns the workers that all volumes have in common.
+// shared returns the disks that all volumes have in common.
 func shared(volumes []*open) (disks []string) {
 	for i, o := range volumes {
 		if i == 0 {
@@ -214,7 +214,7 @@ func (p *planner) whyMove(t Class, members []string, best place) string {
 	return whyMove(old, best, wanted)
 }
 
-// leaders returns the workers that should be the primary of a volume of a tier. They score about as well as first, the
+// leaders returns the disks that should be the primary of a volume of a tier. They score about as well as first, the
 // best primary. Slow disks are left out unless first has one, too.
 func (p *planner) leaders(t Class, first string, judged []placement.Evaluation) (disks []string) {
 	least := p.stableScore(t, p.byID[first]) - placement.SimilarScore

@@ -7,7 +7,7 @@ import (
 	"tiercel/cluster/placement"
 )
 
-// clearlyHigher is the margin of the stable score that a worker needs for a volume to move to it: a type of
+// clearlyHigher is the margin of the stable score that a disk needs for a volume to move to it: a type of
 // disk that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume
 // does not move again soon.
 const clearlyHigher = 0.10
@@ -22,19 +22,19 @@ const (
 	CauseSpare           = "the node of its primary has another open volume, and the load needs no more"
 	CauseCut             = "the network between its primary and a follower is cut"
 	CauseSlow            = "a new volume needs no slow disk or link, or has its primary on another"
-	CauseHigherScore     = "other workers have disks that suit the tier better, or much more free space"
+	CauseHigherScore     = "other disks suit the tier better, or have much more free space"
 )
 
-// place rates the set of workers that holds a volume.
+// place rates the set of disks that holds a volume.
 type place struct {
 	copies, dcs, racks int
-	// maintenance is how many of the workers are on hosts in maintenance.
+	// maintenance is how many of the disks are on hosts in maintenance.
 	maintenance int
-	// slow is how many of the workers have a slow disk or link; the primary counts twice.
+	// slow is how many of the disks are slow or behind a slow link; the primary counts twice.
 	slow int
 	// cut is how many followers the primary cannot reach.
 	cut int
-	// scores are the lasting scores of the workers that have reported their disks, the
+	// scores are the lasting scores of the disks that were reported, the
 	// highest first.
 	scores []float64
 }
@@ -76,7 +76,7 @@ func when(holds bool, cause string) string {
 	return ""
 }
 
-// scoresHigher reports whether at least one copy would be on a clearly better worker, and
+// scoresHigher reports whether at least one copy would be on a clearly better disk, and
 // the others lose less than it gains.
 func scoresHigher(old, best []float64) bool {
 	if len(old) != len(best) {
@@ -90,7 +90,7 @@ func scoresHigher(old, best []float64) bool {
 	return clearly && sum > 0
 }
 
-// placeOf rates a set of workers for a volume of a tier.
+// placeOf rates a set of disks for a volume of a tier.
 func (p *planner) placeOf(t Class, members []string) (at place) {
 	var disks []*placement.Disk
 	for i, disk := range members {

@@ -66,7 +66,7 @@ type Usable struct {
 	Reserve bool
 	// Deficit is as in placement.Open. Above 0, it takes writes only while the better volumes are busy.
 	Deficit int
-	// Headroom: clients may write beyond disk.full_used_share, because a worker is out of order and there is no other
+	// Headroom: clients may write beyond disk.full_used_share, because a disk is out of order and there is no other
 	// place.
 	Headroom bool
 	// Large: it takes only large writes. All coded volumes are large.
@@ -89,7 +89,7 @@ type Input struct {
 	// Workers counts the nodes that have not left, including those without a disk.
 	Workers int
 	// Fresh are the volumes whose creation, or whose present generation, this master
-	// logged and for which the workers have not been asked to open a file yet.
+	// logged and for which the disks have not been asked to open a file yet.
 	Fresh map[uint64]bool
 	// Opening has the volumes that were being opened during this round of reports. Their reports may be outdated.
 	Opening map[uint64]bool
@@ -352,7 +352,7 @@ func (p *planner) planSingleReplica(
 	case r.Fenced:
 		return sealed(a, "it was fenced and the seal was not logged"), false
 	case r.Generation < row.Generation && r.End >= row.GenerationStart:
-		// The new generation was logged and the worker never opened it, so nothing
+		// The new generation was logged and the disk never opened it, so nothing
 		// was appended in it.
 		return open, full
 	default:

@@ -1,4 +1,4 @@
-// Package placement scores the workers from disk reports, latencies and weights, and tracks suspicions and slow disks.
+// Package placement scores the disks from their reports, latencies and weights, and tracks suspicions and slow disks.
 // It returns a ranking for each tier to volume creation, repair and rebalance, and it answers `tiercel explain`. Client
 // writes never wait for it.
 //

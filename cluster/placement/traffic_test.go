@@ -1,0 +1,40 @@
+package placement_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+func TestTraffic_TheHighestScoreWinsUnlessItsDiskOrLinkIsBusy(t *testing.T) {
+	disks := []string{"a.1", "a.2", "b.1", "b.2", "c.1", "c.2", "d.1", "d.2"}
+	var rows []*messages.WorkerRow
+	for _, disk := range disks {
+		rows = append(rows, &messages.WorkerRow{Host: messages.NodeOf(disk), State: messages.WorkerState_HEALTHY})
+	}
+	for name, tc := range map[string]struct {
+		inFlight []string
+		want     int
+		why      string
+	}{
+		"idle":         {nil, 0, "^$"},
+		"an even load": {disks, 0, "^$"},
+		"its disk":     {[]string{"a.1"}, 1, `^it has more than its share .*\(800 %`},
+		"its link":     {[]string{"a.2 b.2"}, 1, `^the link of its host .*\(400 %`},
+	} {
+		traffic := placement.NewTraffic(disks, rows)
+		for _, members := range tc.inFlight {
+			traffic.Add(strings.Fields(members), 1000)
+		}
+		got, _ := placement.Choose([]placement.Open{
+			{Volume: 2, Excess: traffic.Excess([]string{"a.1", "b.1"})},
+			{Volume: 1, Excess: traffic.Excess([]string{"c.1", "d.1"}), Deficit: 1},
+		}, nil)
+		assert.Equal(t, tc.want, got, name)
+		assert.Regexp(t, tc.why, traffic.WhyBusy("a.1"), name)
+	}
+}
