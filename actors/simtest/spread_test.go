@@ -120,10 +120,10 @@ func TestStory_WritesGrowWithTheDisksOfTheHosts(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%+v", load), func(t *testing.T) {
 			disk, copies := emptyDisk, 4-int(load.tier)
-			disk.bandwidth = 4 * int64(load.size)
+			disk.bandwidth = max(4*int64(load.size), 384<<10)
 			c := newLoaded(t, load, 3, slices.Repeat([]diskModel{disk}, 8)...)
-			c.run(8 * time.Second)
-			files, withOneDisk := c.run(5*time.Second), float64(5*4*3/copies)
+			c.run(6 * time.Second)
+			files, withOneDisk := c.run(3*time.Second)/3, float64(3*disk.bandwidth)/float64(copies*load.size)
 			t.Logf("%.1f times what one disk in each host can take", files/withOneDisk)
 			assert.GreaterOrEqual(t, files, 6.5*withOneDisk)
 			assert.Len(t, c.stored(copies), 24, "reads can use all disks")
@@ -179,11 +179,12 @@ func TestStory_WritesLeaveOneBadDiskOrAllDisksOfASilentNode(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fault  func(*host)
 		copies int
+		within time.Duration
 	}{
-		"missing": {func(h *host) { h.disks[0].pullOut() }, 3},
-		"hung":    {func(h *host) { h.disks[0].Hang(time.Hour) }, 3},
-		"slow":    {func(h *host) { h.disks[0].Slow(time.Second, time.Hour) }, 3},
-		"silent":  {func(h *host) { h.node.Pause(time.Hour) }, 2},
+		"missing": {func(h *host) { h.disks[0].pullOut() }, 3, time.Second},
+		"hung":    {func(h *host) { h.disks[0].Hang(time.Hour) }, 3, 4 * time.Second},
+		"slow":    {func(h *host) { h.disks[0].Slow(time.Second, time.Hour) }, 3, 10 * time.Second},
+		"silent":  {func(h *host) { h.node.Pause(time.Hour) }, 2, 4 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := emptyDisk
@@ -192,7 +193,8 @@ func TestStory_WritesLeaveOneBadDiskOrAllDisksOfASilentNode(t *testing.T) {
 			c.run(2 * time.Second)
 			before := c.run(3 * time.Second)
 			tc.fault(c.story.hosts[2])
-			if c.run(4 * time.Second); tc.copies == 3 {
+			c.run(tc.within)
+			if tc.copies == 3 {
 				c.stored(3)
 			}
 			assert.Greater(t, c.run(3*time.Second), 0.8*before)

@@ -18,9 +18,11 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	for _, o := range p.large[t] {
 		byPrimary[o.replicas[0]] = append(byPrimary[o.replicas[0]], o)
 	}
+	s := p.spreadOf(Lane{t, true}, plan)
 	for _, entry := range p.in.Entries[t] {
 		r := Route{t, entry}
-		served := p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
+		served := p.routeTo(r, p.localPrimary(r, plan, s, byPrimary), byPrimary, plan) ||
+			p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
 		if !served && t.Scheme.Coded() { // any coded volume is better than replicas
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
@@ -29,7 +31,7 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 			p.serveFromOrdinary(r)
 		}
 	}
-	p.spreadLarge(t, plan, byPrimary)
+	p.spreadLarge(t, plan, s, byPrimary)
 	routed := make(map[string]bool) // nodes with the primary of a volume in use
 	for _, o := range p.large[t] {
 		if o.usable != nil && len(o.usable.Routes) > 0 {

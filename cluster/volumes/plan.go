@@ -233,7 +233,7 @@ func (p *planner) seal(u *Usable, cause string) {
 }
 
 // writable reports whether every member takes appends. A follower that has not reported in this round is ignored,
-// because the primary watches it.
+// because the primary watches it, unless it is known to have failed: each of its volumes would cost a write a timeout.
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
@@ -244,7 +244,7 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 		if d == nil || d.State >= messages.WorkerState_UNREACHABLE || i == 0 && !d.Reached {
 			return u, false
 		}
-		if !d.Reached {
+		if !d.Reached && d.Suspect == "" && d.Failing == "" {
 			continue
 		}
 		r := d.Reports[row.Id]

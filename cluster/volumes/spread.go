@@ -115,11 +115,36 @@ func (p *planner) fillSpread(t Class, plan *tierPlan) {
 	}
 }
 
-// spreadLarge gives the entry nodes under load a volume on each of the nearest leaders of the spread.
-func (p *planner) spreadLarge(t Class, plan *tierPlan, byPrimary map[string][]*open) {
-	s := p.spreadOf(Lane{t, true}, plan)
+// localPrimary returns a disk on the host of an entry node under load, if that host has none of the best disks and these
+// can all be followers. That saves each write a hop. s may be nil.
+func (p *planner) localPrimary(r Route, plan *tierPlan, s *spread, byPrimary map[string][]*open) []string {
+	if s == nil || s.Pressure < Concurrent || !slices.Contains(s.Entries, r.Entry) {
+		return nil
+	}
+	local := func(disk string) bool { return p.byID[disk].Machine() == p.byNode[r.Entry].Machine() }
+	for _, disk := range preferOpen(p.nearest(r.Entry, &s.tierPlan), byPrimary) {
+		if !local(disk) || slices.ContainsFunc(plan.leaders, local) {
+			break
+		}
+		if slices.Min(plan.best.scores)-p.stableScore(r.Class, p.byID[disk]) < clearlyHigher {
+			return []string{disk}
+		}
+	}
+	return nil
+}
+
+// spreadLarge gives the entry nodes under load a volume on each of the nearest leaders of the spread, which may be nil.
+// A volume in which the best disks follow a lesser primary does not count, because all entry nodes share those disks.
+func (p *planner) spreadLarge(t Class, plan *tierPlan, s *spread, byPrimary map[string][]*open) {
 	if s == nil {
 		return
+	}
+	for _, o := range p.large[t] {
+		primary := o.replicas[0]
+		if o.usable != nil && len(o.usable.Routes) > 0 && s.Pressure >= Concurrent &&
+			plan.best.scores[0]-p.stableScore(t, p.byID[primary]) >= clearlyHigher {
+			byPrimary[primary] = slices.DeleteFunc(byPrimary[primary], func(other *open) bool { return other == o })
+		}
 	}
 	defer p.rankBy(s)()
 	for _, entry := range s.Entries {

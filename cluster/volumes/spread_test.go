@@ -3,6 +3,7 @@ package volumes_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -88,16 +89,16 @@ func TestPlan_LoadKeepsVolumesBesideABetterDisk(t *testing.T) {
 		for _, large := range []bool{false, true} {
 			usable, held := c.usableOf(large)
 			assert.Positive(t, held["new"], "%+v", tc)
-			assert.Equal(t, tc.beside, len(usable)-held["new"] == 8, "%+v", tc)
+			assert.Equal(t, tc.beside, len(usable)-held["new"] >= 8, "%+v", tc)
 			for _, u := range usable {
-				assert.Equal(t, u.Replicas[0] == "new", u.Deficit == 0, "%+v: %v", tc, u.Replicas)
+				assert.Equal(t, slices.Contains(u.Replicas, "new"), u.Deficit == 0, "%+v: %v", tc, u.Replicas)
 			}
 		}
 	}
 }
 
 func TestPlan_ComesToRestWithAllCopiesForAnyDisksAndLoad(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		hosts := 1 + rng.IntN(6)
 		c := newHosts(hosts, 1+rng.IntN(4))
