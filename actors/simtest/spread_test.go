@@ -145,7 +145,7 @@ func TestStory_ABetterDiskDoesNotLowerTheThroughput(t *testing.T) {
 		{writeLoad{3, largeFile, 6, 2}, "disk", "ssd", true},
 	} {
 		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
-			old, added, link := usedDisk, emptyDisk, max(8*int64(tc.size), linkRate)
+			old, added, link := usedDisk, emptyDisk, max(8*int64(tc.size)/int64(tc.tier), linkRate)
 			old.diskType = tc.oldType
 			if tc.limit == "disk" {
 				old.bandwidth, added.bandwidth, link = 6*int64(tc.size), 6*int64(tc.size), 0

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"math"
 
 	"tiercel/messages"
 )
@@ -28,12 +29,14 @@ func (a *account) add(name string, bytes int64) {
 	a.total += bytes
 }
 
-// excess returns by how many shares a resource exceeds its share, or 0.
-func (a *account) excess(name string) float64 {
-	if a.total == 0 {
+// excess returns by how many shares a resource would exceed its share with a further write, which adds own bytes to it
+// and all bytes to the total. It is 0 for an idle resource, and never negative.
+func (a *account) excess(name string, own, all int64) float64 {
+	bytes := a.bytes[name]
+	if bytes == 0 {
 		return 0
 	}
-	return max(0, float64(a.bytes[name]*int64(a.count))/float64(a.total)-1)
+	return max(0, float64((bytes+own)*int64(a.count))/float64(a.total+all)-1)
 }
 
 // NewTraffic returns an empty account for these disks. rows is as in messages.DisksOf.
@@ -59,19 +62,21 @@ func (t *Traffic) Add(members []string, bytes int64) {
 	}
 }
 
-// Excess sums up how busy the disks and links of a volume are. It is 0 if none of them is busy.
-func (t *Traffic) Excess(members []string) float64 {
-	sum := t.outbound.excess(t.hosts[members[0]]) * float64(len(members)-1)
+// Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each
+// member. It is 0 if none of them would be busy.
+func (t *Traffic) Excess(members []string, bytes int64) float64 {
+	all := bytes * int64(len(members))
+	sum := t.outbound.excess(t.hosts[members[0]], all-bytes, all-bytes) * float64(len(members)-1)
 	for _, disk := range members {
-		sum += t.disks.excess(disk) + t.inbound.excess(t.hosts[disk])
+		sum += t.disks.excess(disk, bytes, all) + t.inbound.excess(t.hosts[disk], bytes, all)
 	}
-	return sum
+	return math.Round(sum*1e6) / 1e6 // so that the order of the members breaks no tie
 }
 
 // WhyBusy explains that a disk or its link is busy, or returns "".
 func (t *Traffic) WhyBusy(disk string) string {
-	what, excess := "it", t.disks.excess(disk)
-	if link := max(t.inbound.excess(t.hosts[disk]), t.outbound.excess(t.hosts[disk])); link > excess {
+	what, excess, host := "it", t.disks.excess(disk, 0, 0), t.hosts[disk]
+	if link := max(t.inbound.excess(host, 0, 0), t.outbound.excess(host, 0, 0)); link > excess {
 		what, excess = "the link of its host", link
 	}
 	if excess == 0 {

@@ -31,8 +31,8 @@ func TestTraffic_TheHighestScoreWinsUnlessItsDiskOrLinkIsBusy(t *testing.T) {
 			traffic.Add(strings.Fields(members), 1000)
 		}
 		got, _ := placement.Choose([]placement.Open{
-			{Volume: 2, Excess: traffic.Excess([]string{"a.1", "b.1"})},
-			{Volume: 1, Excess: traffic.Excess([]string{"c.1", "d.1"}), Deficit: 1},
+			{Volume: 2, Excess: traffic.Excess([]string{"a.1", "b.1"}, 1000)},
+			{Volume: 1, Excess: traffic.Excess([]string{"c.1", "d.1"}, 1000), Deficit: 1},
 		}, nil)
 		assert.Equal(t, tc.want, got, name)
 		assert.Regexp(t, tc.why, traffic.WhyBusy("a.1"), name)

@@ -43,7 +43,7 @@ func (c *Coordinator) choose(
 			return i, true
 		}
 	}
-	c.weigh(open)
+	c.weigh(open, item.Bytes)
 	i, ok := placement.Choose(open, c.avoid(open, item.Avoid))
 	if !ok {
 		i, ok = placement.Choose(open, item.Avoid)
@@ -58,10 +58,11 @@ func (c *Coordinator) choose(
 	return i, ok
 }
 
-// weigh updates how busy the disks and links of volumes are.
-func (c *Coordinator) weigh(open []placement.Open) {
+// weigh updates how busy the disks and links of volumes would be with a write.
+func (c *Coordinator) weigh(open []placement.Open, body uint64) {
 	for i := range open {
-		open[i].Excess = c.volumes.Traffic.Excess(c.grants[open[i].Volume].replicas)
+		g := c.grants[open[i].Volume]
+		open[i].Excess = c.volumes.Traffic.Excess(g.replicas, int64(g.scheme.MemberBytes(body)))
 	}
 }
 

@@ -102,7 +102,7 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		}
 	}
 	fit, _ := c.candidates(item)
-	c.weigh(fit)
+	c.weigh(fit, m.Bytes)
 	if i, ok := placement.Choose(fit, nil); ok {
 		e.Chosen = c.grants[fit[i].Volume].replicas
 	}
