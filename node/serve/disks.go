@@ -54,7 +54,7 @@ func onEachDisk(
 }
 
 // formerDisks returns the identities on the disks of a node that has lost its data directory. If there are none, this
-// is a first start, and any unusable --disk is an error. A known node starts without examining its disks.
+// is a first start, and an unusable --disk is an error. A known node starts without examining its disks.
 func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []datadir.DiskFile, _ error) {
 	if len(s.cfg.Disks) == 0 || !datadir.NeedsDisks(dataDir) {
 		return nil, nil
@@ -77,7 +77,7 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 	if len(former) > 0 {
 		return former, nil
 	}
-	return nil, errors.Join(errs...)
+	return nil, cmp.Or(errs...)
 }
 
 // examineDisk returns the identity on a disk, or nil for a directory that can be formatted.
