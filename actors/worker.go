@@ -55,7 +55,7 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c, file := t.diskConfig(), o.Disk.Identity()
 	c.ID, c.Path, c.Attachment = file.DiskID, o.Path, o.Attachment
 	c.Device, c.FS, c.Volumes = o.Device, o.Disk.FS, o.Volumes
-	c.DiskType = cmp.Or(o.DiskType, t.opt.Worker.DiskType)
+	c.DiskType = cmp.Or(o.DiskType, o.Hardware.DiskType, t.opt.Worker.DiskType)
 	c.FileSystem, c.DiskBusy = o.Hardware.FileSystem, o.Hardware.Busy
 	c.CapacityBytes, c.ReserveBytes = o.CapacityBytes, min(t.opt.ReserveBytes, contentReserveBytes)
 	if c.FileSystem != "" && c.FileSystem == t.opt.FileSystem && c.CapacityBytes == 0 {

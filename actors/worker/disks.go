@@ -33,7 +33,6 @@ type disk struct {
 	report     *messages.CapacityReport // the newest, also after the release; nil before the first
 	absent     bool                     // it is known not to be at its path
 	unused     bool                     // it has failed or is draining, and the log has no volume on it
-	emptied    bool                     // its last copy is gone, perhaps by a drain that no heartbeat has shown yet
 	readableAt time.Time                // when it last counted as readable
 
 	restUntil time.Time
@@ -134,12 +133,6 @@ func (w *Worker) supervise(ctx *runtime.Context, d *disk) {
 		w.release(ctx, d, "it is drained")
 	case d.child == nil:
 		w.startChild(ctx, d)
-	case (failing != "" || draining || d.emptied) && !ctx.Now().Before(w.askAt):
-		w.askAt = ctx.Now().Add(examineEvery)
-		ctx.Request(ctx.Runtime().Local(messages.GatewayPath), &messages.ListWorkers{
-			Header: &messages.Header{Request: ctx.Rand(), BudgetMs: examineEvery.Milliseconds()},
-			Node:   string(ctx.Runtime().Node()),
-		})
 	}
 }
 
@@ -150,7 +143,7 @@ func (w *Worker) startChild(ctx *runtime.Context, d *disk) {
 		return
 	}
 	opened := Opened{
-		Mount:    Mount{Path: m.Path, DiskType: cmp.Or(m.DiskType, h.hardware.DiskType), CapacityBytes: m.CapacityBytes},
+		Mount:    Mount{Path: m.Path, DiskType: m.DiskType, CapacityBytes: m.CapacityBytes},
 		Hardware: h.hardware, Disk: h.disk, Volumes: h.volumes, Device: h, Attachment: d.attachment,
 	}
 	w.cfg.Readers.Attach(d.ID, &volume.Disk{Store: h.volumes, Progress: h.Progress})
@@ -159,14 +152,10 @@ func (w *Worker) startChild(ctx *runtime.Context, d *disk) {
 }
 
 // onOwnInfo learns which disks the cluster no longer needs. A failed disk cannot tell, because it cannot delete copies.
-func (w *Worker) onOwnInfo(m *messages.ListWorkersReply) {
-	if len(m.Workers) != 1 || m.Unchecked {
-		return
-	}
-	w.rows = m.Workers[0].Row.GetDisks()
-	for _, info := range m.Workers[0].Disks {
-		if d := w.disk(info.Row.GetId()); d != nil && d.at != nil {
-			d.emptied = false
+func (w *Worker) onOwnInfo(m *messages.WorkerInfo) {
+	w.rows = m.Row.GetDisks()
+	for _, info := range m.Disks {
+		if d := w.disk(info.Row.GetId()); d != nil {
 			d.unused = info.VolumeCount == 0 && (info.Row.Draining || info.Row.State == messages.DiskState_DISK_FAILED)
 		}
 	}

@@ -100,8 +100,8 @@ func (h *handle) examine(path string, inspect func(string) Hardware) (found disk
 	return found, h.fs.Attached() // the place was looked up by path
 }
 
-// open locks or formats the examined directory, and opens its volumes. It blocks. Unless mustWrite is set, it also opens
-// a disk that cannot be written, so that its content can be saved.
+// open locks or formats the examined directory, and opens its volumes. It blocks. Unless mustWrite is set, it also
+// opens a disk that cannot be written, so that its content can be saved.
 func (h *handle) open(dir *datadir.Dir, action disks.Action, mustWrite bool) (err error) {
 	if action == disks.Format {
 		h.disk, err = dir.FormatDisk(h.fs, h.id)

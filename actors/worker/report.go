@@ -13,7 +13,7 @@ import (
 	"tiercel/messages"
 )
 
-// onMasterReady reports to a new master at once.
+// onMasterReady reports to a new master immediately.
 func (w *Worker) onMasterReady(ctx *runtime.Context, m *messages.MasterReady) {
 	if epoch := (model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}); w.epoch.Less(epoch) {
 		w.follow(m.Address, epoch)
@@ -40,7 +40,6 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 		w.dirReport, w.urgent = m.Capacity, true
 	case d != nil && d.at != nil && d.child != nil && d.attachment == m.Capacity.Attachment:
 		w.urgent = w.urgent || m.Urgent || d.report == nil
-		d.emptied = m.Capacity.Volumes == 0 && (d.emptied || d.report.GetVolumes() > 0)
 		from, d.report = d.child, m.Capacity
 		if w.accepted.Less(epoch) {
 			w.accepted = epoch

@@ -17,14 +17,13 @@ import (
 	"tiercel/store/volume"
 )
 
-// rig is a worker with disks at /a and /b. Its children only report, and the test plays the member and the gateway.
+// rig is a worker with disks at /a and /b. Its children only report, and the test plays the member and the master.
 type rig struct {
 	*testing.T
 	world   *sim.World
 	node    *sim.Node
 	last    *messages.WorkerReport
 	added   *messages.AddDiskReply
-	info    *messages.WorkerInfo
 	observe func(*messages.CapacityReport) // runs in a child before each report
 	hasSet  map[string]bool                // whether the child at a path has the settings
 }
@@ -62,10 +61,8 @@ func (r *rig) boot(rt runtime.Runtime) error {
 		DataDir: func() runtime.Actor { return r.child("n", rt.FS(), Opened{}) },
 		Disk:    func(o Opened) runtime.Actor { return r.child(o.Disk.ID(), o.Disk.FS, o) },
 	}
-	for _, path := range []string{messages.MemberPath, messages.GatewayPath} {
-		_, err = rt.SpawnRoot(path, func() runtime.Actor { return actorFunc(r.receive) })
-		require.NoError(r, err)
-	}
+	_, err = rt.SpawnRoot(messages.MemberPath, func() runtime.Actor { return actorFunc(r.receive) })
+	require.NoError(r, err)
 	_, err = rt.SpawnRoot(messages.WorkerPath, func() runtime.Actor {
 		w := New(cfg)
 		return actorFunc(func(ctx *runtime.Context, msg any) {
@@ -78,16 +75,12 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	return err
 }
 
-func (r *rig) receive(ctx *runtime.Context, msg any) {
+func (r *rig) receive(_ *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.WorkerReport:
 		r.last = m
 	case *messages.AddDiskReply:
 		r.added = m
-	case *messages.ListWorkers:
-		if r.info != nil {
-			ctx.Reply(&messages.ListWorkersReply{Workers: []*messages.WorkerInfo{r.info}})
-		}
 	}
 }
 
@@ -117,11 +110,10 @@ func (r *rig) send(msg proto.Message) {
 
 // logged makes a disk's row and its number of volumes known.
 func (r *rig) logged(row *messages.DiskRow, volumes uint64) {
-	r.info = &messages.WorkerInfo{
+	r.send(&messages.WorkerInfo{
 		Row:   &messages.WorkerRow{Disks: []*messages.DiskRow{row}},
 		Disks: []*messages.DiskInfo{{Row: row, VolumeCount: volumes}},
-	}
-	r.send(&messages.DisksChanged{Disks: r.info.Row.Disks})
+	})
 	r.run()
 }
 

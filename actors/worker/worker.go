@@ -86,8 +86,7 @@ type Worker struct {
 	cfg       Config
 	dataDir   *child
 	dirReport *messages.CapacityReport
-	urgent    bool      // a report is due
-	askAt     time.Time // the earliest time for the next ListWorkers
+	urgent    bool // a report is due
 }
 
 // child is the actor of a disk.
@@ -116,7 +115,7 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onAddDisk(ctx, m)
 	case *messages.DisksChanged:
 		w.rows = m.Disks
-	case *messages.ListWorkersReply:
+	case *messages.WorkerInfo:
 		w.onOwnInfo(m)
 	case *runtime.ChildFailed:
 		w.onChildFailed(ctx, m)

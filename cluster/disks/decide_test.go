@@ -39,14 +39,14 @@ func TestDecide_OnlyTheOriginalOfANodesOwnDiskIsAttached(t *testing.T) {
 		change  func(*Known)
 		refusal string
 	}{
-		"unknown":            {func(*Known) {}, ""},
-		"with old content":   {func(k *Known) { k.Path, k.Incarnation, k.StillThere = "/a", 9, true }, ""},
-		"moved":              {func(k *Known) { k.Path, k.Incarnation = "/b", 5 }, ""},
-		"beside an original": {func(k *Known) { k.Path, k.StillThere = "/b", true }, "clone"},
-		"after an original":  {func(k *Known) { k.Path, k.Incarnation = "/b", 6 }, "outdated clone"},
-		"another cluster":    {func(k *Known) { k.Cluster = "d" }, "another cluster"},
-		"another node":       {func(k *Known) { k.Node = "m" }, "another node"},
-		"removed":            {func(k *Known) { k.Removed = true }, "removed"},
+		"unknown":             {func(*Known) {}, ""},
+		"with old content":    {func(k *Known) { k.Path, k.Incarnation, k.StillThere = "/a", 9, true }, ""},
+		"moved":               {func(k *Known) { k.Path, k.Incarnation = "/b", 5 }, ""},
+		"next to an original": {func(k *Known) { k.Path, k.StillThere = "/b", true }, "clone"},
+		"after an original":   {func(k *Known) { k.Path, k.Incarnation = "/b", 6 }, "outdated clone"},
+		"another cluster":     {func(k *Known) { k.Cluster = "d" }, "another cluster"},
+		"another node":        {func(k *Known) { k.Node = "m" }, "another node"},
+		"removed":             {func(k *Known) { k.Removed = true }, "removed"},
 	} {
 		known := Known{Cluster: "c", Node: "n"}
 		tc.change(&known)

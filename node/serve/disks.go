@@ -95,7 +95,8 @@ func examineDisk(path string) (*datadir.DiskFile, error) {
 		return content.Disk, nil
 	}
 	if err := unix.Access(path, unix.W_OK); err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, "use disk", "%s is not writable for this user: %w", path, err)
+		return nil, model.Errorf(model.CodeInvalidArgument, "use disk",
+			"%s is not writable for this user: %w", path, err)
 	}
 	_, err = disks.Decide(disks.Found{Path: path, Foreign: content.Foreign}, disks.Known{})
 	return nil, err

@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/capacity"
 	"tiercel/cluster/health"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -40,6 +41,14 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 	}
 	w.report, w.at, w.direct = m, ctx.Now(), direct
 	ms.updateDisks(ctx, node, row)
+	if slices.ContainsFunc(row.GetDisks(), func(d *messages.DiskRow) bool {
+		leaving := d.Draining || d.State != messages.DiskState_DISK_HEALTHY
+		return leaving && d.Id != node && health.ReportOf(m, d.Id) != nil
+	}) { // the worker closes such a disk once it has no volumes
+		disks, _ := ms.describeDisks(node, row)
+		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath),
+			&messages.WorkerInfo{Node: node, Row: row, Disks: disks})
+	}
 }
 
 // updateDisks proposes the change of a worker's disks that is due, if any.
