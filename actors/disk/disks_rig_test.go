@@ -24,9 +24,10 @@ var pathA = messages.DiskPath(diskA)
 // disksRig is a node with three content disks.
 type disksRig struct {
 	*rig
-	a      *sim.Disk
-	stores map[string]*volume.Store
-	budget *Budget
+	a         *sim.Disk
+	stores    map[string]*volume.Store
+	budget    *Budget
+	heartbeat time.Duration // from the next start on
 }
 
 func newDisksRig(t *testing.T) *disksRig {
@@ -61,7 +62,7 @@ func (r *disksRig) bootDisks(rt runtime.Runtime) error {
 			return New(Config{
 				ID: id, Device: device, FS: fs, Volumes: r.stores[id], Budget: r.budget, CoordinatorPath: masterPath,
 				WorkerPath: "worker", MaxVolumeBytes: 1 << 30, ReportEvery: time.Second, AppendTimeout: time.Second,
-				Epoch: dir.Identity().HighestEpoch, RaiseNodeEpoch: dir.RaiseEpoch,
+				Epoch: dir.Identity().HighestEpoch, RaiseNodeEpoch: dir.RaiseEpoch, HeartbeatInterval: r.heartbeat,
 				RaiseEpoch: func(model.Epoch) error { return fs.SyncDir(".") },
 			})
 		})

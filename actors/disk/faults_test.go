@@ -107,3 +107,15 @@ func TestScrub_TellsBadBlocksFromAFailedDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleDisk_FindsFaultsSoonerThanALongHeartbeat(t *testing.T) {
+	r := newDisksRig(t)
+	r.fill(1, 1, 1)
+	r.heartbeat = 30 * time.Second
+	r.restart()
+	r.world.Run(time.Minute)
+	require.NoError(t, r.a.FS().Remove("volumes/t1/1.vol"))
+	assert.EqualValues(t, 1, r.after(probeEvery+2*time.Second).DamagedVolumes)
+	r.a.Fail(readOnly)
+	assert.NotEmpty(t, r.after(probeEvery+time.Second).Failing)
+}

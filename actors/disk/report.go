@@ -17,9 +17,11 @@ const leastFileChecks, mostFileChecks = 16, 1000
 
 // rounds is the state of the periodic measurement of the disk.
 type rounds struct {
-	reading     bool // a measurement is pending
-	again       bool // an extra one follows it
-	regular     bool // the regular round waits for it
+	reading     bool            // a measurement is pending
+	again       bool            // an extra one follows it
+	regular     bool            // the regular round waits for it
+	copies      *volume.Summary // at the last full measurement
+	brief       int             // measurements since then
 	restoring   bool
 	total, free uint64 // of the file system, at the last successful measurement
 }
@@ -38,6 +40,7 @@ type capacityRead struct {
 	missing     []model.VolumeID   // copies whose files were deleted from outside
 	gone        error              // set if the directory of all volumes is missing
 	extra       bool               // between two regular reports
+	brief       bool               // of an idle disk: without its load and the files of its copies
 }
 
 // onRoundDue starts a measurement. If the previous one still waits for the disk, it reports without it.
@@ -52,6 +55,23 @@ func (d *Disk) onRoundDue(ctx *runtime.Context) {
 	}
 	d.rounds.regular = true
 	d.readCapacity(ctx, false)
+}
+
+// idleLoad is the load below which a disk whose copies do not change is idle.
+const idleLoad = 0.05
+
+// planFileChecks returns how many copies the next measurement checks. It returns 0 for a brief measurement: an idle
+// disk gets a full one only as often as a probe.
+func (d *Disk) planFileChecks() int {
+	r, cfg, copies := &d.rounds, &d.cfg, d.cfg.Volumes.Summary()
+	r.brief++
+	idle := copies == r.copies && d.load.whole < idleLoad
+	if idle && r.brief < int(min(probeEvery, cfg.HeartbeatInterval)/cfg.ReportEvery) {
+		return 0
+	}
+	checks := 1 + r.brief*len(copies.States)/int(2*cfg.HeartbeatInterval/cfg.ReportEvery)
+	r.copies, r.brief = copies, 0
+	return min(max(checks, leastFileChecks), mostFileChecks)
 }
 
 // noteCopied reports the disk early if jobs have taken much of its room. The master stops counting a copy when it is
@@ -72,9 +92,12 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 	}
 	d.rounds.reading, d.rounds.again, d.copiedBytes = true, false, 0
 	cfg, dataDir, first := &d.cfg, d.isDataDir(), d.routine.at.IsZero()
-	checks := 1 + int(d.capacity.GetVolumes())/int(2*cfg.HeartbeatInterval/cfg.ReportEvery)
+	checks := d.planFileChecks()
 	d.inRound(ctx, func() any {
-		r := &capacityRead{disk: readDisk(cfg.DiskBusy), extra: extra}
+		r := &capacityRead{extra: extra, brief: checks == 0}
+		if !r.brief {
+			r.disk = readDisk(cfg.DiskBusy)
+		}
 		if ballast := (placement.Reserve{BaseBytes: cfg.ReserveBytes}).WantedBallast(); dataDir && ballast > 0 {
 			r.ballast, r.catalog = cfg.KeepBallast(int64(ballast)), datadir.MeasureCatalog(cfg.FS)
 		}
@@ -82,7 +105,7 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 			r.cursor = cfg.Volumes.LoadCursor()
 		}
 		r.total, r.free, r.err = cfg.FS.Usage()
-		r.missing, r.gone = cfg.Volumes.MissingFiles(min(max(checks, leastFileChecks), mostFileChecks))
+		r.missing, r.gone = cfg.Volumes.MissingFiles(checks)
 		return r
 	})
 }
@@ -105,7 +128,9 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 		d.routine = routine{ScrubCursor: m.cursor, at: ctx.Now(), loadedAt: ctx.Now()}
 	}
 	d.restoreFiles(ctx, m.missing)
-	d.load.measure(ctx.Now(), m.disk)
+	if !m.brief {
+		d.load.measure(ctx.Now(), m.disk)
+	}
 	d.reserve.update(d.cfg.ReserveBytes, m.catalog, m.ballast)
 	if regular {
 		sync, probe := d.syncs.report()

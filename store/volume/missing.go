@@ -22,6 +22,9 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 		return nil, files.Errorf(err, model.CodeUnavailable, "check volumes",
 			"the directory %s/ is gone: it was deleted, moved or unmounted", files.VolumesDir)
 	}
+	if most == 0 {
+		return nil, nil
+	}
 	v.restoreDir(files.TmpDir)
 	for _, tier := range model.Tiers {
 		v.restoreDir(files.TierDir(tier))
