@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
@@ -22,9 +23,9 @@ type failingDisk struct {
 	disk   *vfs.FaultFS
 }
 
-func newFailingDisk(t *testing.T) *failingDisk {
+func newFailingDisk(t *testing.T, heartbeat time.Duration) *failingDisk {
 	disks := map[*host]*vfs.FaultFS{}
-	p := newProbeOf(t, Params{Seed: 6100, Nodes: 5, Still: true, Alike: true, Erasure: true,
+	p := newProbeOf(t, Params{Seed: 6100, Nodes: 5, Still: true, Alike: true, Erasure: true, Heartbeat: heartbeat,
 		observe: func(h *host, rt runtime.Runtime) vfs.FS {
 			disks[h] = sim.InjectDiskFaults(rt)
 			return observe(h, rt)
@@ -79,7 +80,7 @@ func (c *failingDisk) requireRecovery() {
 }
 
 func TestStory_AFailedDiskThatIsReadOnlyLosesNothing(t *testing.T) {
-	c := newFailingDisk(t)
+	c := newFailingDisk(t, heartbeatInterval)
 	c.fail(syscall.EROFS, vfs.FaultCreate, vfs.FaultRemove, vfs.FaultWrite, vfs.FaultSync, vfs.FaultRename)
 	c.requireRepaired(1, 2, 3)
 	c.fail(syscall.EIO, vfs.FaultAny)
@@ -87,7 +88,7 @@ func TestStory_AFailedDiskThatIsReadOnlyLosesNothing(t *testing.T) {
 }
 
 func TestStory_AFailedDiskThatIsUnreadableKeepsItsLastCopies(t *testing.T) {
-	c := newFailingDisk(t)
+	c := newFailingDisk(t, heartbeatInterval)
 	c.fail(syscall.EIO, vfs.FaultAny)
 	c.requireRepaired(1, 2)
 	require.True(t, c.holdsTier(3))
@@ -98,14 +99,14 @@ func TestStory_AFailedDiskThatIsUnreadableKeepsItsLastCopies(t *testing.T) {
 }
 
 func TestStory_AFailedDiskThatHangsIsRepaired(t *testing.T) {
-	c := newFailingDisk(t)
+	c := newFailingDisk(t, heartbeatInterval)
 	c.victim.node.HangDisk(90 * time.Second)
 	c.requireRepaired(1, 2)
 	c.requireRecovery()
 }
 
 func TestStory_AFullDiskThatHangsBrieflyIsNoFailedDisk(t *testing.T) {
-	c := newFailingDisk(t)
+	c := newFailingDisk(t, actors.DefaultOptions().HeartbeatInterval)
 	for _, match := range []string{"tmp/sync", "tmp/probe"} {
 		c.disk.Add(vfs.FaultRule{Op: vfs.FaultWrite, Match: match, NoSpace: true})
 	}
@@ -116,7 +117,7 @@ func TestStory_AFullDiskThatHangsBrieflyIsNoFailedDisk(t *testing.T) {
 }
 
 func TestStory_ABurstOfErrorsIsNoFailedDisk(t *testing.T) {
-	c := newFailingDisk(t)
+	c := newFailingDisk(t, actors.DefaultOptions().HeartbeatInterval)
 	c.fail(syscall.EIO, vfs.FaultCreate)
 	c.story.world.Run(12 * time.Second)
 	require.Equal(t, "degraded", c.status().State)

@@ -84,7 +84,7 @@ func (s *randomSite) volumes() {
 }
 
 func (s *randomSite) compact(v *messages.VolumeRow) {
-	if s.send(&messages.RetireVolume{Volume: v.Id, Generation: v.Generation}).Code != "" {
+	if s.send(&messages.RetireVolume{Volume: v.Id, Generation: v.Generation, Merge: s.index%2 == 0}).Code != "" {
 		return
 	}
 	records, _ := s.c.LiveRecords([]uint64{v.Id}, "", 8)
@@ -144,6 +144,9 @@ func (s *randomSite) workers() {
 	node, job := s.node(), oneOf(s, s.c.Jobs()...).GetId()
 	switch n := s.some(32); {
 	case n == 0:
+		s.send(&messages.RegisterWorker{Node: node, Worker: &messages.WorkerRow{
+			Incarnation: s.index, MaxClusterVersion: nextVersion, Dc: s.worker(node).Dc, MetadataOnly: true,
+		}})
 		s.send(&messages.RemoveWorker{Node: node, Forced: !s.oneIn(3)})
 		s.register(fmt.Sprint("n-", s.index))
 	case n == 1:

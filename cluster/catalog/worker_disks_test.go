@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tiercel/cluster/health"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -61,7 +60,7 @@ func TestChangeDisks_RefusesInvalidRows(t *testing.T) {
 	r.refuses(model.CodeInvalidArgument, setDisks(messages.DiskState_DISK_HEALTHY, "w-b.1"))
 	r.refuses(model.CodeInvalidArgument, setDisks(messages.DiskState_DISK_REMOVED, "w-a.1"))
 	var many []string
-	for i := range health.MaxDisks {
+	for i := range 512 {
 		many = append(many, fmt.Sprint("w-a.x", i))
 	}
 	assert.NotEmpty(t, r.do(setDisks(messages.DiskState_DISK_HEALTHY, many...)).Code)

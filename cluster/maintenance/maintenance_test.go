@@ -121,3 +121,17 @@ func TestMaintenance_HidesOnlyItsOwnWorkersAndEndsWithThem(t *testing.T) {
 	s.Workers[0].State = messages.WorkerState_LEFT
 	assert.Len(t, Orphaned(s.Cluster, s.WorkerNodes, s.Workers), 1)
 }
+
+func TestAssess_ReliesOnlyOnWorkingDisks(t *testing.T) {
+	for state := range messages.DiskState_DISK_REMOVED {
+		in := fourHosts()
+		in.Workers["a"].Disks = []*messages.DiskRow{{Id: "a.1"}}
+		in.Workers["b"].Disks = []*messages.DiskRow{{Id: "b.1", State: state}}
+		on := map[string][]*messages.VolumeRow{"a.1": {{
+			Tier: 2, State: messages.VolumeState_SEALED, LiveBytes: 1,
+			Members: []*messages.VolumeMember{{Disk: "a.1", Verified: true}, {Disk: "b.1", Verified: true}},
+		}}}
+		in.VolumesOn = func(disk string) []*messages.VolumeRow { return on[disk] }
+		assert.Equal(t, state == messages.DiskState_DISK_HEALTHY, Assess(in, in.Hosts[0]).SafeToStop(), "%v", state)
+	}
+}

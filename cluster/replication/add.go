@@ -97,7 +97,8 @@ func (p *planner) add(v *volume) {
 	reasons := p.reasons(v, missing)
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
-			p.block(p.drainReason(m.Disk).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
+			p.block(p.drainReason(m.Disk).key,
+				fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		}
 		return
 	}

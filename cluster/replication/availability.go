@@ -11,7 +11,7 @@ type Availability struct {
 	Lost     bool // a part of the content has no copy any more
 }
 
-// AvailabilityOf returns the standing of a volume. state returns the ReadState of a disk, WORKER_STATE_UNSPECIFIED if it
+// AvailabilityOf returns the standing of a volume. state returns the ReadState of a disk, unspecified if it
 // has no row. A volume can be lost in part and stranded in the rest.
 func AvailabilityOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) Availability {
 	s := Availability{Lost: len(row.Lost) > 0}

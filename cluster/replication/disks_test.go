@@ -3,6 +3,7 @@ package replication_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,6 +90,39 @@ func TestPlan_TellsADiskFromItsWorker(t *testing.T) {
 	} {
 		moves, _, _ := replication.DryRun(ranked(input(disksOf("a b c", ""), both...)), key)
 		assert.Len(t, moves, want)
+	}
+}
+
+func TestPlan_EvensOutTheDisksOfEachHostAndComesToRest(t *testing.T) {
+	const size = 10 * gib
+	given := input(disksOf("a b c", "", free(1000*gib)))
+	given.Jobs, given.JustVerified = jobsOf(running(90, rebalance, "")), map[replication.Copy]bool{}
+	disk := func(id string) *replication.Disk {
+		return &given.Disks[slices.IndexFunc(given.Disks, func(d replication.Disk) bool { return d.ID == id })]
+	}
+	for id := range uint64(60) {
+		given.Rows = append(given.Rows, volume(id, "a.1 b.1 c.1", tierOf(1), length(size)))
+		for _, m := range given.Rows[id].Members {
+			disk(m.Disk).Free -= size
+		}
+	}
+	for round, moves := 0, uint64(0); len(replication.Plan(ranked(given)).Done) == 0; round++ {
+		require.True(t, round < 20 && moves <= 90, "round %d, %d moves", round, moves)
+		for _, s := range replication.Plan(ranked(given)).Steps {
+			row := given.Rows[s.Volume]
+			if s.Kind == replication.RemoveReplica {
+				row.Members = slices.DeleteFunc(row.Members, func(m *member) bool { return m.Disk == s.Disk })
+				disk(s.Disk).Free += size
+				continue
+			}
+			moves++
+			row.Members = append(row.Members, &member{Disk: s.Disk, Verified: true, Job: 90, ReplicaGen: 10 + moves})
+			given.JustVerified[replication.Copy{Volume: s.Volume, Disk: s.Disk}] = true
+			disk(s.Disk).Free -= size
+		}
+	}
+	for _, d := range given.Disks {
+		assert.InDelta(t, 700, d.Free/gib, 30, d.ID)
 	}
 }
 

@@ -61,8 +61,8 @@ func (p *planner) openOnDraining() {
 	}
 }
 
-// strandedOnDraining keeps the drain of a dead disk active while it has content that no running disk has, or
-// copies that are not replaced yet. The operator would otherwise conclude that the disk can be erased.
+// strandedOnDraining keeps the drain of a dead worker or replaced disk active while it has the only copy of content,
+// or copies that are not replaced yet. The operator would otherwise conclude that the disk can be erased.
 func (p *planner) strandedOnDraining() {
 	for _, disk := range p.ids {
 		if d := p.disks[disk]; !d.Draining || d.State != messages.WorkerState_DECOMMISSIONED {

@@ -272,62 +272,6 @@ func (ms *Membership) underDecision(node string, now time.Time) bool {
 	return ok && now.Sub(since) < decisionTimeout
 }
 
-// updateBrake engages the storm brake when many workers go missing at the same time, and releases it when they are
-// back.
-func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
-	var missing []string
-	n, bytes := 0, uint64(0)
-	for i, node := range ms.nodes {
-		switch ms.rows[i].State {
-		case messages.WorkerState_LEFT:
-			continue
-		case messages.WorkerState_HEALTHY:
-			if since, ok := health.Unmounted(ms.rows[i]); ok && !ms.cluster.InMaintenance(node, ms.rows[i]) {
-				missing = append(missing, node)
-				ms.brake.Seed(node, since, now)
-			}
-		case messages.WorkerState_DECOMMISSIONED:
-			if !ms.brake.Held {
-				continue // evacuated before: counts neither as missing nor as a worker
-			}
-			fallthrough
-		default:
-			if ms.cluster.InMaintenance(node, ms.rows[i]) {
-				break // a planned absence is no sign of a storm
-			}
-			missing = append(missing, node)
-			if t := ms.rows[i].Transitions; len(t) > 0 {
-				ms.brake.Seed(node, time.UnixMilli(t[len(t)-1].AtUnixMs), now)
-			}
-			_, sum := ms.describeDisks(node, ms.rows[i])
-			bytes += sum.GetUsedBytes()
-		}
-		n++
-	}
-	ms.brake.Held = ms.cluster.GetBrake().GetEngaged()
-	engaged, reason := ms.brake.Update(missing, n, now)
-	if engaged == ms.cluster.GetBrake().GetEngaged() || now.Sub(ms.braking) < decisionTimeout || ms.cluster == nil {
-		return
-	}
-	ms.setBrake(ctx, &messages.StormBrake{Engaged: engaged, Reason: reason, WouldMoveBytes: bytes}, nil)
-}
-
-func (ms *Membership) setBrake(
-	ctx *runtime.Context, b *messages.StormBrake, then func(*runtime.Context, *messages.CommitOutcome),
-) {
-	ms.braking = ctx.Now()
-	ctx.Log().Warn("the storm brake changes", "engaged", b.Engaged, "reason", b.Reason,
-		"would_move_bytes", b.WouldMoveBytes)
-	ms.Propose(ctx,
-		&messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: &messages.SetStormBrake{Brake: b}}},
-		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			ms.braking = time.Time{}
-			if propose.TookEffect(ctx, "set the storm brake", o); then != nil {
-				then(ctx, o)
-			}
-		})
-}
-
 // rank orders the candidates for the next master, which are the voters.
 func (ms *Membership) rank() {
 	ms.workers = ms.asCandidates()

@@ -47,7 +47,8 @@ func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.Co
 		if !j.Active() {
 			continue
 		}
-		if j.Kind == create.Kind && j.Subject == create.Subject && j.OneDisk == create.OneDisk && j.Tier == create.Tier {
+		if j.Kind == create.Kind && j.Subject == create.Subject && j.OneDisk == create.OneDisk &&
+			j.Tier == create.Tier {
 			row := proto.CloneOf(j)
 			row.BytesPerSecond = cmp.Or(create.BytesPerSecond, j.BytesPerSecond)
 			if j.Kind == messages.JobKind_REWRITE {
