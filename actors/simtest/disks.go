@@ -51,6 +51,16 @@ func (h *host) allDisks() []*disk {
 	return slices.DeleteFunc(append([]*disk{h.dataDir()}, h.disks...), func(d *disk) bool { return d.lost })
 }
 
+// openOffline implements recovery.OpenPath.
+func (h *host) openOffline(path string) (vfs.FS, error) {
+	for _, d := range h.disks {
+		if !d.faulty && h.node.DiskAt(path) == d.Disk {
+			return d.FS(), nil
+		}
+	}
+	return nil, errUnavailable
+}
+
 // contentDisks returns those of allDisks that take volumes.
 func (h *host) contentDisks() []*disk { return h.allDisks()[min(1, len(h.mounts)):] }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors"
+	"tiercel/actors/worker"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -34,14 +35,20 @@ type forgetfulCluster struct {
 // patientInterval is so long that a voter that is briefly offline is not replaced.
 const patientInterval = 3 * time.Second
 
-func newForgetfulCluster(t *testing.T, seed uint64) *forgetfulCluster {
+func newForgetfulCluster(t *testing.T, seed uint64, disks ...diskModel) *forgetfulCluster {
 	t.Helper()
 	c := &forgetfulCluster{probe: newProbeWith(t, Params{Seed: seed, Nodes: 4, Still: true}, func(p *probe) {
 		for n := range 4 {
 			h := &host{story: p.story, number: n + 1, name: model.NodeID(fmt.Sprintf("n-%d", n+1))}
 			h.tune = func(opt *actors.Options) { opt.HeartbeatInterval = patientInterval }
 			p.story.hosts = append(p.story.hosts, h)
+			for i, m := range disks {
+				h.mounts = append(h.mounts, worker.Mount{Path: mountPath(i), DiskType: m.diskType})
+			}
 			h.node = p.story.world.AddNode(h.name, vfs.NewMemFS(seed<<8+uint64(n)), 1, h.boot)
+			for i, m := range disks {
+				h.install(mountPath(i), m)
+			}
 			h.keepUp()
 		}
 	})}

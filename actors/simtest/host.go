@@ -105,7 +105,8 @@ func (h *host) boot(rt runtime.Runtime) error {
 			former = append(former, *file)
 		}
 	}
-	data, err := actors.OpenData(disk, randomReader{h.story.random}, h.number > 1 || h.rejoins, former...)
+	joins := h.number > 1 || h.rejoins
+	data, err := actors.OpenDataWithDisks(disk, h.openOffline, randomReader{h.story.random}, joins, former...)
 	if err != nil {
 		return err
 	}

@@ -309,7 +309,8 @@ var frames = map[string]func(*frame){
 		f.unfinishedPins("snapshot volumes_below expires_at_ms until_unix_ms")
 		f.may("w/"+m.Founder, "+")
 		f.mayBelow("w/", "raft_id address changed_at max_cluster_version")
-		f.mayBelow("v/", "state retired_at merging gaps unscanned recovered", memberFields("*", "verified job unreported"))
+		f.mayBelow("v/", "state retired_at merging gaps unscanned recovered",
+			memberFields("*", "verified job unreported"))
 		for id, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
 			f.mayIf(v.State == messages.VolumeState_OPEN, "v/"+id, "sealed_end sealed_unix_ms")
 			f.mayIf(v.Scheme().Coded(), "v/"+id, memberFields("*", "fenced fenced_end"))

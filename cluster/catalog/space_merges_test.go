@@ -26,7 +26,9 @@ func TestMoveRecord_CountsTheMergesOfARecord(t *testing.T) {
 	} {
 		s := settings.Defaults()
 		s.MergeBelowBytes = c.below
-		r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
+		r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{
+			SetSettings: &messages.SetSettings{Settings: s},
+		}})
 		to, retire := r.mustDo(createVolume(model.TierCritical, "n-1")).Id, retireVolume(from, 1)
 		retire.GetRetireVolume().Merge = c.merge
 		r.mustDo(seal(from, 1, r.volume(from).CommittedEnd))

@@ -87,13 +87,13 @@ type group struct {
 // Surplus returns the intact, sealed volumes that can be postponed. It leaves out the Candidates: the volumes of each
 // group that have the most dead content, and can be compacted now or soon. movable has the rows that Plan gets.
 func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
-	lasting := s.lasting()
+	lasting, below := s.lasting(), s.Settings.GetMergeBelowBytes()
 	soon := slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
 		return !Pinned(s.Backups, row) || Pinned(lasting, row)
 	})
 	kept, stays := make(map[group]int), make(map[uint64]bool)
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
-		g := group{levelOf(row), s.Pressure(row), mergeable(row, s.Settings.GetMergeBelowBytes()), Pinned(s.Backups, row)}
+		g := group{levelOf(row), s.Pressure(row), mergeable(row, below), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
 			(row.LiveBytes <= 0 || readable(row)) {
 			kept[g]++

@@ -324,7 +324,8 @@ func (k *fileSaver) copyContent(out io.Writer, row *messages.FileRow) error {
 func (k *fileSaver) readBody(e *messages.Extent) (body []byte, err error) {
 	id := model.VolumeID(e.Volume)
 	for _, d := range k.disks {
-		if body, err = d.Volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil); err == nil {
+		body, err = d.Volumes.ReadBody(id, e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+		if err == nil {
 			break
 		}
 	}

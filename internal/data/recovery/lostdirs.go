@@ -96,6 +96,11 @@ func (s *sources) openDisks(d *source, open OpenPath) error {
 	for _, disk := range disks.Open {
 		d.states = append(d.states, disk.Volumes.States()...)
 	}
+	for _, m := range d.node.Mounts { // a new directory knows only the paths of its disks
+		if err := disks.Errors[m.Path]; err != nil && d.node.Returning() {
+			s.report.note("%s had a disk at %s, which may have a newer journal: %s", d.id, m.Path, text(err))
+		}
+	}
 	for _, missing := range disks.Missing {
 		s.report.note("%s lacks a disk, which may have a newer journal. %s", d.name, disks.WhyMissing(missing))
 	}
