@@ -96,7 +96,8 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 				continue
 			}
 			r.volume++
-			r.spawn("there", messages.VolumePath("there", r.volume, 1), func() runtime.Actor { return actorFunc(r.append) })
+			r.spawn("there", messages.VolumePath("there", r.volume, 1),
+				func() runtime.Actor { return actorFunc(r.append) })
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{
 				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.replicas,
 			})
