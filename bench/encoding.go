@@ -133,11 +133,7 @@ func (b *encodingBench) start() (err error) {
 		args = append(args, fmt.Sprintf("http://%s%s/minio/%d", net.JoinHostPort(h.IP, minioPort), b.dir, i))
 	}
 	for i := 0; i < encodingNodes && err == nil; i++ {
-		cmd := exec.CommandContext(b.ctx, b.minio, args...)
-		cmd.Env = []string{
-			"HOME=" + b.dir, "MINIO_ROOT_USER=tiercel", "MINIO_ROOT_PASSWORD=" + minioSecret, "MINIO_BROWSER=off",
-			"MINIO_STORAGE_CLASS_STANDARD=EC:2", "MINIO_UPDATE=off", "MINIO_CI_CD=on", // allows a shared disk
-		}
+		cmd := minioCommand(b.ctx, b.minio, b.dir, args)
 		err = b.network.Hosts[i].Do(func() error {
 			p, err := procs.Launch(cmd)
 			b.peers = append(b.peers, p)
@@ -145,6 +141,15 @@ func (b *encodingBench) start() (err error) {
 		})
 	}
 	return err
+}
+
+func minioCommand(ctx context.Context, program, dir string, args []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = []string{
+		"HOME=" + dir, "MINIO_ROOT_USER=tiercel", "MINIO_ROOT_PASSWORD=" + minioSecret, "MINIO_BROWSER=off",
+		"MINIO_STORAGE_CLASS_STANDARD=EC:2", "MINIO_UPDATE=off", "MINIO_CI_CD=on", // allows a shared disk
+	}
+	return cmd
 }
 
 // keepHosts kills the servers on all but the first hosts.

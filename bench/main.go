@@ -27,6 +27,7 @@ const usage = `usage: bench <command> [flags]
   link       two linked clusters: lag, throughput, cost for clients
   network    large files on limited links, compared with plain TCP (needs root)
   encoding   erasure coding, compression and encryption, compared with MinIO (needs root)
+  disks      nodes with many disks: memory, idle CPU, throughput, repair (needs root)
   releases   the time to publish a release, and to load a model compared with curl
   hub        a push by huggingface_hub, compared with 'put --release'; a dataset of 100,000 files
 
@@ -85,6 +86,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return networkCommand(ctx, w, rest)
 	case "encoding":
 		return encodingCommand(ctx, w, rest)
+	case "disks":
+		return disksCommand(ctx, w, rest)
 	case "releases":
 		return releasesCommand(ctx, w, rest)
 	case "hub":

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// throttle mounts loop devices, and limits the rate at which the processes of its control group use each of them.
+type throttle struct {
+	group   string
+	unified bool // cgroup v2
+	mounts  []string
+}
+
+func newThrottle() (*throttle, error) {
+	t, root := &throttle{}, "/sys/fs/cgroup/blkio"
+	_, err := os.Stat(root)
+	if err != nil {
+		t.unified, root = true, filepath.Dir(root)
+	}
+	if t.group, err = os.MkdirTemp(root, "tiercel-bench-"); err != nil {
+		return nil, fmt.Errorf("create a control group, which needs root: %w", err)
+	}
+	return t, nil
+}
+
+// shell runs a script with a path as $1, and returns its output.
+func shell(script, path string) (string, error) {
+	out, err := exec.Command("sh", "-ec", script, "sh", path).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s on %s: %w: %s", script, path, err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// mount mounts a new file system. It has no journal, whose kernel thread would write past the limit.
+func (t *throttle) mount(path string) error {
+	_, err := shell(`truncate -s 8G "$1.img"; mkfs.ext4 -q -O ^has_journal -T largefile "$1.img"; `+
+		`mount -o loop "$1.img" "$1"`, path)
+	if err == nil {
+		t.mounts = append(t.mounts, path)
+	}
+	return err
+}
+
+func (t *throttle) set(file, format string, args ...any) error {
+	return os.WriteFile(filepath.Join(t.group, file), fmt.Appendf(nil, format, args...), 0)
+}
+
+// limit applies the rate to the reads, and separately to the writes, of each device.
+func (t *throttle) limit(all []process, bytesPerSecond int64) error {
+	var errs []error
+	for _, path := range t.mounts {
+		switch device, err := shell(`mountpoint -d "$1"`, path); {
+		case err != nil:
+			return err
+		case t.unified:
+			errs = append(errs, t.set("io.max", "%s rbps=%d wbps=%[2]d", device, bytesPerSecond))
+		default:
+			errs = append(errs, t.set("blkio.throttle.read_bps_device", "%s %d", device, bytesPerSecond),
+				t.set("blkio.throttle.write_bps_device", "%s %d", device, bytesPerSecond))
+		}
+	}
+	for _, p := range all {
+		errs = append(errs, t.set("cgroup.procs", "%d", p.pid))
+	}
+	return errors.Join(errs...)
+}
+
+// evict drops the volumes from the page cache.
+func (t *throttle) evict() error {
+	return t.each(`find "$1/volumes" -ignore_readdir_race -name '*.vol' ` +
+		`-exec dd if={} iflag=nocache count=0 status=none ';'`)
+}
+
+func (t *throttle) each(script string) (all error) {
+	for _, path := range t.mounts {
+		_, err := shell(script, path)
+		all = errors.Join(all, err)
+	}
+	return all
+}
+
+// close needs the processes to have exited.
+func (t *throttle) close() error {
+	return errors.Join(t.each(`! mountpoint -q "$1" || umount -l "$1"`), os.Remove(t.group))
+}
