@@ -34,7 +34,9 @@ type Config struct {
 const (
 	maxOps     = 1 << 15
 	sweepEvery = 100 * time.Millisecond
-	maxUploads = 4096
+	// idleSweepEvery replaces sweepEvery after idleAfter with a master and without writes.
+	idleSweepEvery, idleAfter = 250 * time.Millisecond, 2 * time.Second
+	maxUploads                = 4096
 )
 
 // Gateway is the actor.
@@ -66,6 +68,7 @@ type Gateway struct {
 
 	flows       [2 * len(model.Tiers)]flow
 	reportedUse time.Time
+	busyAt      time.Time // of the last sweep that found writes or no master
 
 	described   describedVolume
 	grouping    pace.Grouping

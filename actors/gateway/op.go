@@ -215,9 +215,20 @@ func (g *Gateway) inOrder() []*op {
 	return slices.SortedFunc(maps.Values(g.ops), func(a, b *op) int { return cmp.Compare(a.id, b.id) })
 }
 
+// sweepPause returns the time until the next sweep.
+func (g *Gateway) sweepPause() time.Duration {
+	if !g.serving() || len(g.ops)+len(g.uploads) > 0 {
+		g.busyAt = g.now
+	}
+	if g.now.Sub(g.busyAt) < idleAfter {
+		return sweepEvery
+	}
+	return idleSweepEvery
+}
+
 // onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
-	ctx.After(sweepEvery, sweepDue{})
+	ctx.After(g.sweepPause(), sweepDue{})
 	defer clear(g.abandoned)
 	g.meter(ctx)
 	now := ctx.Now()

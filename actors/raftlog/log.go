@@ -98,6 +98,7 @@ type Log struct {
 	snapshotWaiters []*actor.PID // get the outcome of the next snapshot
 
 	tickDue     time.Time // when the next tick should come; zero before the first
+	lastCommit  lastCommit
 	peers       peers
 	history     *restored.History
 	helloSentAt time.Time
@@ -124,7 +125,9 @@ func New(cfg Config) *Log {
 	}
 }
 
-type tick struct{}
+// tick is the timer of Raft. It also stands for the ticks that an idle log has skipped.
+type tick struct{ skipped int }
+
 type retryDisk struct{}
 
 // Receive handles one message. Meanwhile there is no read index, because any message may add voters or end leadership.
@@ -169,7 +172,7 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 	case *restoredNoted:
 		l.onRestoredNoted(ctx, m)
 	case tick:
-		l.onTick(ctx)
+		l.onTick(ctx, m)
 	case *messages.Propose:
 		l.onPropose(ctx, m)
 	case *messages.PollLeader:
@@ -229,9 +232,9 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 	}
 }
 
-func (l *Log) onTick(ctx *runtime.Context) {
+func (l *Log) onTick(ctx *runtime.Context, m tick) {
 	l.discountDelay(ctx.Now())
-	ctx.After(l.cfg.Tick, tick{})
+	l.scheduleTick(ctx)
 	if l.node == nil {
 		return
 	}
@@ -243,7 +246,9 @@ func (l *Log) onTick(ctx *runtime.Context) {
 	l.watchCatalog(ctx)
 	l.watchSnapshots(ctx)
 	if !l.catchUpWithLearners(ctx) {
-		l.node.Tick() // not before, or Raft would campaign
+		for range 1 + m.skipped {
+			l.node.Tick() // not before, or Raft would campaign
+		}
 	}
 	l.advanceAll(ctx)
 	l.reportStandby(ctx)

@@ -82,9 +82,7 @@ func (l *Log) rank() uint32 {
 // got no processor time, it could hear no member, which says nothing about them.
 func (l *Log) discountDelay(now time.Time) {
 	late := now.Sub(l.tickDue)
-	first := l.tickDue.IsZero()
-	l.tickDue = now.Add(l.cfg.Tick)
-	if first || late <= 0 {
+	if l.tickDue.IsZero() || late <= 0 {
 		return
 	}
 	l.silence.leaderAt = health.Later(l.silence.leaderAt, late, now)

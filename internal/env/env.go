@@ -79,7 +79,7 @@ func (Live) Wait(ctx context.Context, signal <-chan struct{}) error {
 
 // WaitFor implements Env.
 func (Live) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}) bool {
-	timer := time.NewTimer(d)
+	timer := time.NewTimer(Coalesce(d))
 	defer timer.Stop()
 	select {
 	case <-signal:

@@ -17,6 +17,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/spans"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/store/vfs"
 )
 
@@ -191,7 +192,7 @@ func (*Node) NewMailbox() actor.Mailbox { return newMailbox() }
 
 // StartTimer implements runtime.Host.
 func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
-	t := time.AfterFunc(d, fire)
+	t := time.AfterFunc(env.Coalesce(d), fire)
 	return func() { t.Stop() }
 }
 

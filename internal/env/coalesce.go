@@ -1,0 +1,26 @@
+package env
+
+import "time"
+
+const (
+	// Only timers within these bounds are delayed.
+	minCoalesced, maxCoalesced = 250 * time.Millisecond, 2 * time.Second
+	// wakeEvery is a little more than minCoalesced. A timer that is set again when it fires then
+	// ends just before another wake-up.
+	wakeEvery = 252 * time.Millisecond
+	// maxCoalesceDelay is less than the lateness that actors take for a lack of CPU.
+	maxCoalesceDelay = 16 * time.Millisecond
+)
+
+var processStart = time.Now()
+
+// Coalesce returns a duration for a timer that starts now: d, or a few milliseconds more. Periodic timers thereby drift
+// towards common moments, and then stay there. Waking an idle process costs far more than the work of most timers.
+func Coalesce(d time.Duration) time.Duration { return coalesce(time.Since(processStart), d) }
+
+func coalesce(now, d time.Duration) time.Duration {
+	if d < minCoalesced || d > maxCoalesced {
+		return d
+	}
+	return d + min(wakeEvery-1-(now+d-1)%wakeEvery, maxCoalesceDelay)
+}
