@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tiercel/httpapi/api"
 	"tiercel/internal/loadgen"
 	"tiercel/tools/procs"
 )
@@ -24,7 +23,7 @@ const (
 // disksRun is a cluster on loop devices.
 type disksRun struct {
 	*disksBench
-	*throttle
+	*procs.Throttle
 	cluster *procs.Cluster
 	clients int
 	files   []procs.Receipt
@@ -36,11 +35,11 @@ func (b *disksBench) onLoopDevices(parent string, hosts, disks int, fn func(*dis
 	return inDirectory(parent, func(dir string) (err error) {
 		files := int(float64(b.rate)*b.duration.Seconds()) * hosts * disks / fullCopies / diskFileBytes
 		r := &disksRun{disksBench: b, clients: clientsPerDisk * disks, files: make([]procs.Receipt, files)}
-		if r.throttle, err = newThrottle(); err != nil {
+		if r.Throttle, err = procs.NewThrottle(); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, r.close()) }()
-		r.cluster, err = b.start(dir, hosts, disks, r.mount, "--read-cache", "0", "--heartbeat-interval", "1s")
+		defer func() { err = errors.Join(err, r.Close()) }()
+		r.cluster, err = b.start(dir, hosts, disks, r.Mount, "--read-cache", "0", "--heartbeat-interval", "1s")
 		if err != nil {
 			return err
 		}
@@ -89,7 +88,7 @@ func (r *disksRun) download(via *procs.Node, file int) error {
 }
 
 func (r *disksRun) slowDown() error {
-	return cmp.Or(r.evict(), r.limit(processesOf(r.cluster), int64(r.rate)))
+	return cmp.Or(r.Evict(), r.Limit(r.cluster, int64(r.rate)))
 }
 
 func (b *disksBench) scale(dir string) error {
@@ -131,7 +130,7 @@ func (b *disksBench) repair(dir string) error {
 			if err != nil {
 				return err
 			}
-			megabytes := float64(*lost.UsedBytes) / 1e6
+			megabytes := float64(lost.bytes) / 1e6
 			rate := megabytes / took.Seconds()
 			f := finding{
 				result: fmt.Sprintf("%.1f MB/s", rate), met: rate > previous,
@@ -151,8 +150,16 @@ func (b *disksBench) repair(dir string) error {
 	return nil
 }
 
-func (r *disksRun) disks() (all []api.Disk) {
-	var list struct{ Workers []api.Worker }
+type listedDisk struct {
+	Path    string
+	Volumes int
+	bytes   int64 // of its volume files
+}
+
+func (r *disksRun) disks() (all []listedDisk) {
+	var list struct {
+		Workers []struct{ Disks []listedDisk }
+	}
 	_ = r.cluster.Get(r.cluster.Nodes[0], "/cluster/workers", &list) // callers handle an empty list
 	for _, w := range list.Workers {
 		all = append(all, w.Disks...)
@@ -161,25 +168,29 @@ func (r *disksRun) disks() (all []api.Disk) {
 }
 
 // loseDisk unmounts the fullest disk. It returns the time from when copies are first missing until none is.
-func (r *disksRun) loseDisk() (lost api.Disk, took time.Duration, err error) {
+func (r *disksRun) loseDisk() (lost listedDisk, took time.Duration, err error) {
 	all := r.disks()
 	if len(all) == 0 {
 		return lost, 0, errors.New("the cluster lists no disks")
 	}
 	for i, d := range all {
 		_, bytes, usageErr := diskUsage(d.Path + "/volumes")
-		all[i].UsedBytes, err = &bytes, cmp.Or(err, usageErr)
+		all[i].bytes, err = bytes, cmp.Or(err, usageErr)
 	}
 	if err = cmp.Or(err, r.slowDown()); err != nil {
 		return lost, 0, err
 	}
-	lost = slices.MaxFunc(all, func(a, b api.Disk) int { return cmp.Compare(*a.UsedBytes, *b.UsedBytes) })
-	if _, err := shell(`umount -l "$1"`, lost.Path); err != nil {
+	lost = slices.MaxFunc(all, func(a, b listedDisk) int { return cmp.Compare(a.bytes, b.bytes) })
+	if err := r.Unmount(lost.Path); err != nil {
 		return lost, 0, err
 	}
 	await := func(indebted bool) bool {
 		return procs.Until(procs.Timeout+r.duration, func() bool {
-			var s api.ClusterStatus
+			var s struct {
+				Replication *struct {
+					DebtBytes map[string]int64 `json:"debt_bytes"`
+				}
+			}
 			return r.ctx.Err() != nil || r.cluster.Get(r.cluster.Nodes[0], "/cluster/status", &s) == nil &&
 				s.Replication != nil && indebted == (s.Replication.DebtBytes["1"] > 0)
 		})

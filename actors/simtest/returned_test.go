@@ -29,6 +29,8 @@ func withDefaultHeartbeats(h *host, rt runtime.Runtime) vfs.FS {
 func newDefaultHeartbeatProbe(t *testing.T, seed uint64) *probe {
 	t.Helper()
 	p := newProbeOf(t, Params{Seed: seed, Nodes: 3, Still: true, observe: withDefaultHeartbeats})
+	allVote := func() bool { return len(p.story.master().conf().Voters) == 3 }
+	require.True(t, p.story.world.RunUntil(allVote, time.Minute))
 	p.large("/models/before", "before", 100)
 	return p
 }

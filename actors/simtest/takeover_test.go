@@ -237,6 +237,9 @@ func TestStory_TheStandbyIsFedAgainAfterAnActorOfTheMasterFailed(t *testing.T) {
 		p.host = p.story.master()
 		require.Nil(t, p.put("/models/a", "before", nil).Error, path)
 		p.host.node.Fail(path)
+		if path == messages.NodePath { // its restart would end the gateway together with the request
+			p.story.world.Run(time.Second)
+		}
 		require.Nil(t, p.put("/models/a", "after", nil).Error, path)
 		assert.True(t, p.story.checkAgreement(), "%s: %v", path, p.story.bad)
 	}

@@ -12,12 +12,6 @@ const (
 	maxCoalesceDelay = 16 * time.Millisecond
 )
 
-var processStart = time.Now()
-
-// Coalesce returns a duration for a timer that starts now: d, or a few milliseconds more. Periodic timers thereby drift
-// towards common moments, and then stay there. Waking an idle process costs far more than the work of most timers.
-func Coalesce(d time.Duration) time.Duration { return coalesce(time.Since(processStart), d) }
-
 func coalesce(now, d time.Duration) time.Duration {
 	if d < minCoalesced || d > maxCoalesced {
 		return d

@@ -89,3 +89,9 @@ func (Live) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}
 	}
 	return false
 }
+
+var processStart = time.Now()
+
+// Coalesce returns a duration for a timer that starts now: d, or a few milliseconds more. Periodic timers thereby drift
+// towards common moments, and then stay there. Waking an idle process costs far more than the work of most timers.
+func Coalesce(d time.Duration) time.Duration { return coalesce(time.Since(processStart), d) }

@@ -1,4 +1,4 @@
-package main
+package procs
 
 import (
 	"errors"
@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// throttle mounts loop devices, and limits the rate at which the processes of its control group use each of them.
-type throttle struct {
+// Throttle mounts loop devices, and limits the rate at which the processes of its control group use each of them.
+type Throttle struct {
 	group   string
 	unified bool // cgroup v2
 	mounts  []string
 }
 
-func newThrottle() (*throttle, error) {
-	t, root := &throttle{}, "/sys/fs/cgroup/blkio"
+// NewThrottle creates the control group.
+func NewThrottle() (*Throttle, error) {
+	t, root := &Throttle{}, "/sys/fs/cgroup/blkio"
 	_, err := os.Stat(root)
 	if err != nil {
 		t.unified, root = true, filepath.Dir(root)
@@ -28,8 +29,8 @@ func newThrottle() (*throttle, error) {
 	return t, nil
 }
 
-// shell runs a script with a path as $1, and returns its output.
-func shell(script, path string) (string, error) {
+// runScript runs a script with a path as $1, and returns its output.
+func runScript(script, path string) (string, error) {
 	out, err := exec.Command("sh", "-ec", script, "sh", path).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s on %s: %w: %s", script, path, err, out)
@@ -37,9 +38,9 @@ func shell(script, path string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// mount mounts a new file system. It has no journal, whose kernel thread would write past the limit.
-func (t *throttle) mount(path string) error {
-	_, err := shell(`truncate -s 8G "$1.img"; mkfs.ext4 -q -O ^has_journal -T largefile "$1.img"; `+
+// Mount mounts a new file system. It has no journal, whose kernel thread would write past the limit.
+func (t *Throttle) Mount(path string) error {
+	_, err := runScript(`truncate -s 8G "$1.img"; mkfs.ext4 -q -O ^has_journal -T largefile "$1.img"; `+
 		`mount -o loop "$1.img" "$1"`, path)
 	if err == nil {
 		t.mounts = append(t.mounts, path)
@@ -47,15 +48,15 @@ func (t *throttle) mount(path string) error {
 	return err
 }
 
-func (t *throttle) set(file, format string, args ...any) error {
+func (t *Throttle) set(file, format string, args ...any) error {
 	return os.WriteFile(filepath.Join(t.group, file), fmt.Appendf(nil, format, args...), 0)
 }
 
-// limit applies the rate to the reads, and separately to the writes, of each device.
-func (t *throttle) limit(all []process, bytesPerSecond int64) error {
+// Limit applies the rate to the reads, and separately to the writes, of each device.
+func (t *Throttle) Limit(c *Cluster, bytesPerSecond int64) error {
 	var errs []error
 	for _, path := range t.mounts {
-		switch device, err := shell(`mountpoint -d "$1"`, path); {
+		switch device, err := runScript(`mountpoint -d "$1"`, path); {
 		case err != nil:
 			return err
 		case t.unified:
@@ -65,27 +66,33 @@ func (t *throttle) limit(all []process, bytesPerSecond int64) error {
 				t.set("blkio.throttle.write_bps_device", "%s %d", device, bytesPerSecond))
 		}
 	}
-	for _, p := range all {
-		errs = append(errs, t.set("cgroup.procs", "%d", p.pid))
+	for _, n := range c.Nodes {
+		errs = append(errs, t.set("cgroup.procs", "%d", n.PID()))
 	}
 	return errors.Join(errs...)
 }
 
-// evict drops the volumes from the page cache.
-func (t *throttle) evict() error {
+// Evict drops the volumes from the page cache.
+func (t *Throttle) Evict() error {
 	return t.each(`find "$1/volumes" -ignore_readdir_race -name '*.vol' ` +
 		`-exec dd if={} iflag=nocache count=0 status=none ';'`)
 }
 
-func (t *throttle) each(script string) (all error) {
+func (t *Throttle) each(script string) (all error) {
 	for _, path := range t.mounts {
-		_, err := shell(script, path)
+		_, err := runScript(script, path)
 		all = errors.Join(all, err)
 	}
 	return all
 }
 
-// close needs the processes to have exited.
-func (t *throttle) close() error {
+// Unmount detaches a file system, even if it is in use.
+func (*Throttle) Unmount(path string) error {
+	_, err := runScript(`umount -l "$1"`, path)
+	return err
+}
+
+// Close needs the processes to have exited.
+func (t *Throttle) Close() error {
 	return errors.Join(t.each(`! mountpoint -q "$1" || umount -l "$1"`), os.Remove(t.group))
 }
