@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// NodeOf returns the node of a disk. The id of a disk is "<node>.<8 hex digits>", so that a disk can be addressed without
-// a lookup. The data directory has the id of the node itself.
+// NodeOf returns the node of a disk. The id of a disk is "<node>.<8 hex digits>", so that a disk can be addressed
+// without a lookup. The data directory has the id of the node itself.
 func NodeOf(disk string) string {
 	node, _, _ := strings.Cut(disk, ".")
 	return node
@@ -52,7 +52,8 @@ func (x *WorkerRow) ForDisk(d *DiskRow) *WorkerRow {
 	return row
 }
 
-// DisksOf returns the content disks of the workers, and the result of ForDisk for each. If nodes is ascending, so is ids.
+// DisksOf returns the content disks of the workers, and the result of ForDisk for each. If nodes is ascending, so is
+// ids.
 func DisksOf(nodes []string, workers []*WorkerRow) (ids []string, rows []*WorkerRow) {
 	for i, node := range nodes {
 		for _, d := range workers[i].ContentDisks(node) {

@@ -104,7 +104,7 @@ var settings = []setting{
 		usage: "`DIR` that holds the node's identity, metadata and audit log (audit/), and without --disk its content",
 		parse: func(s *Server, v string) error { return parseDir(&s.DataDir, v) }},
 	{name: "disk", list: true, parse: parseDisks,
-		usage: "`DIR[,type=TYPE][,capacity=BYTES]` of a disk for content; it must exist. Repeat the flag for each " +
+		usage: "`DIR[,type=TYPE][,capacity=BYTES]` of a disk for content. Repeat the flag for each " +
 			"disk; use ';' between them in the environment, and a list in the file"},
 	{name: "http", value: "127.0.0.1:8880", usage: "`HOST:PORT` of the HTTP API; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.HTTP, v) }},

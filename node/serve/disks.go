@@ -18,6 +18,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/node/config"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
@@ -83,6 +84,9 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 // examineDisk returns the identity on a disk, or nil for a directory that can be formatted.
 func examineDisk(path string) (*datadir.DiskFile, error) {
 	fs, err := vfs.OpenDirFS(path)
+	if errors.Is(err, os.ErrNotExist) && unix.Access(filepath.Dir(path), unix.W_OK) == nil {
+		return nil, nil // for createNewDisks
+	}
 	if err != nil {
 		return nil, worker.Explain(path, err)
 	}
@@ -100,6 +104,24 @@ func examineDisk(path string) (*datadir.DiskFile, error) {
 	}
 	_, err = disks.Decide(disks.Found{Path: path, Foreign: content.Foreign}, disks.Known{})
 	return nil, err
+}
+
+// createNewDisks creates the directories, but not the parents, of the disks that the node has never used. A known
+// directory that is gone is a missing disk. The worker reports each directory that it cannot use.
+func createNewDisks(ctx context.Context, e env.Env, given []config.Disk, known []datadir.Mount) {
+	onEachDisk(ctx, e, len(given), closeTimeout, func(_ context.Context, i int) error {
+		if slices.ContainsFunc(known, func(m datadir.Mount) bool { return m.Path == given[i].Path }) {
+			return nil
+		}
+		if err := os.Mkdir(given[i].Path, 0o700); err != nil {
+			return err
+		}
+		parent, err := os.Open(filepath.Dir(given[i].Path))
+		if err != nil {
+			return err
+		}
+		return errors.Join(parent.Sync(), parent.Close())
+	})
 }
 
 // diskOptions describes the data directory and the disks.

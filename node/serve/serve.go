@@ -195,6 +195,7 @@ func (s *serving) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	createNewDisks(ctx, s.env, s.cfg.Disks, s.data.Dir.Identity().Mounts)
 	s.indexes = s.newIndexes()
 	s.warnSetAside(s.data.Dir.SetAside())
 	if g := s.data.GaveUp; g != nil {
