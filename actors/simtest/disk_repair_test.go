@@ -129,11 +129,15 @@ func TestStory_DiskRepair_AForcedRemovalGivesUpTheOnlyCopies(t *testing.T) {
 func TestStory_DiskRepair_OneDiskIsDrainedAndRemoved(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		c := newDiskRepair(t, nodes)
+		var bytes uint64
+		for _, row := range c.held() {
+			bytes += max(row.CommittedEnd, row.SealedEnd)
+		}
 		for _, dry := range []bool{true, false} {
 			r := ask[*messages.StartJobReply](c.probe, gatewayPath,
 				&messages.DrainWorker{Header: c.header(), Node: messages.NodeOf(c.id), Disk: c.id, DryRun: dry})
 			require.Nil(t, r.Error)
-			require.Equal(t, dry, len(r.Plan) > 0)
+			require.Equal(t, dry, r.PlanBytes == bytes, "%d bytes, and the plan is %v", bytes, r.Plan)
 		}
 		c.awaitHealthy()
 		c.story.world.Run(20 * time.Second) // its worker closes it
