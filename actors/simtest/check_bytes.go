@@ -163,7 +163,7 @@ func (s *story) checkFailedRead(d *disk, e *messages.Extent, err error) {
 	case errors.Is(err, vfs.ErrCrashed): // this read triggered a pending CrashAfter
 	case s.corruptedOn[e.Volume] == d.id() && !s.scrubbed && model.CodeOf(err) == model.CodeCorrupt:
 	// injected corruption, correctly detected
-	case d.tampered && !s.faultsEnded: // the node may not have noticed yet
+	case d.tampered && s.working > 0: // the node may not have noticed yet
 	case s.covers(d, e):
 		s.violate("%s covers extent %v and cannot read it: %v", d.id(), e, err)
 	}
@@ -222,6 +222,12 @@ func (s *story) checkState() {
 		return
 	}
 	c := s.catalogAt(0)
+	for i := range s.params.KeptFiles {
+		if row, ok := c.Stat(clientTenant, keptPath(i)); ok {
+			s.checkBytes(c, keptPath(i), row)
+			s.count("kept file checked")
+		}
+	}
 	for g := range groups {
 		if row, ok := c.Stat(clientTenant, stripedPath(g)); ok {
 			s.checkBytes(c, stripedPath(g), row)

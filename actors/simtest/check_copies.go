@@ -111,6 +111,9 @@ func (s *story) whole() (bool, string) {
 		}
 	}
 	for _, row := range c.Volumes() {
+		if id := s.badOpenMember(row); id != "" {
+			return false, fmt.Sprintf("volume %d is still open on the bad disk %s: %v", row.Id, id, row)
+		}
 		if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || row.LiveBytes == 0 {
 			continue
 		}
@@ -140,6 +143,20 @@ func (s *story) whole() (bool, string) {
 		}
 	}
 	return s.noExtraFiles(c)
+}
+
+// badOpenMember returns a member of an open volume whose disk is broken or has lost committed bytes, or "".
+func (s *story) badOpenMember(row *messages.VolumeRow) string {
+	if row.State != messages.VolumeState_OPEN || row.LiveBytes == 0 {
+		return ""
+	}
+	for _, m := range row.Members {
+		d := s.diskOf(m.Disk)
+		if d != nil && (d.faulty || d.tampered && len(row.Members) > 1 && d.durableEnd(row.Id) < row.CommittedEnd) {
+			return m.Disk
+		}
+	}
+	return ""
 }
 
 // mayBeGone reports whether the faults may have taken every copy.

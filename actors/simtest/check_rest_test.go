@@ -30,14 +30,15 @@ func (s *story) liveCopyBytes() (stored int64) {
 
 // checkRest runs an idle cluster until it is at rest, and returns the bytes that it has written, which limit bounds.
 func (s *story) checkRest(limit int64) (written int64) {
-	for range 30 {
+	var quiet time.Duration
+	for end := s.world.Elapsed() + 30*restAfter; s.world.Elapsed() < end && written <= limit; {
 		before := s.watch.written
-		s.world.Run(restAfter)
-		written += s.watch.written - before
-		if written > limit {
-			break
+		s.world.Run(time.Second)
+		written, quiet = written+s.watch.written-before, quiet+time.Second
+		if s.watch.written > before {
+			quiet = 0
 		}
-		if s.watch.written == before {
+		if quiet >= restAfter {
 			return written
 		}
 	}

@@ -72,7 +72,9 @@ func (s *diskSeed) faults() []Fault {
 
 // takeDisk reserves a working disk of a host for a fault, or returns nil. Of two that it draws, it takes the fuller.
 func (s *diskSeed) takeDisk(h *host) *disk {
-	free := slices.DeleteFunc(h.contentDisks(), func(d *disk) bool { return !d.serves() || slices.Contains(s.busy, d) })
+	free := slices.DeleteFunc(h.contentDisks(), func(d *disk) bool {
+		return !d.serves() || slices.Contains(s.busy, d)
+	})
 	d, other := s.drawDisk(free), s.drawDisk(free)
 	if d == nil {
 		return nil

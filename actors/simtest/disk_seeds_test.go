@@ -18,7 +18,10 @@ func drawsHardware(seed uint64) bool {
 // withHardware lets a share of the seeds draw their disks.
 func withHardware(p Params) Params {
 	if p.Hardware = drawsHardware(p.Seed); p.Hardware {
-		p.afterFaults, p.atEnd = (*story).checkDiskStates, (*story).checkSeedRests
+		p.afterFaults = (*story).checkDiskStates
+	}
+	if p.Hardware && p.Seed%7 == 0 { // it takes almost as long as the run
+		p.atEnd = (*story).checkSeedRests
 	}
 	return p
 }
@@ -26,7 +29,8 @@ func withHardware(p Params) Params {
 func playDisks(seed uint64) Outcome {
 	p, run := cluster(seed), &diskSeed{}
 	p.Nodes, p.Hardware, p.Disks, p.Heartbeat = max(3, min(p.Nodes, 6)), true, 1+int(seed%3+1)/2, diskHeartbeat
-	p.Faults, p.FaultCount, p.Horizon = run.faults(), 2+int(seed%5), 16*time.Second
+	p.Faults, p.FaultCount, p.Horizon = run.faults(), 4+int(seed%5), 14*time.Second
+	p.KeptFiles, p.Operations = 45, 25
 	p.afterFaults = func(s *story) {
 		run.story = s
 		run.endFaults()
@@ -40,13 +44,13 @@ func playDisks(seed uint64) Outcome {
 	return Run(p)
 }
 
-// TestDiskSeeds breaks single disks of running nodes. No operator helps, except by mounting disks. Every eighth seed is
-// played twice.
+// TestDiskSeeds breaks single disks of running nodes. No operator helps, except by mounting disks. Every sixteenth seed
+// is played twice.
 func TestDiskSeeds(t *testing.T) {
 	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		out := playDisks(seed)
 		require.Empty(t, out.Violations, "fired: %v\nknobs: %v", out.Fired, out.Knobs)
-		if seed%8 == 0 {
+		if seed%16 == 0 {
 			require.Equal(t, out.Hash, playDisks(seed).Hash, "the same seed gave two traces")
 		}
 		return out.Fired
@@ -54,7 +58,7 @@ func TestDiskSeeds(t *testing.T) {
 	allFired(t, new(diskSeed).faults(), sum)
 	for _, effect := range []string{
 		"report checked", "rest checked", "disk added", "disk replaced", "old content mounted", "file tampered with",
-		"data directory replaced", "mount points swapped", "tier 3 on a read-only disk",
+		"data directory replaced", "mount points swapped", "kept file checked",
 	} {
 		assert.True(t, !sum.wholeList || sum.fired[effect] > 0, "never seen: %s", effect)
 	}

@@ -58,7 +58,7 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 		return
 	}
 	random := rand.New(rand.NewPCG(s.params.Seed, 0x65726173))
-	losesTwo := s.machines() >= 5 && s.params.FaultCount > 0 && random.IntN(2) == 0
+	losesTwo := s.machines() >= 5 && s.params.FaultCount > 0 && s.params.KeptFiles == 0 && random.IntN(2) == 0
 	if losesTwo {
 		s.world.At(s.duration(horizon/4, horizon*3/4), func() {
 			if s.world.Elapsed() >= s.noFaultsUntil && len(s.corruptedOn) == 0 {
@@ -94,12 +94,7 @@ func (s *story) putStriped(group int) {
 	if !scheme.Coded() {
 		return
 	}
-	content := blob(file, scheme.Data()*erasure.BlockBytes+1+random.IntN(erasure.BlockBytes>>random.IntN(16)))
-	s.values.add(file, content)
-	s.sendRequest(&messages.Put{Header: s.header(), Body: content, File: &messages.FileAttributes{
-		Tenant: clientTenant, Path: file, SizeBytes: uint64(len(content)), Crc32C: crcOf(content),
-		Erasure: uint32(scheme),
-	}})
+	s.sendFile(file, scheme.Data()*erasure.BlockBytes+1+random.IntN(erasure.BlockBytes>>random.IntN(16)))
 }
 
 // destroyAnother destroys a second machine before or during the repair of the first, if invariant 1 covers that.

@@ -45,6 +45,7 @@ type Params struct {
 	LargeCatalog bool
 	Clients      int
 	Operations   int // of each client
+	KeptFiles    int // written at the start and never changed; such a run has no quotas, and destroys no host by itself
 	Horizon      time.Duration
 	Faults       []Fault
 	FaultCount   int
@@ -124,7 +125,10 @@ func Run(p Params) Outcome {
 		s.addClient(i)
 	}
 	s.schedule(rand.New(rand.NewPCG(p.Seed, 0x6661756c)), p.Horizon)
-	s.scheduleQuotas(p.Horizon)
+	if p.KeptFiles == 0 {
+		s.scheduleQuotas(p.Horizon)
+	}
+	s.scheduleKeptFiles()
 	s.scheduleSchemes(p.Horizon)
 	s.scheduleGrowth(p.Horizon)
 	s.world.Run(p.Horizon)
@@ -182,6 +186,26 @@ func (s *story) spawn(machine, name string, p runtime.Producer) *sim.Node {
 		s.violate("the %s did not start: %v", name, err)
 	}
 	return n
+}
+
+// keptPath returns the path of a kept file. They take turns in the three tiers.
+func keptPath(i int) string { return fmt.Sprint(dirOf(pathOf(i%3, 0)), "kept-", i) }
+
+// scheduleKeptFiles gives the disks lasting content. Clients overwrite theirs, which would hide a loss.
+func (s *story) scheduleKeptFiles() {
+	for i := range s.params.KeptFiles {
+		s.world.At(s.duration(time.Millisecond, time.Second), func() { s.sendFile(keptPath(i), 4000) })
+	}
+}
+
+// sendFile stores a file, and waits for no answer.
+func (s *story) sendFile(file string, size int) {
+	content := blob(file, size)
+	s.values.add(file, content)
+	s.sendRequest(&messages.Put{Header: s.header(), Body: content, File: &messages.FileAttributes{
+		Tenant: clientTenant, Path: file, SizeBytes: uint64(len(content)), Crc32C: crcOf(content),
+		Erasure: s.erasureOf(file),
+	}})
 }
 
 func (s *story) clientDone() { s.working-- }
