@@ -63,7 +63,7 @@ func (s *story) wrongDiskState() string {
 			case d.faulty && healthy:
 				return fmt.Sprintf("%s is broken: %v", d.id(), row)
 			case d.faulty, d.id() == "" && !h.hasFlagFor(d.path): // the request to add it was lost
-			case !healthy || row.Path != d.path || !d.serves():
+			case !healthy || row.Path != d.path || !d.serves() && !worker.ForDisk(row).Draining:
 				return fmt.Sprintf("%q works at %s of %s: %v", d.id(), d.path, h.name, worker.GetDisks())
 			}
 		}

@@ -63,6 +63,16 @@ func (d *disk) volumeBytes(c *rules.Catalog) (sum uint64, stray []string) {
 // unsealedDead returns the dead bytes for which an open volume is not sealed.
 func (d diskSize) unsealedDead() uint64 { return max(4<<10, d.capacity/1000) }
 
+// largestDisk returns the size of the largest disk of a volume, given that of the smallest disks.
+func (s *site) largestDisk(row *messages.VolumeRow, size diskSize) diskSize {
+	for _, m := range row.Members {
+		if d := s.diskOf(m.Disk); d != nil {
+			size.capacity = max(size.capacity, uint64(d.roomBytes+d.foreignBytes))
+		}
+	}
+	return size
+}
+
 // excess says by how much the disks of a site exceed the bound of invariant 14, or returns "".
 func (s *site) excess(disk diskSize) string {
 	c := s.newestCatalog()
@@ -79,7 +89,7 @@ func (s *site) excess(disk diskSize) string {
 		}
 		wanted += copies * live[row.Id]
 		if row.State == messages.VolumeState_OPEN {
-			slack += copies * disk.unsealedDead()
+			slack += copies * s.largestDisk(row, disk).unsealedDead()
 		}
 		if row.State == messages.VolumeState_OPEN || live[row.Id] > 0 {
 			slack += copies * copyOverhead

@@ -23,10 +23,9 @@ const (
 // tier with several copies survives. Any disk may fail for a while.
 type diskSeed struct {
 	*story
-	victim   *host
-	busy     []*disk // have a fault that has not ended
-	draining []string
-	refused  []refusedDirectory
+	victim  *host
+	busy    []*disk // have a fault that has not ended
+	refused []refusedDirectory
 }
 
 func (s *diskSeed) faults() []Fault {
@@ -226,7 +225,6 @@ func (s *diskSeed) swap(a *disk) {
 
 func (s *diskSeed) drainDisk(d *disk) {
 	s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: string(d.host.name), Disk: d.id()})
-	s.draining = append(s.draining, d.id())
 	s.release(d) // it may fail during the drain
 }
 
@@ -252,7 +250,20 @@ func (s *diskSeed) endFaults() {
 		s.crash(h, false)
 	}
 	s.world.RunUntil(s.serving, time.Minute)
-	for _, id := range s.draining {
-		s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: messages.NodeOf(id), Disk: id, Cancel: true})
+	s.keepCancellingDrains()
+}
+
+// keepCancellingDrains repeats itself, because the request for a drain may still be on its way.
+func (s *diskSeed) keepCancellingDrains() {
+	s.world.At(2*time.Second, s.keepCancellingDrains)
+	c := s.catalogAt(0)
+	if c == nil {
+		return
+	}
+	ids, rows := messages.DisksOf(c.Workers())
+	for i, id := range ids {
+		if rows[i].Draining {
+			s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: messages.NodeOf(id), Disk: id, Cancel: true})
+		}
 	}
 }

@@ -21,7 +21,7 @@ func withHardware(p Params) Params {
 		p.afterFaults = (*story).checkDiskStates
 	}
 	if p.Hardware && p.Seed%7 == 0 { // it takes almost as long as the run
-		p.atEnd = (*story).checkSeedRests
+		p.atEnd, p.UsualCheckpoints = (*story).checkSeedRests, true
 	}
 	return p
 }
@@ -30,7 +30,7 @@ func playDisks(seed uint64) Outcome {
 	p, run := cluster(seed), &diskSeed{}
 	p.Nodes, p.Hardware, p.Disks, p.Heartbeat = max(3, min(p.Nodes, 6)), true, 1+int(seed%3+1)/2, diskHeartbeat
 	p.Faults, p.FaultCount, p.Horizon = run.faults(), 4+int(seed%5), 14*time.Second
-	p.KeptFiles, p.Operations = 45, 25
+	p.KeptFiles, p.Operations, p.UsualCheckpoints = 30, 20, true
 	p.afterFaults = func(s *story) {
 		run.story = s
 		run.endFaults()

@@ -133,6 +133,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.ReserveBytes = 0
 	opt.HashEvery = 10
 	opt.ArchiveEvery, opt.CheckpointAfter = cmp.Or(h.story.params.ArchiveEvery, 250*time.Millisecond), 6
+	if h.story.params.UsualCheckpoints {
+		opt.CheckpointAfter = 0
+	}
 	if h.story.params.NoArchive {
 		opt.ArchiveEvery = 0
 	}

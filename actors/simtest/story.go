@@ -41,6 +41,8 @@ type Params struct {
 	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
 	ArchiveEvery time.Duration
+	// UsualCheckpoints makes them as rare as in production. Frequent ones keep unbalancing the small disks of a seed.
+	UsualCheckpoints bool
 	// LargeCatalog gives larger disks, the real distance between snapshots, and rareCheckpointAfter journal segments.
 	LargeCatalog bool
 	Clients      int
