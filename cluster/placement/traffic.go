@@ -62,6 +62,17 @@ func (t *Traffic) Add(members []string, bytes int64) {
 	}
 }
 
+// minLagMs is the lag from which a follower has a backlog, and not just a batch on its way.
+const minLagMs = 200
+
+// AddLag counts the backlog of a follower. Its writes are no longer in flight if they did not wait for it.
+func (t *Traffic) AddLag(f *messages.FollowerLag) {
+	if f.LagMs >= minLagMs {
+		t.disks.add(f.Disk, int64(f.LagBytes))
+		t.inbound.add(t.hosts[f.Disk], int64(f.LagBytes))
+	}
+}
+
 // Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each
 // member. It is 0 if none of them would be busy.
 func (t *Traffic) Excess(members []string, bytes int64) float64 {

@@ -165,7 +165,9 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 	}
 	after := primary
 	for _, o := range old {
-		after = o.replicas[len(o.replicas)-1]
+		if o.full {
+			after = o.replicas[len(o.replicas)-1]
+		}
 	}
 	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
 	members := p.createInTurn(Lane{t, true}, primary, after, others, plan.best)

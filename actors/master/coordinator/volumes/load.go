@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	rules "tiercel/cluster/volumes"
 )
@@ -58,7 +59,9 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 
 // measureLoad forgets the writes whose lease has expired, recounts the others for the present disks, and returns the
 // demand as in rules.Input.
-func (k *Keeper) measureLoad(ctx *runtime.Context, entries map[rules.Class][]string) map[rules.Lane]rules.Demand {
+func (k *Keeper) measureLoad(
+	ctx *runtime.Context, r *round, entries map[rules.Class][]string,
+) map[rules.Lane]rules.Demand {
 	now, hold := ctx.Now(), demandHold.Get(ctx)
 	k.Traffic = placement.NewTraffic(k.Disks, k.DiskRows)
 	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
@@ -67,6 +70,9 @@ func (k *Keeper) measureLoad(ctx *runtime.Context, entries map[rules.Class][]str
 		if _, leased := k.uses[volume]; !leased {
 			k.removeLoad(now, volume, f.writes)
 		}
+	}
+	for _, f := range lagOf(r, uint32(model.TierImportant)) {
+		k.Traffic.AddLag(f)
 	}
 	demand := make(map[rules.Lane]rules.Demand)
 	for _, lane := range k.lanes {

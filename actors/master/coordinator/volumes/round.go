@@ -207,7 +207,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		Rows: r.rows, Disks: disks, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
-		Demand: k.measureLoad(ctx, entries), DemandUnknown: ctx.Now().Sub(k.firstPlan) < demandHold.Get(ctx),
+		Demand: k.measureLoad(ctx, r, entries), DemandUnknown: ctx.Now().Sub(k.firstPlan) < demandHold.Get(ctx),
 		Entries: entries, Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Workers: k.CountWorkers(), Ranking: placement.RankingOf(scores.Rankings),
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom),
