@@ -116,7 +116,8 @@ func (c *loaded) stored(copies int) map[string]float64 {
 
 func TestStory_WritesGrowWithTheDisksOfTheHosts(t *testing.T) {
 	for _, load := range []writeLoad{
-		{1, smallFile, 3, 16}, {1, largeFile, 3, 10}, {1, largeFile, 1, 16}, {2, smallFile, 1, 64}, {3, largeFile, 3, 12},
+		{1, smallFile, 3, 16}, {1, largeFile, 3, 10}, {1, largeFile, 1, 16},
+		{2, smallFile, 1, 64}, {3, largeFile, 3, 12},
 	} {
 		t.Run(fmt.Sprintf("%+v", load), func(t *testing.T) {
 			disk, copies := emptyDisk, 4-int(load.tier)

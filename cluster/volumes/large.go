@@ -158,7 +158,7 @@ func (p *planner) nearest(node string, plan *tierPlan) []string {
 	return nil
 }
 
-// createLarge plans a volume for large writes, which replaces the primary's volumes in old. It returns nil if it cannot.
+// createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
 func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPlan) *open {
 	if plan == nil || len(old) == 0 && p.countLarge(t) >= maxVolumes || !p.mayPick(Lane{t, true}) {
 		return nil

@@ -115,8 +115,8 @@ func (p *planner) fillSpread(t Class, plan *tierPlan) {
 	}
 }
 
-// localPrimary returns a disk on the host of an entry node under load, if that host has none of the best disks and these
-// can all be followers. That saves each write a hop. s may be nil.
+// localPrimary returns a disk on the host of an entry node under load, if that host has none of the best disks and
+// these can all be followers. That saves each write a hop. s may be nil.
 func (p *planner) localPrimary(r Route, plan *tierPlan, s *spread, byPrimary map[string][]*open) []string {
 	if s == nil || s.Pressure < Concurrent || !slices.Contains(s.Entries, r.Entry) {
 		return nil

@@ -72,11 +72,11 @@ func TestPlan_OpenVolumesGrowAndShrinkWithTheLoad(t *testing.T) {
 	}
 }
 
-func TestPlan_LoadKeepsVolumesBesideABetterDisk(t *testing.T) {
+func TestPlan_LoadKeepsVolumesNextToABetterDisk(t *testing.T) {
 	for _, tc := range []struct {
 		joins    string
 		pressure volumes.Pressure
-		beside   bool
+		others   bool
 	}{
 		{"new hdd", volumes.Steady, false}, {"new hdd", volumes.Concurrent, true},
 		{"new ssd", volumes.Concurrent, false}, {"new ssd", volumes.Backlogged, true},
@@ -89,7 +89,7 @@ func TestPlan_LoadKeepsVolumesBesideABetterDisk(t *testing.T) {
 		for _, large := range []bool{false, true} {
 			usable, held := c.usableOf(large)
 			assert.Positive(t, held["new"], "%+v", tc)
-			assert.Equal(t, tc.beside, len(usable)-held["new"] >= 8, "%+v", tc)
+			assert.Equal(t, tc.others, len(usable)-held["new"] >= 8, "%+v", tc)
 			for _, u := range usable {
 				assert.Equal(t, slices.Contains(u.Replicas, "new"), u.Deficit == 0, "%+v: %v", tc, u.Replicas)
 			}

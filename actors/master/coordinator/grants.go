@@ -65,7 +65,8 @@ func (c *Coordinator) grant(
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
 		g.Erasure = uint32(gr.scheme)
 	case c.opening && !full:
-		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin", "a worker is still opening its disks"))
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
+			"a worker is still opening its disks"))
 	case full && item.ForJob:
 		g.Error = messages.FromError(c.noRoomForJob())
 	case full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
@@ -88,7 +89,9 @@ func (c *Coordinator) grant(
 
 // onExplainPlacement adds to a request which volume the write would get, and leaves the answer to the placement actor.
 func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.ExplainPlacement) {
-	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.withBusy(c.volumes.Newest)}
+	e := &messages.ExplainScores{
+		Header: messages.ReplyHeader(m.Header), Request: m, Round: c.withBusy(c.volumes.Newest),
+	}
 	usable := c.usable[model.Tier(m.Tier)]
 	for _, o := range usable {
 		e.Usable = append(e.Usable, o.Volume)
