@@ -50,7 +50,8 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 				}
 			}
 			if here && state.Damage == "" && durable < e.Offset+e.RecordBytes {
-				s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier, member.Disk, durable, e)
+				s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier, member.Disk,
+					durable, e)
 			}
 		}
 	}

@@ -106,7 +106,8 @@ func (s *story) whole() (bool, string) {
 	ids, disks := messages.DisksOf(c.Workers())
 	for i, w := range disks {
 		hostOf[ids[i]] = w.Host
-		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Disks[0].State == messages.DiskState_DISK_HEALTHY {
+		if w.State == messages.WorkerState_HEALTHY && !w.Draining &&
+			w.Disks[0].State == messages.DiskState_DISK_HEALTHY {
 			able[w.Host] = true
 		}
 	}
@@ -186,6 +187,7 @@ func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 				return false, fmt.Sprintf("%s has a copy of volume %d, which is not in the catalog", d.id(), state.ID)
 			case m == nil:
 				return false, fmt.Sprintf("%s has a copy of volume %d and is no member", d.id(), state.ID)
+			case s.unprotected[row.Id] && state.Damage != "": // the remains of the last copy may have no .meta file
 			case m.ReplicaGen != state.ReplicaGen:
 				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", d.id(),
 					state.ReplicaGen, state.ID, m.ReplicaGen)
@@ -216,8 +218,13 @@ func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
 
 // checkCopies waits until every volume is whole and compares the copies byte by byte.
 func (s *story) checkCopies() {
-	reason := ""
+	reason, began, next := "", s.world.Elapsed(), time.Duration(0)
 	if !s.world.RunUntil(func() bool {
+		now := s.world.Elapsed()
+		if now < next {
+			return false
+		}
+		next = now + (now-began)/1000 // a check costs far more than an event
 		var ok bool
 		ok, reason = s.whole()
 		return ok && s.catalogAt(0) != nil // wait while the catalog is reloading

@@ -40,7 +40,7 @@ func (s *diskSeed) faults() []Fault {
 	ofDisk := func(name string, host func() *host, do func(*disk)) Fault {
 		return fault(name, func() {
 			if d := s.takeDisk(host()); d != nil {
-				d.host.node.Runtime().Log().Info("injected fault", "fault", name, "disk", d.id(), "at", s.world.Elapsed())
+				d.host.node.Runtime().Log().Info("injected fault", "fault", name, "disk", d.id())
 				do(d)
 			}
 		})
@@ -57,7 +57,11 @@ func (s *diskSeed) faults() []Fault {
 		ofDisk("all calls fail", anyHost, func(d *disk) { d.fail(vfs.FaultRule{}); s.outage(d) }),
 		ofDisk("disk vanishes", anyHost, func(d *disk) { d.pullOut(); s.outage(d) }),
 		ofDisk("disk is unmounted", anyHost, func(d *disk) { d.unmount(); s.outage(d) }),
-		ofDisk("node starts without a disk", anyHost, func(d *disk) { s.crash(d.host, true); d.unmount(); s.outage(d) }),
+		ofDisk("node starts without a disk", anyHost, func(d *disk) {
+			s.crash(d.host, true)
+			d.unmount()
+			s.outage(d)
+		}),
 		ofDisk("wrong disk is mounted", anyHost, s.mountWrong),
 		ofDisk("one disk hangs", anyHost, s.hang),
 		ofDisk("disks swap their mount points", anyHost, s.swap),
