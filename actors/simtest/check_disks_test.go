@@ -62,7 +62,7 @@ func (s *story) wrongDiskState() string {
 			switch {
 			case d.faulty && healthy:
 				return fmt.Sprintf("%s is broken: %v", d.id(), row)
-			case d.faulty, d.id() == "" && !h.hasFlagFor(d.path): // the request to add it was lost
+			case d.faulty, row == nil && !d.serves() && !h.hasFlagFor(d.path): // its addition was lost or interrupted
 			case !healthy || row.Path != d.path || !d.serves() && !worker.ForDisk(row).Draining:
 				return fmt.Sprintf("%q works at %s of %s: %v", d.id(), d.path, h.name, worker.GetDisks())
 			}
