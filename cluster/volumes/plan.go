@@ -265,7 +265,7 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) 
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(),
 		Start: row.GenerationStart,
 	}
-	reached, away := 0, 0
+	reached, away, failing := 0, 0, false
 	var reports []*messages.VolumeReport
 	for _, m := range row.Members {
 		base.Replicas = append(base.Replicas, m.Disk)
@@ -275,6 +275,7 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) 
 			away++
 		case d.Reached:
 			reached++
+			failing = failing || d.Failing != ""
 		}
 		if d == nil || !d.Reached {
 			continue
@@ -287,6 +288,8 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) 
 		}
 	}
 	switch {
+	case failing && reached == len(row.Members) && (reached == 1 || len(reports) == 0):
+		return sealed(base, "its disk has failed"), false // it cannot be opened, and repair saves only sealed volumes
 	case p.in.Fresh[row.Id] && len(reports) == 0 && reached == len(row.Members):
 		base.Kind = Open
 		return base, !p.accepts(base.Replicas)

@@ -282,3 +282,18 @@ func TestPlan_OpensNothingOnAFullDisk(t *testing.T) {
 	assert.Empty(t, usable)
 	assert.Empty(t, actions)
 }
+
+func TestPlan_SealsAVolumeThatAFailedDiskCannotOpen(t *testing.T) {
+	for _, report := range []*messages.VolumeReport{nil, {Volume: 7, Generation: 3, End: 500}} {
+		_, actions, _ := volumes.Plan(volumes.Input{
+			Rows: []*messages.VolumeRow{row()}, Fresh: map[uint64]bool{7: report == nil},
+			Disks: []volumes.Disk{{
+				Disk:    placement.Disk{ID: "n-1", State: messages.WorkerState_HEALTHY, Reached: true, Failing: "EIO"},
+				Reports: map[uint64]*messages.VolumeReport{7: report},
+			}},
+		})
+		if assert.Len(t, actions, 1) {
+			assert.Equal(t, volumes.Seal, actions[0].Kind)
+		}
+	}
+}
