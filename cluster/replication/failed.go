@@ -48,11 +48,12 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 	return members
 }
 
-// removeFailed gives up a copy on a failed or missing disk once it has been replaced. With too few hosts for that, the
-// copy stays, because the disk may recover.
+// removeFailed gives up a copy on a failed or missing disk once it has been replaced. If no disk can take its place, the
+// copy stays, because the disk may recover. A cluster with fewer hosts than copies needs one on each host.
 func (p *planner) removeFailed(v *volume) bool {
+	needed := min(v.target, len(p.spare))
 	for _, m := range v.failed {
-		if p.disks[m.Disk].Draining || p.spread(disksOf(v.good)).hosts < v.target || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.spread(disksOf(v.good)).hosts < needed || !p.canGiveUp(v, m) {
 			continue
 		}
 		r := p.failedReason(m.Disk)
