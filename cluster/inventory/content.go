@@ -28,18 +28,23 @@ type keyBytes struct {
 	bytes int64
 }
 
+// Tolerates is like VolumeRow.Tolerates, but the replicas on the disks of one node count once.
+func Tolerates(row *messages.VolumeRow, good func(*messages.VolumeMember) bool) int {
+	return row.Tolerates(func(m *messages.VolumeMember) bool {
+		first := slices.IndexFunc(row.Members, func(o *messages.VolumeMember) bool {
+			return o.Fragment == m.Fragment && messages.NodeOf(o.Disk) == messages.NodeOf(m.Disk) && good(o)
+		})
+		return first >= 0 && row.Members[first] == m
+	})
+}
+
 func contentOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) contentShare {
 	usable := func(m *messages.VolumeMember) bool {
 		s := state(m.Disk)
 		return (s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) &&
 			!m.Damaged && !m.Absent && (m.Verified || m.Job == 0)
 	}
-	tolerates := row.Tolerates(func(m *messages.VolumeMember) bool { // the replicas of one node count once
-		first := slices.IndexFunc(row.Members, func(o *messages.VolumeMember) bool {
-			return o.Fragment == m.Fragment && messages.NodeOf(o.Disk) == messages.NodeOf(m.Disk) && usable(o)
-		})
-		return first >= 0 && row.Members[first] == m
-	})
+	tolerates := Tolerates(row, usable)
 	s := contentShare{
 		form:  form{row.Erasure, int32(max(tolerates, -1))},
 		sizes: sizes{row.ContentBytes, row.LiveBytes * int64(len(row.Members))},

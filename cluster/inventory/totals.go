@@ -44,7 +44,7 @@ func ShareOf(row *messages.VolumeRow, state func(disk string) messages.WorkerSta
 	if row.State != messages.VolumeState_RETIRING {
 		s.liveBytes = max(0, row.LiveBytes)
 	}
-	s.class.verified = uint32(row.Distinct((*messages.VolumeMember).GetVerified))
+	s.class.verified = uint32(Tolerates(row, (*messages.VolumeMember).GetVerified) + row.Scheme().Data())
 	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
 	switch {

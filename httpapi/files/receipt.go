@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
@@ -67,23 +68,21 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 	for _, v := range volumes {
 		tier := model.Tier(v.Tier)
 		open, coded := v.State == messages.VolumeState_OPEN, v.Scheme().Coded()
-		durableHere := uint32(0)
-		for i, m := range v.Members {
-			inSync := m.Verified
-			if coded {
-				inSync = holdsCommitted(v, m)
-			} else if open {
-				inSync = i == 0 || tier == model.TierCritical
+		inSync := func(m *messages.VolumeMember) bool {
+			switch {
+			case coded:
+				return holdsCommitted(v, m)
+			case open:
+				return m == v.Members[0] || tier == model.TierCritical
 			}
-			hardened := inSync && (!open || tier.Synced())
-			if hardened {
-				durableHere++
-			}
-			copies = addReplica(copies, replica{m.Disk, hardened, inSync, coded})
+			return m.Verified
 		}
-		if coded {
-			tolerates := v.Tolerates(func(m *messages.VolumeMember) bool { return holdsCommitted(v, m) })
-			durableHere = uint32(max(0, tolerates+1))
+		synced, durableHere := !open || tier.Synced(), uint32(0)
+		for _, m := range v.Members {
+			copies = addReplica(copies, replica{m.Disk, synced && inSync(m), inSync(m), coded})
+		}
+		if synced || coded {
+			durableHere = uint32(max(0, inventory.Tolerates(v, inSync)+1))
 		}
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tiercel/cluster/encoding"
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/request"
@@ -66,7 +67,7 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	}
 	for _, v := range r.volumes {
 		a.Erasure = cmp.Or(a.Erasure, v.Scheme().String())
-		a.SurvivesLosses = min(a.SurvivesLosses, max(-1, v.Tolerates(func(m *messages.VolumeMember) bool {
+		a.SurvivesLosses = min(a.SurvivesLosses, max(-1, inventory.Tolerates(v, func(m *messages.VolumeMember) bool {
 			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Disk) &&
 				!slices.Contains(r.silent, messages.NodeOf(m.Disk))
 		})))

@@ -103,3 +103,13 @@ func TestReceipt_NamesTheSchemeThatALargeReplicatedRecordAwaits(t *testing.T) {
 	r.noteWanted(scheme, 9)
 	assert.Contains(t, string(r.Append(nil)), `"encoding":{"erasure_wanted":"4+2","survives_losses":2}`)
 }
+
+func TestReceipt_CopiesOnOneNodeCountOnce(t *testing.T) {
+	v := &messages.VolumeRow{Tier: 1, State: messages.VolumeState_SEALED}
+	for _, disk := range []string{"a.1", "a.2", "b.1"} {
+		v.Members = append(v.Members, &messages.VolumeMember{Disk: disk, Verified: true})
+	}
+	r := Receipt{row: &messages.FileRow{Tier: 1}, volumes: []*messages.VolumeRow{v}}
+	assert.Contains(t, string(r.Append(nil)), `"copies_durable":2`)
+	assert.Equal(t, 1, r.Encoding().SurvivesLosses)
+}
