@@ -42,6 +42,8 @@ type disk struct {
 	saving  *job[struct{}]  // of disk.yaml
 	saved   []datadir.Mount // what the last attempt stored there
 	savedAt time.Time
+	// outdates is an incarnation for disk.yaml above that of a clone, so that the clone stays refused without the disk.
+	outdates uint64
 }
 
 func (s *State) search(id string) (int, bool) {
@@ -116,6 +118,7 @@ func (w *Worker) supervise(ctx *runtime.Context, d *disk) {
 	if d.at == nil {
 		return
 	}
+	d.Incarnation = d.at.handle.disk.Identity().Incarnation
 	if !d.report.GetUnreadable() {
 		d.readableAt = ctx.Now()
 	}

@@ -172,14 +172,14 @@ func (w *Worker) save(ctx *runtime.Context) {
 // keepFileEvery is how often disk.yaml is checked. Without it, the next start would refuse the disk.
 const keepFileEvery = 10 * time.Second
 
-// keepDiskFiles rewrites each disk.yaml that is lost or has other mounts. The disk's actor reports disk errors.
+// keepDiskFiles rewrites each disk.yaml that is damaged or out of date. The disk's actor reports disk errors.
 func (w *Worker) keepDiskFiles(ctx *runtime.Context, mounts []datadir.Mount) {
 	for _, d := range w.disks {
 		due := !slices.Equal(d.saved, mounts) || ctx.Now().Sub(d.savedAt) >= keepFileEvery
 		if due && d.at != nil && (d.saving == nil || d.saving.ended.Load()) {
-			h := d.at.handle
+			h, least := d.at.handle, d.outdates
 			d.saved, d.savedAt = mounts, ctx.Now()
-			d.saving = start(ctx, h, func() (struct{}, error) { return struct{}{}, h.disk.KeepFile() })
+			d.saving = start(ctx, h, func() (struct{}, error) { return struct{}{}, h.disk.KeepFile(least) })
 		}
 	}
 }

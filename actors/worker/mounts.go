@@ -118,9 +118,10 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		return
 	}
 	node, h, d := w.cfg.Dir.Identity(), m.handle, w.disk(found.Label.Disk)
+	last := w.lastAt(m.Path)
 	known := disks.Known{
 		Cluster: node.ClusterID, Node: node.NodeID, Place: disks.Place{MountPoint: m.MountPoint, Subdir: m.Subdir},
-		Removed: w.isRemoved(found.Label.Disk),
+		Removed: w.isRemoved(found.Label.Disk), Taken: last.ID != "" && !last.Removed,
 	}
 	if d != nil {
 		home := w.mount(d.Path)
@@ -130,6 +131,9 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		}
 		known.Path, known.Incarnation = d.Path, d.Incarnation
 		known.StillThere = listed && !d.absent && d.report != nil
+		if d.at != nil && d.outdates == 0 && found.Label.Incarnation == d.Incarnation {
+			d.outdates, d.savedAt = d.Incarnation+1, time.Time{}
+		}
 	}
 	if other := w.holder(found.Label.Disk, m); other != nil {
 		known.Path, known.StillThere = other.Path, true

@@ -155,3 +155,29 @@ func TestWorker_RestoresADeletedDiskFile(t *testing.T) {
 	_, err := r.node.DiskAt("/a").FS().Stat("disk.yaml")
 	require.NoError(t, err)
 }
+
+func TestWorker_RestoresADamagedDiskFile(t *testing.T) {
+	r := newRig(t)
+	f, err := r.node.DiskAt("/a").FS().Open("disk.yaml")
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, 100), 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Sync())
+	r.run()
+	r.restart()
+	require.True(t, r.at("/a").AcceptsWrites)
+}
+
+func TestWorker_ACloneOfARunningDiskStaysRefusedWithoutIt(t *testing.T) {
+	r := newRig(t)
+	r.node.Mount("/a", r.node.NewDisk(r.node.DiskAt("/b").FS().Copy()))
+	r.run()
+	original := r.node.Unmount("/b")
+	for _, step := range []func(){r.run, r.restart} {
+		step()
+		require.Contains(t, r.at("/a").Failing, "outdated clone")
+	}
+	r.node.Mount("/a", original)
+	r.run()
+	require.True(t, r.at("/a").AcceptsWrites)
+}

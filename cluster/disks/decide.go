@@ -43,6 +43,7 @@ type Known struct {
 	Cluster model.ClusterID
 	Node    model.NodeID
 	Place   Place // of the last disk at the path
+	Taken   bool  // the node still expects that disk there
 
 	Path        string // at which the disk was last opened; empty: the node does not know the disk
 	Incarnation uint64 // that was then stored on it
@@ -81,6 +82,9 @@ func Decide(f Found, k Known) (Action, error) {
 		return refuse("is a disk of another node, %s. Return it, or erase it to use it here", l.Node)
 	case k.Removed:
 		return refuse("has disk %s, which was removed from the cluster. Erase it to use it as a new disk", l.Disk)
+	case f.Place.lostMount(k.Place) && (k.Taken && k.Path == "" || l.Incarnation < k.Incarnation):
+		return refuse("is not mounted, and the directory below the mount has old content of disk %s. Mount its disk. "+
+			"To use that content, move it to another directory and add that as a disk", l.Disk)
 	case moved && k.StillThere:
 		return refuse("is a clone or a second mount of disk %s, which is at %s. Unmount it, or erase it if it is a "+
 			"clone", l.Disk, k.Path)
@@ -89,4 +93,16 @@ func Decide(f Found, k Known) (Action, error) {
 			l.Disk, k.Path)
 	}
 	return Attach, nil
+}
+
+// CheckReturn returns conflict unless a new data directory may take the identity of a node. The node had some disks, of
+// which own are here, next to empty directories. A new host with a reused disk must not lock out that disk's node.
+func CheckReturn(l Label, own []string, had, empty int) error {
+	if empty == 0 || 2*len(own) > had {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, op, "the data directory is new, and only %d of the %d disks of node %s "+
+		"of cluster %s are here: %s. For a new node or another cluster, erase them or leave them out. If this is "+
+		"that node, mount its other disks, or start it once without the empty directories",
+		len(own), had, l.Node, l.Cluster, strings.Join(own, ", "))
 }

@@ -67,3 +67,23 @@ func TestCheckPath_RejectsOverlapsAndEnforcesTheLimits(t *testing.T) {
 		assert.Error(t, CheckPath(p, "/data", []string{"/mnt/a"}), p)
 	}
 }
+
+func TestDecide_OldContentBelowAMountIsRefused(t *testing.T) {
+	found := Found{Path: "/a", Place: Place{"/", "/a"}, Label: Label{Disk: "n.1", Incarnation: 5}}
+	for known, want := range map[Known]Action{
+		{Taken: true}: Refuse, // the mount has replaced it
+		{Taken: true, Path: "/a", Incarnation: 6}: Refuse, // it was copied to the mount
+		{Taken: true, Path: "/a", Incarnation: 5}: Attach, // it was copied from the mount
+		{}: Attach, // the data directory is new
+	} {
+		known.Place = Place{"/a", "/"}
+		got, _ := Decide(found, known)
+		assert.Equal(t, want, got, "%+v", known)
+	}
+}
+
+func TestCheckReturn_AReusedDiskGivesANewHostNoIdentity(t *testing.T) {
+	assert.ErrorContains(t, CheckReturn(Label{}, []string{"/a"}, 2, 1), "/a")
+	assert.NoError(t, CheckReturn(Label{}, []string{"/a"}, 3, 0))
+	assert.NoError(t, CheckReturn(Label{}, []string{"/a", "/b"}, 3, 4))
+}

@@ -65,18 +65,24 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 		found[i], err = examineDisk(s.cfg.Disks[i].Path)
 		return err
 	})
+	var own []string
+	had, empty := 0, 0
 	for i, err := range errs {
 		switch {
 		case errors.Is(err, errHangs):
 			errs[i] = worker.Explain(s.cfg.Disks[i].Path, err)
 		case found[i] != nil:
-			former = append(former, *found[i])
+			former, own = append(former, *found[i]), append(own, s.cfg.Disks[i].Path)
+			had = max(had, len(found[i].Mounts))
 			s.log.Warn("the data directory is new, but a disk belongs to an existing node",
 				"path", s.cfg.Disks[i].Path, "disk", found[i].DiskID, "cluster", found[i].ClusterID)
+		case err == nil:
+			empty++
 		}
 	}
 	if len(former) > 0 {
-		return former, nil
+		owner := disks.Label{Cluster: former[0].ClusterID, Node: former[0].NodeID}
+		return former, disks.CheckReturn(owner, own, had, empty)
 	}
 	return nil, cmp.Or(errs...)
 }

@@ -86,30 +86,33 @@ func (d *Disk) Identity() DiskFile { return *d.file.Load() }
 // Prepare empties tmp/, creates the layout and updates disk.yaml. After an error, the disk may still be readable.
 func (d *Disk) Prepare() error {
 	err := errors.Join(d.FS.MkdirAll(files.TmpDir), emptyTmp(d.FS), d.FS.MkdirAll(files.QuarantineDir))
-	return cmp.Or(d.save(), files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
+	return cmp.Or(d.save(model.Epoch{}, 0),
+		files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
 }
 
-// KeepFile writes disk.yaml again if it was deleted or emptied, or if the node's mounts have changed.
-func (d *Disk) KeepFile() error {
-	info, _ := d.FS.Stat(diskFile) // the size is 0 after an error
-	if info.Size > 0 && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
+// KeepFile writes disk.yaml again if it was deleted or damaged, if the node's mounts have changed, or to raise its
+// incarnation to least.
+func (d *Disk) KeepFile(least uint64) error {
+	text, _ := vfs.ReadFile(d.FS, diskFile, maxNodeFile) // empty after an error
+	file, err := decodeDiskFile(text)
+	if err == nil && file.Incarnation >= least && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
 		return nil
 	}
 	if _, err := d.FS.Stat(files.VolumesDir); err != nil {
 		return err // an erased disk must stay empty
 	}
-	return d.save()
+	return d.save(model.Epoch{}, least)
 }
-
-func (d *Disk) save() error { return d.RaiseEpoch(model.Epoch{}) }
 
 // RaiseEpoch makes it durable that the disk has accepted orders of this epoch. It also stores the node's incarnation
 // and mounts.
-func (d *Disk) RaiseEpoch(epoch model.Epoch) error {
+func (d *Disk) RaiseEpoch(epoch model.Epoch) error { return d.save(epoch, 0) }
+
+func (d *Disk) save(epoch model.Epoch, incarnation uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next, node := d.Identity(), d.dir.Identity()
-	next.Incarnation, next.Mounts = max(next.Incarnation, node.Incarnation), node.Mounts
+	next.Incarnation, next.Mounts = max(next.Incarnation, node.Incarnation, incarnation), node.Mounts
 	for _, e := range []model.Epoch{epoch, node.HighestEpoch} {
 		if next.HighestEpoch.Less(e) {
 			next.HighestEpoch = e

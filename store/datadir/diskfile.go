@@ -30,7 +30,7 @@ type DiskFile struct {
 	ClusterID    model.ClusterID `yaml:"cluster_id"`
 	NodeID       model.NodeID    `yaml:"node_id"`
 	DiskID       string          `yaml:"disk_id"`
-	Incarnation  uint64          `yaml:"incarnation"`   // of the node when it last wrote this file
+	Incarnation  uint64          `yaml:"incarnation"`   // at least that of the node when it last wrote this file
 	HighestEpoch model.Epoch     `yaml:"highest_epoch"` // the disk refuses orders of older epochs
 	// Mounts is a copy of NodeFile.Mounts, for a node that has lost its data directory.
 	Mounts []Mount `yaml:"mounts,omitempty"`
