@@ -6,6 +6,7 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -30,6 +31,11 @@ type files struct {
 func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 	if m := item.GetList(); m != nil {
 		reply := c.cat.Page(m)
+		if m.Tenant == model.SystemTenant { // the archive replaces such files
+			for _, f := range reply.Files {
+				f.Unreadable = f.Unreadable || slices.ContainsFunc(c.volumesOf(f.Row.GetExtents()), c.onFailedDisks)
+			}
+		}
 		reply.Header = messages.ReplyHeader(m.Header)
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_List{List: reply}}
 	}
@@ -127,6 +133,15 @@ func (c files) away(rows []*messages.VolumeRow) (disks []string) {
 		}
 	}
 	return disks
+}
+
+// onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down does not count.
+func (c files) onFailedDisks(row *messages.VolumeRow) bool {
+	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+		d := w.Disk(m.Disk)
+		return replication.Filled(m) && d.GetState() < messages.DiskState_DISK_MISSING && !d.GetUnreadable()
+	})
 }
 
 // locations returns where the nodes of the volumes are, so that readers can prefer the nearest.

@@ -31,7 +31,7 @@ type Input struct {
 	Gone uint64
 	// MergeAfter is a log index up to which segments cannot be merged.
 	MergeAfter uint64
-	// Unreadable are the items whose content is lost or damaged.
+	// Unreadable are the items whose content is lost, damaged, or only on failed disks.
 	Unreadable []Item
 }
 
@@ -143,7 +143,7 @@ func Plan(in Input) Output {
 		bytes += s.Bytes
 	}
 	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
-	needed := func(i Item) bool { return i.whole() == points[0] || neededBy(points[:1], i) }
+	needed := func(i Item) bool { return slices.Contains(points, i.whole()) || neededBy(points, i) }
 	broken := to < in.Gone || slices.ContainsFunc(in.Unreadable, needed)
 	out.Checkpoint = in.Under == 0 && (broken || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
 	// A journal that has outgrown its checkpoint is not merged: it has paid for the next one.

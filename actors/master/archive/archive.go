@@ -33,7 +33,8 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
-	// unreadable are the items whose content was lost or damaged at the newest listing.
+	outdated  bool // a disk has failed since the newest listing began
+	// unreadable are the items whose content could not be read at the newest listing.
 	unreadable []rules.Item
 	mergeAfter uint64 // segments up to this log index cannot be merged
 	merges     int
@@ -77,6 +78,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onDue(ctx)
 	case *messages.JournalCovers:
 		a.onWanted(ctx, m)
+	case *messages.DisksChanged:
+		a.outdated = true
 	case *messages.TrimMetadata:
 		a.onTrim(ctx, m)
 	case *messages.SnapshotAdvanced:
@@ -133,7 +136,7 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	}
 	switch {
 	case a.cfg.Every <= 0:
-	case a.task == nil && !a.listed:
+	case a.task == nil && (!a.listed || a.outdated):
 		a.list(ctx, "")
 	case a.task == nil:
 		a.next(ctx)
@@ -224,7 +227,7 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 func (a *Archive) list(ctx *runtime.Context, after string) {
 	a.task = &task{what: "list the archive"}
 	if after == "" {
-		a.unreadable = nil
+		a.unreadable, a.outdated = nil, false
 		if !a.listed {
 			clear(a.items)
 		}

@@ -75,6 +75,9 @@ func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messag
 		for _, d := range change.Disks {
 			ctx.Log().Info("a disk has changed", "disk", d.Id, "path", d.Path, "state", d.State.String(),
 				"cause", d.Cause)
+			if d.State != messages.DiskState_DISK_HEALTHY { // it may have had the only copy of a checkpoint
+				ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.DisksChanged{})
+			}
 		}
 	})
 }
