@@ -101,7 +101,11 @@ func (v *View) nameDisk(sum *messages.CapacityReport, disk string, r *messages.C
 	case !r.MetadataOnly && placement.ShortOfSpace(r):
 		add(&sum.FullDisks, "")
 	case warn > 0 && r.TotalBytes > 0 && 1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn:
-		add(&sum.BeyondWarning, "")
+		detail := ""
+		if r.MetadataOnly { // no list of disks shows it
+			detail = " (its data directory, " + r.Path + ")"
+		}
+		add(&sum.BeyondWarning, detail)
 	}
 	if slow := v.Scores[disk].GetSlow(); slow != "" {
 		add(&sum.SlowDisks, " ("+slow+")")

@@ -29,11 +29,13 @@ func TestCapacity_SumsContentDisksAndKeepsTheWarningsOfDataDirectories(t *testin
 	} {
 		v.Space[r.Disk] = &placement.Space{Report: r, At: now}
 	}
+	v.Cluster.Settings.WarnUsedShare, v.Space["a"].Report.Path = 0.8, "/data"
 	sums := v.Capacity()
 	require.Len(t, sums, 2)
 	assert.EqualValues(t, 300, sums[0].TotalBytes+sums[1].TotalBytes)
 	assert.EqualValues(t, 61, sums[0].OldestCheckSeconds)
 	assert.Empty(t, sums[0].FullDisks)
+	assert.Contains(t, sums[0].BeyondWarning, "a (its data directory, /data)")
 	assert.Equal(t, []string{"a: no key"}, warning.Texts(sums[0].Warnings))
 	assert.Equal(t, []string{"a.3 (missing: not mounted)"}, sums[1].FailingDisks)
 	assert.Contains(t, v.ScrubWarnings(now)[0].Text, "the disk of a.1 has")
