@@ -21,6 +21,7 @@ type settling struct {
 	req       *messages.SettleVolume
 	end       uint64 // current length of the copy
 	source    int    // index of the source for the next piece
+	lagging   string // a source that is asked for the previous generation
 	round     int    // complete fetches that failed verification
 	awaits    await
 	requestID uint64          // number of the pending request
@@ -222,9 +223,13 @@ func (d *Disk) fetch(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.awaits, s.requestID = awaitPiece, ctx.Rand()
-	ctx.Request(runtime.DiskActor(ctx.Runtime(), s.req.Sources[s.source]), &messages.ReadVolume{
+	source, generation := s.req.Sources[s.source], s.req.Generation
+	if source == s.lagging {
+		generation--
+	}
+	ctx.Request(runtime.DiskActor(ctx.Runtime(), source), &messages.ReadVolume{
 		Header: &messages.Header{Request: s.requestID, Background: true}, Volume: s.req.Volume,
-		Generation: s.req.Generation, Offset: s.at(), Bytes: s.bytes, Fragment: s.req.Fragment,
+		Generation: generation, Offset: s.at(), Bytes: s.bytes, Fragment: s.req.Fragment,
 	})
 	s.timeout.Start(ctx, pieceTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
@@ -262,7 +267,12 @@ func (d *Disk) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 		return
 	}
 	if m.Error != nil || len(m.Data) == 0 || s.at()+uint64(len(m.Data)) > s.req.SealedEnd {
-		s.source++
+		// A read-only disk cannot begin a new generation. If that has no records, the previous one has the same bytes.
+		if source := s.req.Sources[s.source]; source != s.lagging && s.req.SealedEnd <= s.req.GenerationStart {
+			s.lagging = source
+		} else {
+			s.source, s.lagging = s.source+1, ""
+		}
 		d.fetch(ctx, s)
 		return
 	}
