@@ -60,6 +60,6 @@ func TestDiskSeeds(t *testing.T) {
 		"report checked", "rest checked", "disk added", "disk replaced", "old content mounted", "file tampered with",
 		"data directory replaced", "mount points swapped", "kept file checked",
 	} {
-		assert.True(t, !sum.wholeList || sum.fired[effect] > 0, "never seen: %s", effect)
+		assert.True(t, sum.seeds < 40 || sum.fired[effect] > 0, "never seen: %s", effect)
 	}
 }

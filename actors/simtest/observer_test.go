@@ -85,7 +85,11 @@ func (o *observer) diskOf(pid *actor.PID) *disk {
 		return o.dataDir()
 	}
 	id, _, _ := strings.Cut(below, "/")
-	return o.story.diskOf(id)
+	if d := o.story.diskOf(id); d != nil {
+		return d
+	}
+	o.story.violate("a node has written to a directory that is none of its disks, and uses it as %s", id)
+	return o.dataDir()
 }
 
 func isVolume(pid *actor.PID) bool { return path.Base(path.Dir(pid.Id)) == "volume" }
