@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 	"time"
@@ -30,14 +32,35 @@ func TestStory_DiskRepair_OpenVolumesAreSavedFromADiskThatStartsReadOnly(t *test
 func TestStory_DiskRepair_ASingleNodeReplacesTheArchiveOfADeadDisk(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 6151, Nodes: 1, Disks: 2, LargeCatalog: true})
 	p.journaled()
-	checkpoint := p.story.masterCatalog().Page(&messages.List{Tenant: model.SystemTenant, Limit: 1}).Files[0]
-	require.Contains(t, checkpoint.Path, "checkpoint")
-	row, _ := p.story.masterCatalog().Volume(checkpoint.Row.Extents[0].Volume)
+	row := p.checkpointVolume()
 	c := &diskRepair{p, p.story.diskOf(row.Members[0].Disk), row.Members[0].Disk}
 	c.victim.destroy()
 	c.victim.replace()
 	c.await("its row is deleted", func() bool { return c.row() == nil && c.status().State == "healthy" })
+	p.requireRecoverable(t)
+}
 
+func TestStory_DiskRepair_ASingleNodeReplacesAnEmptiedArchive(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6152, Nodes: 1, Disks: 2, LargeCatalog: true})
+	p.journaled()
+	p.story.world.Run(10 * time.Second)
+	row := p.checkpointVolume()
+	f, err := p.story.diskOf(row.Members[0].Disk).FS().Open(fmt.Sprintf("volumes/t1/%d.vol", row.Id))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(f.Truncate(0), f.Close()))
+	p.story.world.Run(time.Minute)
+	p.requireRecoverable(t)
+}
+
+func (p *probe) checkpointVolume() *messages.VolumeRow {
+	checkpoint := p.story.masterCatalog().Page(&messages.List{Tenant: model.SystemTenant, Limit: 1}).Files[0]
+	require.Contains(p.t, checkpoint.Path, "checkpoint")
+	row, _ := p.story.masterCatalog().Volume(checkpoint.Row.Extents[0].Volume)
+	return row
+}
+
+// requireRecoverable stores a file on a single node, and recovers it without the log.
+func (p *probe) requireRecoverable(t *testing.T) {
 	require.Nil(t, p.put("/models/a", "a", nil).Error)
 	p.journaled()
 	p.story.loseTheLog(t, false)

@@ -33,7 +33,7 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
-	outdated  bool // a disk has failed since the newest listing began
+	outdated  bool // a disk has failed or lost content since the newest listing began
 	// unreadable are the items whose content could not be read at the newest listing.
 	unreadable []rules.Item
 	mergeAfter uint64 // segments up to this log index cannot be merged

@@ -82,6 +82,22 @@ func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messag
 	})
 }
 
+// watchLosses tells the archive when the lost or damaged content of its tier changes, as after a disk has returned with
+// old content.
+func (ms *Membership) watchLosses(ctx *runtime.Context, totals *messages.VolumeTotals) {
+	var bytes int64
+	for _, c := range totals.GetClasses() {
+		if model.Tier(c.Tier) == model.TierCritical &&
+			(c.Content == messages.ContentState_CONTENT_LOST || c.Content == messages.ContentState_CONTENT_DAMAGED) {
+			bytes += 1 + c.LiveBytes // a retiring volume adds no bytes
+		}
+	}
+	if bytes != ms.lostBytes {
+		ms.lostBytes = bytes
+		ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.DisksChanged{})
+	}
+}
+
 // describeDisks returns the content disks of a worker, without removed ones, and their total capacity.
 func (ms *Membership) describeDisks(
 	node string, row *messages.WorkerRow,

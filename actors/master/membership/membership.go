@@ -42,6 +42,7 @@ type Membership struct {
 
 	disks         map[string]*workerDisks // by node
 	volumesByDisk map[string]uint64
+	lostBytes     int64 // see watchLosses
 	slowDisks     []string
 	answered      uint64 // number of the lookup from which the rows are
 
@@ -201,6 +202,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	ms.cluster, ms.nodes, ms.rows, ms.volumes = s.Cluster, s.WorkerNodes, s.Workers, s.Volumes
 	ms.answered, ms.volumesByDisk = ms.lookup, s.VolumeTotals.GetByDisk()
+	ms.watchLosses(ctx, s.VolumeTotals)
 	now := ctx.Now()
 	ms.Expire(now)
 	for i, node := range ms.nodes {
