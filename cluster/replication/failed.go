@@ -48,8 +48,8 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 	return members
 }
 
-// removeFailed gives up a copy on a failed or missing disk once it has been replaced. If no disk can take its place, the
-// copy stays, because the disk may recover. With fewer hosts than copies, one on each is enough.
+// removeFailed gives up a copy on a failed or missing disk once it has been replaced. If no disk can take its place,
+// the copy stays, because the disk may recover. With fewer hosts than copies, one on each is enough.
 func (p *planner) removeFailed(v *volume) bool {
 	needed := min(v.target, len(p.spare))
 	for _, m := range v.failed {

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "23 13ff4a7707d49348"
+const recordedSchema = "24 5d76e398b64f019a"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool
