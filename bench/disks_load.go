@@ -18,6 +18,8 @@ import (
 const (
 	diskFileBytes  = 1 << 20
 	clientsPerDisk = 6 // for each disk of one host
+	// scrubDivisor scales the scrub down with the disks. Its default rate is a twentieth of a hard disk's.
+	scrubDivisor = 20
 )
 
 // disksRun is a cluster on loop devices.
@@ -27,6 +29,7 @@ type disksRun struct {
 	cluster *procs.Cluster
 	clients int
 	files   []procs.Receipt
+	pass    int // each pass writes to other paths
 }
 
 // onLoopDevices calls fn with a new cluster that is not throttled yet. The run has as many files as all disks can write
@@ -46,7 +49,8 @@ func (b *disksBench) onLoopDevices(parent string, hosts, disks int, fn func(*dis
 		defer r.cluster.Kill()
 		err = r.cluster.Do(r.cluster.Nodes[0], "PUT", "/cluster/config",
 			http.Header{"Content-Type": {"application/json"}, "If-Match": {"*"}},
-			`{"rebalance":{"automatic":false},"compaction":{"merge_below_bytes":0}}`, nil)
+			fmt.Sprintf(`{"rebalance":{"automatic":false},"compaction":{"merge_below_bytes":0},`+
+				`"scrub_bytes_per_second":%d}`, int64(b.rate)/scrubDivisor), nil)
 		if err != nil {
 			return err
 		}
@@ -75,7 +79,7 @@ func (r *disksRun) transfer(move func(via *procs.Node, file int) error) (float64
 }
 
 func (r *disksRun) upload(via *procs.Node, file int) (err error) {
-	r.files[file], err = via.Upload(r.ctx, fmt.Sprint("/models/bench/", file), diskFileBytes,
+	r.files[file], err = via.Upload(r.ctx, fmt.Sprint("/models/bench/", r.pass, "/", file), diskFileBytes,
 		func() io.Reader { return loadgen.Content(uint64(file), diskFileBytes) })
 	if copies := r.files[file].Tier.Copies; err == nil && copies < fullCopies {
 		err = fmt.Errorf("file %d has only %d copies", file, copies)
@@ -92,14 +96,15 @@ func (r *disksRun) slowDown() error {
 }
 
 func (b *disksBench) scale(dir string) error {
-	var rates [2][2]float64 // by direction and number of disks
+	var rates [3][2]float64 // by pass and number of disks
 	for i, disks := range []int{1, 8} {
 		err := b.onLoopDevices(dir, fullCopies, disks, func(r *disksRun) (err error) {
-			for direction, move := range []func(*procs.Node, int) error{r.upload, r.download} {
+			for pass, move := range []func(*procs.Node, int) error{r.upload, r.upload, r.download} {
+				r.pass = pass
 				if err = r.slowDown(); err != nil {
 					return err
 				}
-				if rates[direction][i], err = r.transfer(move); err != nil {
+				if rates[pass][i], err = r.transfer(move); err != nil {
 					return err
 				}
 			}
@@ -109,8 +114,8 @@ func (b *disksBench) scale(dir string) error {
 			return fmt.Errorf("%d disks: %w", disks, err)
 		}
 	}
-	for direction, name := range []string{"writes", "reads"} {
-		one, eight := rates[direction][0], rates[direction][1]
+	for pass, name := range []string{"first writes", "writes", "reads"} {
+		one, eight := rates[pass][0], rates[pass][1]
 		b.report(name+", 8 disks : 1", finding{
 			result: fmt.Sprintf("%.1f x", eight/one), aim: "6.5 x", met: eight/one >= 6.5,
 			detail: fmt.Sprintf("%.1f and %.1f MB/s, on disks of %.1f MB/s", eight, one, float64(b.rate)/1e6),

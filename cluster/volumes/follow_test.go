@@ -28,6 +28,7 @@ type cluster struct {
 	full    uint64 // the volume that is full
 	job     bool   // a job needs room
 	demand  map[volumes.Lane]volumes.Demand
+	ends    map[uint64]uint64 // by volume
 }
 
 // newCluster reads workers written as "name disk free% dc/rack"; what is left out at the
@@ -64,7 +65,7 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 			for _, m := range row.Members {
 				if m.Disk == c.workers[i].ID {
 					c.workers[i].Reports[row.Id] = &messages.VolumeReport{
-						Volume: row.Id, Generation: 1, Writable: true, Full: row.Id == c.full,
+						Volume: row.Id, Generation: 1, Writable: true, Full: row.Id == c.full, End: c.ends[row.Id],
 					}
 				}
 			}

@@ -163,13 +163,13 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 	if plan == nil || len(old) == 0 && p.countLarge(t) >= maxVolumes || !p.mayPick(Lane{t, true}) {
 		return nil
 	}
+	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
 	after := primary
 	for _, o := range old {
 		if o.full {
-			after = o.replicas[len(o.replicas)-1]
+			after, others = o.replicas[len(o.replicas)-1], outlasting(o, others)
 		}
 	}
-	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
 	members := p.createInTurn(Lane{t, true}, primary, after, others, plan.best)
 	if members == nil {
 		return nil
@@ -177,6 +177,18 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 	created := &open{replicas: members}
 	p.large[t] = append(p.large[t], created)
 	return created
+}
+
+// outlasting removes the volumes that are nearly as long as a full one, so that its successor may take their followers.
+// Otherwise only its own followers would be free. The same disks would then share all their volumes, and a repair could
+// read only from those. It removes none if the node has no other primary to take its writes while a follower is busy.
+func outlasting(full *open, others []*open) []*open {
+	sameNode := func(o *open) bool { return messages.NodeOf(o.replicas[0]) == messages.NodeOf(full.replicas[0]) }
+	if !slices.ContainsFunc(others, sameNode) {
+		return others
+	}
+	nearlyFull := full.usable.End / 8 * 7
+	return slices.DeleteFunc(others, func(o *open) bool { return o.usable != nil && o.usable.End > nearlyFull })
 }
 
 // createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if the volume would

@@ -40,7 +40,7 @@ func runScript(script, path string) (string, error) {
 
 // Mount mounts a new file system. It has no journal, whose kernel thread would write past the limit.
 func (t *Throttle) Mount(path string) error {
-	_, err := runScript(`truncate -s 8G "$1.img"; mkfs.ext4 -q -O ^has_journal -T largefile "$1.img"; `+
+	_, err := runScript(`truncate -s 4G "$1.img"; mkfs.ext4 -q -O ^has_journal -T largefile "$1.img"; `+
 		`mount -o loop "$1.img" "$1"`, path)
 	if err == nil {
 		t.mounts = append(t.mounts, path)
