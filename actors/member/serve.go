@@ -199,7 +199,9 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
-	if m.cfg.MetadataOnly { // the master sends no order until it has a report of the disks
+	// Orders also tell the worker where to report. But the first one may precede the start of the disk's actor, and a
+	// data directory without volumes gets no further ones.
+	if fresh || m.cfg.MetadataOnly {
 		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), r)
 	}
 	ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)

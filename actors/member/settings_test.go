@@ -41,3 +41,25 @@ func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
 	say(&messages.Settings{Version: 9}, 1)
 	assert.Equal(t, []uint64{0, 7, 7, 9}, received)
 }
+
+func TestMember_TellsTheWorkerOfEachNewMaster(t *testing.T) {
+	w := newRosterRig(t, "a")
+	rt := w.nodes["a"].Runtime()
+	var terms []uint64
+	_, err := rt.SpawnRoot(messages.WorkerPath, func() runtime.Actor {
+		return scripted(func(_ *runtime.Context, msg any) {
+			if m, ok := msg.(*messages.MasterReady); ok {
+				terms = append(terms, m.EpochTerm)
+			}
+		})
+	})
+	require.NoError(t, err)
+	for _, term := range []uint64{1, 1, 2} {
+		rt.(runtime.Host).System().Root.Send(rt.Local(messages.MemberPath), &messages.MasterReady{
+			Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: term, Ready: true,
+			Cluster: &messages.ClusterRow{ClusterId: "c", Generation: 1},
+		})
+		w.world.Run(time.Second)
+	}
+	assert.Equal(t, []uint64{1, 2}, terms)
+}

@@ -79,7 +79,7 @@ func (Live) Wait(ctx context.Context, signal <-chan struct{}) error {
 
 // WaitFor implements Env.
 func (Live) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}) bool {
-	timer := time.NewTimer(Coalesce(d))
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-signal:
@@ -89,9 +89,3 @@ func (Live) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}
 	}
 	return false
 }
-
-var processStart = time.Now()
-
-// Coalesce returns a duration for a timer that starts now: d, or a few milliseconds more. Periodic timers thereby drift
-// towards common moments, and then stay there. Waking an idle process costs far more than the work of most timers.
-func Coalesce(d time.Duration) time.Duration { return coalesce(time.Since(processStart), d) }

@@ -17,7 +17,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/spans"
 	"tiercel/cluster/model"
-	"tiercel/internal/env"
 	"tiercel/store/vfs"
 )
 
@@ -192,7 +191,7 @@ func (*Node) NewMailbox() actor.Mailbox { return newMailbox() }
 
 // StartTimer implements runtime.Host.
 func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
-	t := time.AfterFunc(env.Coalesce(d), fire)
+	t := time.AfterFunc(coalesce(time.Since(processStart), d), fire)
 	return func() { t.Stop() }
 }
 

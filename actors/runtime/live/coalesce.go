@@ -1,4 +1,4 @@
-package env
+package live
 
 import "time"
 
@@ -12,6 +12,10 @@ const (
 	maxCoalesceDelay = 16 * time.Millisecond
 )
 
+var processStart = time.Now()
+
+// coalesce returns a duration for a timer that starts now: d, or a few milliseconds more. Periodic timers thereby drift
+// towards common moments, and then stay there. Waking an idle process costs far more than the work of most timers.
 func coalesce(now, d time.Duration) time.Duration {
 	if d < minCoalesced || d > maxCoalesced {
 		return d
