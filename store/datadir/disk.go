@@ -90,12 +90,14 @@ func (d *Disk) Prepare() error {
 		files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
 }
 
-// KeepFile writes disk.yaml again if it was deleted or damaged, if the node's mounts have changed, or to raise its
-// incarnation to least.
+// KeepFile writes disk.yaml and its spare again if one was deleted or damaged, if the node's mounts have changed, or
+// to raise the incarnation to least.
 func (d *Disk) KeepFile(least uint64) error {
 	text, _ := vfs.ReadFile(d.FS, diskFile, maxNodeFile) // empty after an error
+	spare, _ := vfs.ReadFile(d.FS, spareDiskFile, maxNodeFile)
 	file, err := decodeDiskFile(text)
-	if err == nil && file.Incarnation >= least && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
+	intact := err == nil && slices.Equal(text, spare)
+	if intact && file.Incarnation >= least && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
 		return nil
 	}
 	if _, err := d.FS.Stat(files.VolumesDir); err != nil {

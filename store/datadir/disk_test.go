@@ -23,7 +23,7 @@ func nodeWithDisk(t *testing.T, seed byte) (*Dir, *Disk) {
 
 func TestFormatDisk_ACrashLeavesADiskOrAnEmptyDirectory(t *testing.T) {
 	dir, _ := nodeWithDisk(t, 1)
-	for n := range 80 {
+	for n := range 120 {
 		fs := vfs.NewMemFS(1)
 		require.NoError(t, fs.MkdirAll(dirLostFound))
 		var after *vfs.MemFS
@@ -52,6 +52,7 @@ func TestOpenDisk_RefusesWhatIsLockedForeignOrDamaged(t *testing.T) {
 
 	text, err := vfs.ReadFile(disk.FS, diskFile, maxNodeFile)
 	require.NoError(t, err)
+	require.NoError(t, disk.FS.Remove(spareDiskFile))
 	for key, want := range map[string]model.Code{"format: ": model.CodeInvalidArgument, "term: ": model.CodeCorrupt} {
 		require.NoError(t, files.Replace(disk.FS, diskFile, bytes.Replace(text, []byte(key), []byte(key+"9"), 1)))
 		_, err = dir.OpenDisk(disk.FS)
@@ -80,4 +81,34 @@ func TestOpenToStart_ANewDirectoryTakesItsNodeFromTheDisks(t *testing.T) {
 	require.Equal(t, []any{old.NodeID, old.ClusterID, old.Mounts}, []any{now.NodeID, now.Cluster(), now.Mounts})
 	require.NotEqual(t, old.RaftID, now.RaftID)
 	require.Greater(t, now.Incarnation, old.Incarnation)
+}
+
+func TestOpenDisk_EitherIdentityFileRestoresTheOther(t *testing.T) {
+	for what, harm := range map[string]func(vfs.FS, string) error{
+		"removed": vfs.FS.Remove,
+		"emptied": func(fs vfs.FS, name string) error { return files.Replace(fs, name, nil) },
+		"damaged": func(fs vfs.FS, name string) error { return files.Replace(fs, name, []byte("disk_id: x")) },
+	} {
+		dir, disk := nodeWithDisk(t, 1)
+		require.NoError(t, disk.FS.MkdirAll("volumes/t3"))
+		require.NoError(t, files.Replace(disk.FS, "volumes/t3/1.vol", nil))
+		require.NoError(t, disk.RaiseEpoch(model.Epoch{Generation: 1, Term: 7}))
+		require.NoError(t, disk.Close())
+		for _, name := range []string{diskFile, spareDiskFile, diskFile} {
+			require.NoError(t, harm(disk.FS, name))
+			again, err := dir.OpenDisk(disk.FS)
+			require.NoError(t, err, "%s was %s", name, what)
+			require.Equal(t, disk.Identity(), again.Identity())
+			require.NoError(t, again.KeepFile(0))
+			require.NoError(t, again.Close())
+		}
+	}
+}
+
+func TestExamineDisk_TheSpareAloneIsAnEmptyDirectory(t *testing.T) {
+	_, disk := nodeWithDisk(t, 1)
+	require.NoError(t, disk.FS.Remove(diskFile))
+	content, err := ExamineDisk(disk.FS)
+	require.NoError(t, err)
+	require.Zero(t, content)
 }

@@ -21,6 +21,7 @@ import (
 
 const (
 	diskFile      = "disk.yaml"
+	spareDiskFile = "disk.spare.yaml" // a copy of diskFile
 	diskFileTitle = "# The identity of this disk. Written by tiercel; the checksum covers every field.\n"
 	opDisk        = "open disk"
 )
@@ -70,8 +71,10 @@ func (f DiskFile) checksum() string {
 
 func (f DiskFile) write(fsys vfs.FS) error {
 	body, err := yaml.Marshal(diskYAML{Format: model.Format, DiskFile: f, Checksum: f.checksum()})
-	if err == nil {
-		err = files.Replace(fsys, diskFile, append([]byte(diskFileTitle), body...))
+	for _, name := range []string{spareDiskFile, diskFile} { // in this order, the spare never has an older epoch
+		if err == nil {
+			err = files.Replace(fsys, name, append([]byte(diskFileTitle), body...))
+		}
 	}
 	return files.Unavailable(err, opDisk, "disk.yaml cannot be written")
 }
@@ -97,29 +100,44 @@ type Content struct {
 }
 
 // ExamineDisk reads a directory and changes nothing. It returns invalid_argument for a disk of another format, corrupt
-// for a damaged disk.yaml, and unavailable if reading fails.
+// for a damaged disk.yaml without an intact spare, and unavailable if reading fails.
 func ExamineDisk(fsys vfs.FS) (c Content, err error) {
-	f, err := fsys.OpenDirect(diskFile) // the page cache would hide a dead device
-	if errors.Is(err, fs.ErrNotExist) {
+	c.Disk, err = readDiskFile(fsys, diskFile)
+	if c.Disk == nil && err == nil {
 		c.Foreign, err = foreignFiles(fsys, ".")
-		return c, files.Unavailable(err, opDisk, "the directory cannot be listed")
+		err = files.Unavailable(err, opDisk, "the directory cannot be listed")
 	}
+	// A disk with neither disk.yaml nor volumes was erased, even if the spare is left.
+	inVolumes := func(name string) bool { return strings.HasPrefix(name, files.VolumesDir+"/") }
+	if model.CodeOf(err) == model.CodeCorrupt || slices.ContainsFunc(c.Foreign, inVolumes) {
+		if spare, _ := readDiskFile(fsys, spareDiskFile); spare != nil { // otherwise the first finding stands
+			return Content{Disk: spare}, nil
+		}
+	}
+	return c, err
+}
+
+// readDiskFile returns nil and no error if the file does not exist.
+func readDiskFile(fsys vfs.FS, name string) (*DiskFile, error) {
+	f, err := fsys.OpenDirect(name) // the page cache would hide a dead device
 	var data []byte
 	if err == nil {
 		data, err = io.ReadAll(io.NewSectionReader(f, 0, maxNodeFile))
-		err = errors.Join(err, f.Close())
+		if err = errors.Join(err, f.Close()); err == nil {
+			return decodeDiskFile(data)
+		}
+	} else if errors.Is(err, fs.ErrNotExist) {
+		err = nil
 	}
-	if err != nil {
-		return c, files.Unavailable(err, opDisk, "disk.yaml cannot be read")
-	}
-	c.Disk, err = decodeDiskFile(data)
-	return c, err
+	return nil, files.Unavailable(err, opDisk, "%s cannot be read", name)
 }
 
 // foreignFiles lists the entries below dir, except for the remains of an emptied disk or of an interrupted FormatDisk.
 func foreignFiles(fsys vfs.FS, dir string) (foreign []string, err error) {
 	ownDirs := withTierDirs(files.TmpDir, files.VolumesDir, files.QuarantineDir)
-	harmless := []string{lockFile, dirLostFound, "tmp/" + diskFile, "tmp/probe", "tmp/sync"}
+	harmless := []string{
+		lockFile, dirLostFound, spareDiskFile, "tmp/" + spareDiskFile, "tmp/" + diskFile, "tmp/probe", "tmp/sync",
+	}
 	names, err := fsys.List(dir)
 	for _, name := range names {
 		switch p := path.Join(dir, name); {
