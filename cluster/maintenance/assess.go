@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/names"
@@ -272,9 +273,9 @@ func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) 
 		node := messages.NodeOf(m.Disk)
 		return a.stays[node] && !m.Damaged && a.Workers[node].Disk(m.Disk).GetState() == messages.DiskState_DISK_HEALTHY
 	}
-	return row.Tolerates(func(m *messages.VolumeMember) bool {
+	return inventory.Tolerates(row, func(m *messages.VolumeMember) bool {
 		return stays(m) && (m.Verified || row.State == messages.VolumeState_OPEN)
-	}), row.Tolerates(stays)
+	}), inventory.Tolerates(row, stays)
 }
 
 // mebibytes rounds up, so that no content is shown as 0.

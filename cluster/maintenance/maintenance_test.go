@@ -135,3 +135,12 @@ func TestAssess_ReliesOnlyOnWorkingDisks(t *testing.T) {
 		assert.Equal(t, state == messages.DiskState_DISK_HEALTHY, Assess(in, in.Hosts[0]).SafeToStop(), "%v", state)
 	}
 }
+
+func TestAssess_CountsTheCopiesOnOneNodeOnce(t *testing.T) {
+	in := fourHosts()
+	in.Workers["b"].Disks = []*messages.DiskRow{{Id: "b.1"}, {Id: "b.2"}}
+	holds(2, "a", "b", "b")(&in)
+	members := in.VolumesOn("a")[0].Members
+	members[1].Disk, members[2].Disk = "b.1", "b.2"
+	assert.Contains(t, strings.Join(Assess(in, in.Hosts[0]).Warnings, "\n"), "only one other copy")
+}
