@@ -3,6 +3,8 @@ package catalog
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
@@ -116,10 +118,29 @@ func (c files) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
 		}
 		seen[e.Volume] = true
 		if v, ok := c.cat.Volume(e.Volume); ok {
-			rows = append(rows, v)
+			rows = append(rows, c.withoutDecommissioned(v))
 		}
 	}
 	return rows
+}
+
+// withoutDecommissioned hides the replicas on decommissioned workers while a whole one can be read. They may stay
+// members for ever, and a receipt must not count them.
+func (c files) withoutDecommissioned(row *messages.VolumeRow) *messages.VolumeRow {
+	gone := func(m *messages.VolumeMember) bool {
+		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+		return w.GetState() == messages.WorkerState_DECOMMISSIONED
+	}
+	readable := func(m *messages.VolumeMember) bool {
+		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+		return m.Whole() && w.ReadState(m.Disk) == messages.WorkerState_HEALTHY
+	}
+	if row.State == messages.VolumeState_SEALED && !row.Scheme().Coded() &&
+		slices.ContainsFunc(row.Members, gone) && slices.ContainsFunc(row.Members, readable) {
+		row = proto.CloneOf(row)
+		row.Members = slices.DeleteFunc(row.Members, gone)
+	}
+	return row
 }
 
 // away returns the members of the volumes that are down or have left. Readers need not wait for them.

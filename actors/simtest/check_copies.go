@@ -118,14 +118,19 @@ func (s *story) whole() (bool, string) {
 		if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || row.LiveBytes == 0 {
 			continue
 		}
-		good, hosts := 0, make(map[string]bool)
+		byTier := tier.WantedOf(row, c.Cluster().Tiers, int(c.Cluster().ReplicationFactor))
+		good, kept, hosts := 0, 0, make(map[string]bool)
 		for _, m := range row.Members {
+			w, _ := c.Worker(messages.NodeOf(m.Disk))
+			irreplaceable := len(able) < byTier && !able[hostOf[m.Disk]] && !row.Scheme().Coded()
 			if d := s.diskOf(m.Disk); !d.gone() && !d.faulty && m.Verified {
 				good++
 				hosts[hostOf[m.Disk]] = true
+			} else if irreplaceable && d.gone() && w.GetState() == messages.WorkerState_DECOMMISSIONED {
+				kept++
 			}
 		}
-		wanted := min(len(able), tier.WantedOf(row, c.Cluster().Tiers, int(c.Cluster().ReplicationFactor)))
+		wanted := min(len(able), byTier)
 		if row.Scheme().Coded() {
 			wanted = row.Scheme().Fragments() // with fewer hosts, compaction must empty it
 		}
@@ -137,7 +142,7 @@ func (s *story) whole() (bool, string) {
 			return false, fmt.Sprintf("volume %d has two copies on one machine: %v", row.Id, row)
 		case good < wanted:
 			return false, fmt.Sprintf("volume %d has %d good copies of %d: %v", row.Id, good, wanted, row)
-		case len(row.Members) > good:
+		case len(row.Members) > good+kept:
 			return false, fmt.Sprintf("volume %d has members that are no good copies: %v", row.Id, row)
 		case good > wanted:
 			return false, fmt.Sprintf("volume %d has %d copies instead of %d: %v", row.Id, good, wanted, row)

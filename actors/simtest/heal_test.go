@@ -159,6 +159,39 @@ func TestStory_AWorkerThatReturnsIsNotCopiedToAnew(t *testing.T) {
 	p.readBack()
 }
 
+func TestStory_ADecommissionedWorkerReturnsWithTheCopiesThatNoHostCouldTake(t *testing.T) {
+	p := filled(t, 1002, 3)
+	victim := p.other()
+	generations := func() map[uint64]uint64 {
+		all := make(map[uint64]uint64)
+		for id := range p.membersOf(model.TierCritical, victim) {
+			row, _ := p.story.master().catalog.Volume(id)
+			all[id] = replicaOn(row, victim).ReplicaGen
+		}
+		return all
+	}
+	stat := func() *messages.VolumeRow {
+		return ask[*messages.StatReply](p, gatewayPath,
+			&messages.Stat{Header: p.header(), Tenant: clientTenant, Path: "/models/0"}).Volumes[0]
+	}
+	id := stat().Id
+	before := generations()[id]
+	require.NotZero(t, before)
+	victim.turnOff(false)
+	p.awaitState(victim, messages.WorkerState_DECOMMISSIONED)
+	p.story.world.Run(30 * time.Second)
+	p.wholeAgain("without the worker")
+	assert.False(t, slices.ContainsFunc(p.jobs(messages.JobKind_EVACUATION), (*messages.JobRow).Active))
+	assert.Len(t, stat().Members, 2, "a receipt does not count the copy")
+
+	victim.turnOn()
+	p.awaitState(victim, messages.WorkerState_HEALTHY)
+	p.wholeAgain("after its return")
+	assert.Equal(t, before, generations()[id])
+	assert.Len(t, stat().Members, 3)
+	p.readBack()
+}
+
 func TestStory_ADrainedWorkerIsEmptyInTheEndAndGetsNothingNew(t *testing.T) {
 	p := filled(t, 1003, 5)
 	victim := p.other()

@@ -241,10 +241,16 @@ func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *te
 	require.True(t, p.story.world.RunUntil(func() bool {
 		return p.stateOf(away) == messages.WorkerState_DECOMMISSIONED
 	}, time.Minute))
+	drain := func(cancel bool) { // otherwise a copy that no host can replace stays anyway
+		require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath,
+			&messages.DrainWorker{Header: p.header(), Node: string(away.name), Cancel: cancel}).Error)
+	}
+	drain(false)
 	p.story.world.Run(time.Minute)
 	now, _ := liar.catalog.Volume(row.Id)
 	assert.True(t, replicaOn(now, liar).GetDamaged(), "it was read before the other one was to go: %v", now)
 	require.NotNil(t, replicaOn(now, away), "its copy is no longer named, though the other one is bad: %v", now)
+	drain(true)
 	away.turnOn()
 	p.wholeAgain("after its return")
 	p.readBack()

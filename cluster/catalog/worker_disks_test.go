@@ -97,3 +97,19 @@ func TestRemoveWorker_ReliesOnNoCopyThatLeavesOrHasFailed(t *testing.T) {
 	r.mustDo(remove("w-a", true))
 	assert.Empty(t, r.volume(volume).Members)
 }
+
+func TestRemoveWorker_ReliesOnNoCopyOfADecommissionedWorker(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(register("w-a", nil))
+	r.mustDo(register("w-b", nil))
+	f := file("/a", 10)
+	id := r.mustDo(createVolume(model.Tier(f.Tier), "w-a", "w-b")).Id
+	r.mustDo(putFile(&messages.PutFile{File: f, Extents: r.extents(id, 10)}))
+	sealed := seal(id, 1, r.volume(id).CommittedEnd)
+	sealed.GetSealVolume().Intact = []string{"w-a", "w-b"}
+	r.mustDo(sealed)
+	r.mustDo(transition("w-b", messages.WorkerState_HEALTHY, messages.WorkerState_DECOMMISSIONED, 10))
+	assert.EqualValues(t, 1, r.c.VolumeTotals(nil).Classes[0].VerifiedCopies)
+	r.refuses(model.CodeConflict, remove("w-a", false))
+	r.mustDo(remove("w-b", false))
+}

@@ -36,15 +36,17 @@ func ShareOf(row *messages.VolumeRow, state func(disk string) messages.WorkerSta
 		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
 		awaitsScan: row.AwaitsScan(), content: contentOf(row, state),
 	}
+	counts := func(m *messages.VolumeMember) bool { return state(m.Disk) != messages.WorkerState_DECOMMISSIONED }
 	for _, m := range row.Members {
-		if !m.GetVerified() && row.State != messages.VolumeState_RETIRING {
+		if !m.GetVerified() && counts(m) && row.State != messages.VolumeState_RETIRING {
 			s.unverified++
 		}
 	}
 	if row.State != messages.VolumeState_RETIRING {
 		s.liveBytes = max(0, row.LiveBytes)
 	}
-	s.class.verified = uint32(Tolerates(row, (*messages.VolumeMember).GetVerified) + row.Scheme().Data())
+	verified := func(m *messages.VolumeMember) bool { return m.Verified && counts(m) }
+	s.class.verified = uint32(Tolerates(row, verified) + row.Scheme().Data())
 	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
 	switch {

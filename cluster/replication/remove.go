@@ -11,7 +11,7 @@ import (
 
 // remove plans at most one member to give up, and records the copies that evacuations and drains still have to move.
 func (p *planner) remove(v *volume) {
-	for _, m := range v.gone {
+	for _, m := range p.evacuated(v) {
 		if r := p.goneReason(m.Disk); v.hasSource() {
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
 			p.awaitExcused(v, r.key)
@@ -43,6 +43,19 @@ func (p *planner) remove(v *volume) {
 	}
 }
 
+// evacuated returns the members on disks that are gone, without the replicas that no host can replace. Those stay, and
+// no job waits for them, so that a decommissioned worker can return without copying them again.
+func (p *planner) evacuated(v *volume) []*messages.VolumeMember {
+	if p.hosts >= v.target || v.coded() || v.row.State != messages.VolumeState_SEALED || v.row.AwaitsScan() {
+		return v.gone
+	}
+	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) bool {
+		d := p.disks[m.Disk]
+		mayReturn := d.State == messages.WorkerState_DECOMMISSIONED && !d.Missing && !d.DiskFailed && !d.Draining
+		return mayReturn && p.onHost[d.Machine()] == 0 && Filled(m) && !m.Damaged && !m.Absent
+	})
+}
+
 // awaitsDeadWorker is the blocker of a drain whose worker does not answer. Its copies are kept while it may return.
 func awaitsDeadWorker(disk string) string {
 	return fmt.Sprintf("worker %s cannot be reached: the drain ends only after it returns, or is decommissioned "+
@@ -67,7 +80,7 @@ func (p *planner) removeCancelled(v *volume) bool {
 
 // removeLeaving gives up a copy on a disk that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
-	for _, m := range slices.Concat(v.gone, p.drained(v)) {
+	for _, m := range slices.Concat(p.evacuated(v), p.drained(v)) {
 		r := p.drainReason(m.Disk)
 		if slices.Contains(v.gone, m) {
 			r = p.goneReason(m.Disk)

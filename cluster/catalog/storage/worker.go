@@ -217,11 +217,12 @@ func onNode(node string) func(*messages.VolumeMember) bool {
 }
 
 // checkNoLoss refuses the removal of a worker or disk whose members may have the only copy of content in use. A copy on
-// a failed or missing disk is no substitute.
+// a failed or missing disk is no substitute. One on a decommissioned worker substitutes only for another such copy.
 func (c *State) checkNoLoss(kind, name string, leaves func(*messages.VolumeMember) bool) *messages.CommandResult {
+	worst := max(messages.WorkerState_UNREACHABLE, c.WorkerByNode[messages.NodeOf(name)].GetState())
 	remains := func(m *messages.VolumeMember) bool {
-		d, _ := c.disk(m.Disk)
-		return m.Verified && !leaves(m) && d.GetState() == messages.DiskState_DISK_HEALTHY
+		d, w := c.disk(m.Disk)
+		return m.Verified && !leaves(m) && d.GetState() == messages.DiskState_DISK_HEALTHY && w.GetState() <= worst
 	}
 	alone, live, ahead := 0, int64(0), 0
 	for _, id := range c.VolumeIDs {
