@@ -101,7 +101,7 @@ func TestRemoveWorker_ReliesOnNoCopyThatLeavesOrHasFailed(t *testing.T) {
 func TestRemoveWorker_ReliesOnNoCopyOfADecommissionedWorker(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(register("w-a", nil))
-	r.mustDo(register("w-b", nil))
+	r.mustDo(register("w-b", func(w *messages.WorkerRow) { w.RaftId++ }))
 	f := file("/a", 10)
 	id := r.mustDo(createVolume(model.Tier(f.Tier), "w-a", "w-b")).Id
 	r.mustDo(putFile(&messages.PutFile{File: f, Extents: r.extents(id, 10)}))
