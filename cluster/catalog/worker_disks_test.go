@@ -83,6 +83,8 @@ func TestChangeDisks_StrandsContentUntilTheDiskIsBackOrRemoved(t *testing.T) {
 	assert.Equal(t, []uint64{1}, r.c.VolumeTotals([]string{"w-a"}).ByWorker)
 
 	r.refuses(model.CodeConflict, removeDisk("w-a.1", false))
+	r.refuses(model.CodeConflict, removeDisk("w-a.1", true))
+	r.mustDo(failed)
 	r.mustDo(removeDisk("w-a.1", true))
 	assert.NotEmpty(t, r.volume(volume).Lost)
 	assert.Equal(t, messages.WorkerState_HEALTHY, r.worker("w-a").State)

@@ -267,6 +267,8 @@ var refusals = map[Reason]refusal{
 	"sole_holder": {model.CodeConflict,
 		"the {kind} {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +
 			"start and drain it first, or force it and lose them"},
+	"disk_works": {model.CodeConflict,
+		"the disk {disk} is healthy and holds data that no other disk has; drain it, or unmount it to give that up"},
 	"followers_behind": {model.CodeConflict,
 		"the {kind} {node} is the primary of {volumes} open volumes whose other copies may be behind; " +
 			"drain it first, or stop it and wait until it is unreachable and they are sealed, or force it and lose " +

@@ -150,8 +150,14 @@ func (c *State) removeDisk(e core.Entry, remove *messages.RemoveWorker) *message
 		return &messages.CommandResult{Version: e.Index}
 	}
 	leaves := func(m *messages.VolumeMember) bool { return m.Disk == d.Id }
-	if refused := c.checkNoLoss("disk", d.Id, leaves); refused != nil && !remove.Forced {
-		return refused
+	if refused := c.checkNoLoss("disk", d.Id, leaves); refused != nil {
+		// A mistyped name must not destroy data that a drain would save.
+		if d.State == messages.DiskState_DISK_HEALTHY && w.State == messages.WorkerState_HEALTHY && remove.Forced {
+			return refusal.New("disk_works", "disk", d.Id)
+		}
+		if !remove.Forced {
+			return refused
+		}
 	}
 	next := proto.CloneOf(w)
 	c.setDiskState(e, editDisk(next, d.Id), messages.DiskState_DISK_REMOVED, remove.Cause)

@@ -172,7 +172,8 @@ func removeDiskCommand() *cli.Command {
 		Short: "Permanently remove a disk from the cluster",
 		Long: `Permanently removes a disk, which is given as WORKER:PATH or by its id. Empty it first with
 'tiercel drain'. The command is refused while the disk holds the only verified copy of any
-live data. --force removes it anyway and reports how much is lost. The disk is not erased.
+live data. --force removes it anyway, unless it is healthy, and reports how much is lost.
+The disk is not erased.
 If the worker's settings name the disk, delete it there, too.`,
 		Example: "  tiercel disks remove store-2:/mnt/e",
 	}, func(c *cli.Call) error {
