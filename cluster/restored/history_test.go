@@ -116,6 +116,8 @@ func TestRelease_KeepsAQuorum(t *testing.T) {
 		"the third voter was heard since": {[]*frame{leaves, third, leaves}, 10, true, true},
 		"it was heard only before":        {[]*frame{third, leaves}, 10, true, false},
 		"it lags":                         {[]*frame{leaves, third}, 9, true, false},
+		"its newer commits may differ":    {[]*frame{leaves, {From: 3, Committed: 15}}, 10, true, false},
+		"its newer commits match":         {[]*frame{leaves, {From: 3, Committed: 15}}, 15, true, true},
 		"it is silent now":                {[]*frame{leaves, third}, 10, false, false},
 		"the request was withdrawn":       {[]*frame{leaves, third, {From: 2}}, 10, true, false},
 	} {

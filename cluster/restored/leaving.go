@@ -57,13 +57,13 @@ func (h *History) Follow(m *messages.RaftMessages, own logconf.Own, now time.Tim
 
 // leaver is a member that wants to give up its log.
 type leaver struct {
-	committed uint64          // newest committed entry at that time
-	seen      map[uint64]bool // members that were heard since
+	committed uint64            // newest committed entry at that time
+	seen      map[uint64]uint64 // members that were heard since, with the commit index that each reported last
 }
 
 func (h *History) addLeaver(member, committed uint64) {
 	if !h.Leaving(member) {
-		h.leaving[member] = &leaver{committed, make(map[uint64]bool)}
+		h.leaving[member] = &leaver{committed, make(map[uint64]uint64)}
 	}
 }
 
@@ -75,8 +75,8 @@ func (h *History) Elected() { clear(h.leaving) }
 
 // noteLeaving records that a member was heard, and whether it wants to give up its log.
 func (h *History) noteLeaving(m *messages.RaftMessages, committed uint64) {
-	for _, x := range h.leaving { // sets: the order does not matter
-		x.seen[m.From] = true
+	for _, x := range h.leaving { // the order does not matter
+		x.seen[m.From] = m.Committed
 	}
 	if m.Leaving {
 		h.addLeaver(m.From, committed)
@@ -97,8 +97,11 @@ func (h *History) Release(member uint64, conf *raftpb.ConfState, progress map[ui
 		return false
 	}
 	spare := logconf.Quorum(conf, func(id uint64) bool {
+		// A member must match up to its own commit index, too. If its committed entries differ from this log after a
+		// common prefix, it will never accept another entry.
+		committed, seen := leaver.seen[id]
 		return id != member && (id == h.self ||
-			leaver.seen[id] && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= leaver.committed)
+			seen && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= max(leaver.committed, committed))
 	})
 	if spare {
 		h.released = member
