@@ -102,6 +102,24 @@ func (c *loaded) run(span time.Duration) float64 {
 	return float64(len(c.receipts))
 }
 
+// complete is like run, but returns how many files of tier 2 reach their follower. On full links, each volume
+// acknowledges up to 32 MiB ahead of that, so the receipts also show how the backlogs grow and shrink.
+func (c *loaded) complete(span time.Duration) float64 {
+	used, files := c.usedBytes(), c.run(span)
+	return float64((c.usedBytes()-used)/int64(c.size)) - files
+}
+
+func (c *loaded) usedBytes() (sum int64) {
+	for _, h := range c.story.hosts {
+		for _, d := range h.disks {
+			total, free, err := d.FS().Usage()
+			require.NoError(c.t, err)
+			sum += total - free
+		}
+	}
+	return sum
+}
+
 // stored returns how many files of the last run each disk has. Each must have so many copies.
 func (c *loaded) stored(copies int) map[string]float64 {
 	files := make(map[string]float64)
@@ -155,8 +173,12 @@ func TestStory_ABetterDiskDoesNotLowerTheThroughput(t *testing.T) {
 			for _, h := range c.story.hosts {
 				h.node.SetBandwidth(link)
 			}
+			measure := c.run
+			if tc.tier == model.TierImportant && tc.limit == "link" {
+				measure = c.complete
+			}
 			c.run(3 * time.Second)
-			before, h := c.run(5*time.Second), c.story.hosts[0]
+			before, h := measure(5*time.Second), c.story.hosts[0]
 			if tc.newHost {
 				h = c.join(added)
 				h.node.SetBandwidth(link)
@@ -164,7 +186,7 @@ func TestStory_ABetterDiskDoesNotLowerTheThroughput(t *testing.T) {
 				h.addDisk(added)
 			}
 			c.run(5 * time.Second)
-			after, id := c.run(5*time.Second), h.disks[len(h.disks)-1].id()
+			after, id := measure(5*time.Second), h.disks[len(h.disks)-1].id()
 			t.Logf("%v files before, %v after, %v on the new disk", before, after, c.stored(4 - int(tc.tier))[id])
 			assert.GreaterOrEqual(t, after, 0.95*before)
 			assert.Greater(t, c.stored(4 - int(tc.tier))[id], after/10)

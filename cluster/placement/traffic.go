@@ -12,6 +12,7 @@ import (
 type Traffic struct {
 	disks, inbound, outbound account
 	hosts                    map[string]string // by disk
+	behind                   map[string]bool   // the hosts on which a follower has a backlog
 }
 
 // account has the bytes in flight at the resources of one kind.
@@ -65,12 +66,38 @@ func (t *Traffic) Add(members []string, bytes int64) {
 // minLagMs is the lag from which a follower has a backlog, and not just a batch on its way.
 const minLagMs = 200
 
-// AddLag counts the backlog of a follower. Its writes are no longer in flight if they did not wait for it.
-func (t *Traffic) AddLag(f *messages.FollowerLag) {
-	if f.LagMs >= minLagMs {
-		t.disks.add(f.Disk, int64(f.LagBytes))
-		t.inbound.add(t.hosts[f.Disk], int64(f.LagBytes))
+// AddLags counts the reported backlogs of followers. Writes that did not wait for them are no longer in flight.
+func (t *Traffic) AddLags(followers []*messages.FollowerLag) {
+	t.behind = make(map[string]bool)
+	for _, f := range followers {
+		if f.LagMs >= minLagMs {
+			t.behind[t.hosts[f.Disk]] = true
+		}
 	}
+	for _, f := range followers {
+		t.AddBacklog(f.Disk, int64(f.LagBytes))
+	}
+}
+
+// AddBacklog counts bytes that were acknowledged without a follower, if its host is behind. Otherwise a new volume
+// there would look idle until the next report, and take more than the link can carry in many seconds.
+func (t *Traffic) AddBacklog(follower string, bytes int64) {
+	if host := t.hosts[follower]; t.behind[host] {
+		t.disks.add(follower, bytes)
+		t.inbound.add(host, bytes)
+	}
+}
+
+// backlogTolerance is the excess, in shares, that is ignored for a disk whose host is behind. The link may be the
+// cause, and then an idle disk behind an equally full link is no better.
+const backlogTolerance = 0.5
+
+func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
+	excess := t.disks.excess(disk, own, all)
+	if t.behind[t.hosts[disk]] {
+		return max(0, excess-backlogTolerance)
+	}
+	return excess
 }
 
 // Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each
@@ -79,14 +106,14 @@ func (t *Traffic) Excess(members []string, bytes int64) float64 {
 	all := bytes * int64(len(members))
 	sum := t.outbound.excess(t.hosts[members[0]], all-bytes, all-bytes) * float64(len(members)-1)
 	for _, disk := range members {
-		sum += t.disks.excess(disk, bytes, all) + t.inbound.excess(t.hosts[disk], bytes, all)
+		sum += t.diskExcess(disk, bytes, all) + t.inbound.excess(t.hosts[disk], bytes, all)
 	}
 	return math.Round(sum*1e6) / 1e6 // so that the order of the members breaks no tie
 }
 
 // WhyBusy explains that a disk or its link is busy, or returns "".
 func (t *Traffic) WhyBusy(disk string) string {
-	what, excess, host := "it", t.disks.excess(disk, 0, 0), t.hosts[disk]
+	what, excess, host := "it", t.diskExcess(disk, 0, 0), t.hosts[disk]
 	if link := max(t.inbound.excess(host, 0, 0), t.outbound.excess(host, 0, 0)); link > excess {
 		what, excess = "the link of its host", link
 	}

@@ -38,3 +38,22 @@ func TestTraffic_TheHighestScoreWinsUnlessItsDiskOrLinkIsBusy(t *testing.T) {
 		assert.Regexp(t, tc.why, traffic.WhyBusy("a.1"), name)
 	}
 }
+
+func TestTraffic_AnIdleDiskAttractsNoBacklogToAFullLink(t *testing.T) {
+	disks := []string{"a.1", "b.1", "c.1", "a.new"}
+	var rows []*messages.WorkerRow
+	for _, disk := range disks {
+		rows = append(rows, &messages.WorkerRow{Host: messages.NodeOf(disk), State: messages.WorkerState_HEALTHY})
+	}
+	traffic := placement.NewTraffic(disks, rows)
+	traffic.AddBacklog("a.new", 1<<20)
+	assert.Empty(t, traffic.WhyBusy("a.new"), "its host keeps up")
+
+	var lags []*messages.FollowerLag
+	for _, disk := range disks[:3] {
+		lags = append(lags, &messages.FollowerLag{Disk: disk, LagBytes: 32 << 20, LagMs: 5000})
+	}
+	traffic.AddLags(lags)
+	traffic.AddBacklog("a.new", 1<<20)
+	assert.Greater(t, traffic.Excess([]string{"b.1", "a.new"}, 1000), traffic.Excess([]string{"b.1", "c.1"}, 1000))
+}

@@ -35,6 +35,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 		"drained":     func(w *volumes.Disk) { w.Draining = true },
 		"maintenance": func(w *volumes.Disk) { w.Maintenance = true },
 		"nearly full": func(w *volumes.Disk) { w.Low = true },
+		"has failed":  func(w *volumes.Disk) { w.Low, w.Failing = true, "it hangs" },
 	} {
 		old, oldReport := singleton(7, "n-1")
 		leaves := worker("n-1", oldReport)

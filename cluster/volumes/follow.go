@@ -201,7 +201,10 @@ func (p *planner) whyMove(t Class, members []string, best place) string {
 		case d.Draining:
 			return disk + " is being drained"
 		case d.Known && p.within(t, d.Disk).Low:
-			return "the disk of " + disk + " is nearly full"
+			if d.Failing != "" { // it reports no space
+				return "the disk " + disk + " has failed"
+			}
+			return "the disk " + disk + " is nearly full"
 		}
 	}
 	old, wanted := p.placeOf(t, members), p.wanted(t)

@@ -50,6 +50,11 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 	}
 	bytes := f.bytes * int64(writes) / int64(f.writes)
 	k.Traffic.Add(f.replicas, -bytes)
+	if f.lane.Tier == model.TierImportant && !f.lane.Scheme.Coded() {
+		for _, follower := range f.replicas[1:] {
+			k.Traffic.AddBacklog(follower, bytes)
+		}
+	}
 	k.meters[f.lane].Add(-writes, now)
 	k.flights[volume] = flight{f.lane, f.replicas, f.writes - writes, f.bytes - bytes}
 	if f.writes == writes {
@@ -71,9 +76,7 @@ func (k *Keeper) measureLoad(
 			k.removeLoad(now, volume, f.writes)
 		}
 	}
-	for _, f := range lagOf(r, uint32(model.TierImportant)) {
-		k.Traffic.AddLag(f)
-	}
+	k.Traffic.AddLags(lagOf(r, uint32(model.TierImportant)))
 	demand := make(map[rules.Lane]rules.Demand)
 	for _, lane := range k.lanes {
 		d := k.meters[lane].Demand(now, hold)
