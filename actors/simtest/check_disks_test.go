@@ -57,7 +57,10 @@ func (s *story) wrongDiskState() string {
 	for _, h := range s.currentHosts() {
 		worker, _ := c.Worker(string(h.name))
 		for _, d := range h.disks {
-			row := worker.Disk(d.id())
+			var row *messages.DiskRow
+			if d.id() != "" {
+				row = worker.Disk(d.id())
+			}
 			healthy := row != nil && row.State == messages.DiskState_DISK_HEALTHY
 			switch {
 			case d.faulty && healthy:
