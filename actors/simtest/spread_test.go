@@ -189,6 +189,9 @@ func TestStory_ABetterDiskDoesNotLowerTheThroughput(t *testing.T) {
 			after, id := measure(5*time.Second), h.disks[len(h.disks)-1].id()
 			t.Logf("%v files before, %v after, %v on the new disk", before, after, c.stored(4 - int(tc.tier))[id])
 			assert.GreaterOrEqual(t, after, 0.95*before)
+			if tc.writers == 1 {
+				assert.Greater(t, after, before, "the new host relieves the links of the followers")
+			}
 			assert.Greater(t, c.stored(4 - int(tc.tier))[id], after/10)
 			busy := func(d *messages.JudgedDisk) bool { return d.Refusal == string(placement.Busy) }
 			assert.True(t, slices.ContainsFunc(c.explain(uint32(tc.tier)).Disks, busy))

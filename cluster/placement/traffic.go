@@ -11,7 +11,7 @@ import (
 // is busy if it has more than the average. A bottleneck keeps its writes for longer, so no speed needs to be known.
 type Traffic struct {
 	disks, inbound, outbound account
-	hosts                    map[string]string // by disk
+	hosts                    map[string]string // by disk and by node
 	behind                   map[string]bool   // the hosts on which a follower has a backlog
 }
 
@@ -44,7 +44,7 @@ func (a *account) excess(name string, own, all int64) float64 {
 func NewTraffic(disks []string, rows []*messages.WorkerRow) Traffic {
 	t, hosts := Traffic{hosts: make(map[string]string, len(disks))}, make(map[string]bool)
 	for i, disk := range disks {
-		t.hosts[disk] = rows[i].Host
+		t.hosts[disk], t.hosts[messages.NodeOf(disk)] = rows[i].Host, rows[i].Host
 		if rows[i].State == messages.WorkerState_HEALTHY && !rows[i].Draining {
 			t.disks.count++
 			hosts[rows[i].Host] = true
@@ -54,8 +54,19 @@ func NewTraffic(disks []string, rows []*messages.WorkerRow) Traffic {
 	return t
 }
 
-// Add counts bytes for each member of a volume, whose primary sends them to the others. bytes may be negative.
-func (t *Traffic) Add(members []string, bytes int64) {
+// Local returns how many bytes of a write reach the primary without using its link: all of them if the entry node is on
+// its host, else none. entry is "" if it is not known.
+func (t *Traffic) Local(entry, primary string, bytes int64) int64 {
+	if host, known := t.hosts[entry]; known && host == t.hosts[primary] {
+		return bytes
+	}
+	return 0
+}
+
+// Add counts bytes for each member of a volume, whose primary sends them to the others. local is as from Local. Both
+// may be negative.
+func (t *Traffic) Add(members []string, bytes, local int64) {
+	t.inbound.add(t.hosts[members[0]], -local)
 	t.outbound.add(t.hosts[members[0]], bytes*int64(len(members)-1))
 	for _, disk := range members {
 		t.disks.add(disk, bytes)
@@ -101,12 +112,15 @@ func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
 }
 
 // Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each
-// member. It is 0 if none of them would be busy.
-func (t *Traffic) Excess(members []string, bytes int64) float64 {
-	all := bytes * int64(len(members))
+// member. It is 0 if none of them would be busy. entry is as in Local.
+func (t *Traffic) Excess(entry string, members []string, bytes int64) float64 {
+	all, local := bytes*int64(len(members)), t.Local(entry, members[0], bytes)
 	sum := t.outbound.excess(t.hosts[members[0]], all-bytes, all-bytes) * float64(len(members)-1)
-	for _, disk := range members {
-		sum += t.diskExcess(disk, bytes, all) + t.inbound.excess(t.hosts[disk], bytes, all)
+	for i, disk := range members {
+		sum += t.diskExcess(disk, bytes, all)
+		if i > 0 || local == 0 {
+			sum += t.inbound.excess(t.hosts[disk], bytes, all-local)
+		}
 	}
 	return math.Round(sum*1e6) / 1e6 // so that the order of the members breaks no tie
 }

@@ -28,11 +28,11 @@ func TestTraffic_TheHighestScoreWinsUnlessItsDiskOrLinkIsBusy(t *testing.T) {
 	} {
 		traffic := placement.NewTraffic(disks, rows)
 		for _, members := range tc.inFlight {
-			traffic.Add(strings.Fields(members), 1000)
+			traffic.Add(strings.Fields(members), 1000, 0)
 		}
 		got, _ := placement.Choose([]placement.Open{
-			{Volume: 2, Excess: traffic.Excess([]string{"a.1", "b.1"}, 1000)},
-			{Volume: 1, Excess: traffic.Excess([]string{"c.1", "d.1"}, 1000), Deficit: 1},
+			{Volume: 2, Excess: traffic.Excess("", []string{"a.1", "b.1"}, 1000)},
+			{Volume: 1, Excess: traffic.Excess("", []string{"c.1", "d.1"}, 1000), Deficit: 1},
 		}, nil)
 		assert.Equal(t, tc.want, got, name)
 		assert.Regexp(t, tc.why, traffic.WhyBusy("a.1"), name)
@@ -55,5 +55,20 @@ func TestTraffic_AnIdleDiskAttractsNoBacklogToAFullLink(t *testing.T) {
 	}
 	traffic.AddLags(lags)
 	traffic.AddBacklog("a.new", 1<<20)
-	assert.Greater(t, traffic.Excess([]string{"b.1", "a.new"}, 1000), traffic.Excess([]string{"b.1", "c.1"}, 1000))
+	assert.Greater(t, traffic.Excess("", []string{"b.1", "a.new"}, 1000),
+		traffic.Excess("", []string{"b.1", "c.1"}, 1000))
+}
+
+func TestTraffic_AWriteFromTheHostOfItsPrimaryDoesNotUseTheInboundLink(t *testing.T) {
+	disks := []string{"a.1", "b.1", "c.1", "d.1", "new.1"}
+	var rows []*messages.WorkerRow
+	for _, disk := range disks {
+		rows = append(rows, &messages.WorkerRow{Host: messages.NodeOf(disk), State: messages.WorkerState_HEALTHY})
+	}
+	for entry, local := range map[string]bool{"b": true, "d": false, "": false} {
+		traffic := placement.NewTraffic(disks, rows)
+		traffic.Add([]string{"b.1", "new.1"}, 1000, traffic.Local(entry, "b.1", 1000))
+		toOld := traffic.Excess("a", []string{"a.1", "b.1"}, 1000)
+		assert.Equal(t, local, toOld < traffic.Excess("a", []string{"a.1", "new.1"}, 1000), "from %q", entry)
+	}
 }

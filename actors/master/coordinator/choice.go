@@ -43,7 +43,7 @@ func (c *Coordinator) choose(
 			return i, true
 		}
 	}
-	c.weigh(open, item.Bytes)
+	c.weigh(open, item)
 	i, ok := placement.Choose(open, c.avoid(open, item.Avoid))
 	if !ok {
 		i, ok = placement.Choose(open, item.Avoid)
@@ -59,10 +59,10 @@ func (c *Coordinator) choose(
 }
 
 // weigh updates how busy the disks and links of volumes would be with a write.
-func (c *Coordinator) weigh(open []placement.Open, body uint64) {
+func (c *Coordinator) weigh(open []placement.Open, item *messages.BeginItem) {
 	for i := range open {
 		g := c.grants[open[i].Volume]
-		open[i].Excess = c.volumes.Traffic.Excess(g.replicas, int64(g.scheme.MemberBytes(body)))
+		open[i].Excess = c.volumes.Traffic.Excess(item.LargeFrom, g.replicas, int64(g.scheme.MemberBytes(item.Bytes)))
 	}
 }
 

@@ -55,7 +55,7 @@ func (c *Coordinator) grant(
 		c.volumes.Granted(ctx, &volumes.Write{
 			Volume: open[i].Volume, Replicas: gr.replicas, Bytes: gr.scheme.MemberBytes(item.Bytes),
 			Lane:     rules.Lane{Class: rules.Class{Tier: tier, Scheme: gr.scheme}, Large: open[i].Large},
-			Internal: session == 0 || item.Reserved || item.ForJob,
+			Internal: session == 0 || item.Reserved || item.ForJob, Entry: item.LargeFrom,
 		})
 		c.take(tier, open[i].Volume, item.Bytes)
 		c.granted(item)
@@ -105,7 +105,7 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		}
 	}
 	fit, _ := c.candidates(item)
-	c.weigh(fit, m.Bytes)
+	c.weigh(fit, item)
 	if i, ok := placement.Choose(fit, nil); ok {
 		e.Chosen = c.grants[fit[i].Volume].replicas
 	}

@@ -16,6 +16,7 @@ type Write struct {
 	Volume   uint64
 	Lane     rules.Lane // of the volume
 	Replicas []string
+	Entry    string // the node that has the content; "" for a small write
 	Bytes    uint64 // for each member
 	Internal bool   // it is of a job, of compaction or of the archive
 }
@@ -26,13 +27,14 @@ type flight struct {
 	replicas []string
 	writes   int
 	bytes    int64
+	local    int64 // the part of bytes that was on the primary's host already
 }
 
 // addLoad counts a granted write.
 func (k *Keeper) addLoad(ctx *runtime.Context, w *Write) {
-	f := k.flights[w.Volume]
-	k.flights[w.Volume] = flight{w.Lane, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes)}
-	k.Traffic.Add(w.Replicas, int64(w.Bytes))
+	f, local := k.flights[w.Volume], k.Traffic.Local(w.Entry, w.Replicas[0], int64(w.Bytes))
+	k.flights[w.Volume] = flight{w.Lane, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes), f.local + local}
+	k.Traffic.Add(w.Replicas, int64(w.Bytes), local)
 	if k.meters[w.Lane] == nil {
 		k.meters[w.Lane], k.lanes = &rules.Meter{}, append(k.lanes, w.Lane)
 	}
@@ -48,15 +50,15 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 	if !found {
 		return
 	}
-	bytes := f.bytes * int64(writes) / int64(f.writes)
-	k.Traffic.Add(f.replicas, -bytes)
+	bytes, local := f.bytes*int64(writes)/int64(f.writes), f.local*int64(writes)/int64(f.writes)
+	k.Traffic.Add(f.replicas, -bytes, -local)
 	if f.lane.Tier == model.TierImportant && !f.lane.Scheme.Coded() {
 		for _, follower := range f.replicas[1:] {
 			k.Traffic.AddBacklog(follower, bytes)
 		}
 	}
 	k.meters[f.lane].Add(-writes, now)
-	k.flights[volume] = flight{f.lane, f.replicas, f.writes - writes, f.bytes - bytes}
+	k.flights[volume] = flight{f.lane, f.replicas, f.writes - writes, f.bytes - bytes, f.local - local}
 	if f.writes == writes {
 		delete(k.flights, volume)
 	}
@@ -71,7 +73,7 @@ func (k *Keeper) measureLoad(
 	k.Traffic = placement.NewTraffic(k.Disks, k.DiskRows)
 	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
 		f := k.flights[volume]
-		k.Traffic.Add(f.replicas, f.bytes)
+		k.Traffic.Add(f.replicas, f.bytes, f.local)
 		if _, leased := k.uses[volume]; !leased {
 			k.removeLoad(now, volume, f.writes)
 		}
