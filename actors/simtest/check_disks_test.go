@@ -20,7 +20,7 @@ func (o *observer) noteReport(m *messages.WorkerReport) {
 	}
 }
 
-// expectReport checks that a disk that has just broken is reported in time, unless it recovers or its process ends.
+// expectReport checks that a disk that has just broken is reported in time, unless it recovers or its node exits.
 func (s *diskSeed) expectReport(d *disk, within time.Duration) {
 	node, brokeAt := d.host.node, s.world.Elapsed()
 	process := node.Runtime()

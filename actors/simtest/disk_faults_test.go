@@ -19,7 +19,7 @@ const (
 	reportWithin  = 3 * diskHeartbeat
 )
 
-// diskSeed is a run with faults of single disks. Only the disks of one host lose content or break for good, which every
+// diskSeed is a run with faults of single disks. Only the disks of one host lose content or stay broken, which every
 // tier with several copies survives. Any disk may fail for a while.
 type diskSeed struct {
 	*story

@@ -27,7 +27,7 @@ type disk struct {
 	label     *datadir.DiskFile // caches identity
 	labelText []byte
 
-	// World times at which a process last opened it, last reported it as bad, and at which it was last put back.
+	// World times at which a process last opened it, last reported it as bad, and at which it was last remounted.
 	openedAt, reportedAt, recoveredAt time.Duration
 
 	faulty   bool // its calls may fail now, or it is not mounted
@@ -191,7 +191,7 @@ func (d *disk) replace() *disk {
 	return d.host.install(d.path, d.diskModel)
 }
 
-// destroy makes all calls fail for good.
+// destroy makes all calls fail permanently.
 func (d *disk) destroy() {
 	if !d.lost {
 		d.noteOnlyCopies()

@@ -21,9 +21,9 @@ type disk struct {
 }
 
 func disksOf(workers ...worker) (disks []disk) {
-	for i := range workers {
-		for _, d := range workers[i].Disks {
-			disks = append(disks, disk{d, &workers[i]})
+	for _, w := range workers {
+		for _, d := range w.Disks {
+			disks = append(disks, disk{d, &w})
 		}
 	}
 	return disks
