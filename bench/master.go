@@ -125,7 +125,7 @@ func masterWithVolumes(w io.Writer, o *master.Options, workers sizes, volumes, c
 		var err error
 		if copies > 0 {
 			var took time.Duration
-			took, err = master.RunRepair(*o, copies)
+			took, _, err = master.RunRepair(*o, copies)
 			row = fmt.Sprintf("| %d | %v |", o.Workers, took)
 		} else {
 			row, err = master.RunVolumes(*o, volumes)

@@ -74,8 +74,8 @@ func TestRunVolumes_ANewMasterKnowsAllVolumesAndTheStatusCarriesNoRows(t *testin
 
 func TestRunRepair_MoreThan32CopiesAreMadeAtATime(t *testing.T) {
 	const copies = 200
-	took, err := RunRepair(Options{Workers: 80, Seed: 3, Interval: time.Second}, copies)
+	took, mostBusy, err := RunRepair(Options{Workers: 80, Seed: 3, Interval: time.Second}, copies)
 	require.NoError(t, err)
 	assert.Positive(t, took)
-	assert.Less(t, took, copies/32*(volumeBytes/copyBytesPerSecond)*time.Second, "32 at a time take this long")
+	assert.GreaterOrEqual(t, mostBusy, 60, "120 copies, and at most two for each worker")
 }

@@ -196,8 +196,8 @@ func (c *cluster) status(r *VolumesResult) error {
 }
 
 // RunRepair returns the virtual time from when a worker with about this many copies counts as unreachable until all
-// its volumes have three verified copies elsewhere.
-func RunRepair(o Options, copies int) (took time.Duration, err error) {
+// its volumes have three verified copies elsewhere, and the most workers that were busy with that at one time.
+func RunRepair(o Options, copies int) (took time.Duration, mostBusy int, err error) {
 	err = withWorkers(o, func(c *cluster) error {
 		for _, r := range c.real {
 			r.node.FS().SetCapacity(voterDiskBytes)
@@ -225,10 +225,17 @@ func RunRepair(o Options, copies int) (took time.Duration, err error) {
 				return errors.New("the repair did not end within a virtual hour")
 			}
 			c.world.Run(time.Second)
+			busy := 0
+			for _, w := range c.swarm.workers {
+				if slices.ContainsFunc(w.disks, func(d *disk) bool { return len(d.copying) > 0 }) {
+					busy++
+				}
+			}
+			mostBusy = max(mostBusy, busy)
 		}
 		return c.checkAlive()
 	})
-	return took, err
+	return took, mostBusy, err
 }
 
 // String returns the result as a row below VolumesHead.
