@@ -20,6 +20,8 @@ const (
 	maxMoves, maxDryMoves = 500, 10_000
 	// maxFruitless is about how many copies a plan tries to move in vain. The disks that are too full share it.
 	maxFruitless = 8192
+	// copyOverheadBytes is about what a copy takes in addition to its volume file: its metadata file.
+	copyOverheadBytes = 12 << 10
 )
 
 var rebalanceKey = JobKey{Kind: messages.JobKind_REBALANCE}
@@ -278,7 +280,8 @@ func (p *planner) improvesBalance(v *volume, from, to string) bool {
 	}
 	down, up := bytes/float64(a.Total), bytes/float64(b.Total)
 	// If the move overshoots, the difference must shrink by the margin, or rounding or a few writes would reverse it.
-	if down >= before || up >= before || down+up-before > before-margin {
+	overshoot := (down+up)*(1+copyOverheadBytes/max(bytes, 1)) - before
+	if down >= before || up >= before || overshoot > before-margin {
 		return false
 	}
 	if v.tier == model.TierRebuildable {

@@ -203,3 +203,17 @@ func TestPlan_ALargeClusterIsPlannedInOneGo(t *testing.T) {
 	i.Jobs = append(i.Jobs, running(91, repair, "w07"))
 	assert.Len(t, replication.Plan(ranked(i)).Steps, 16)
 }
+
+func TestPlan_AMoveMustNotOvershootWithTheMetadataOfTheCopy(t *testing.T) {
+	const total = 2 << 20
+	used := func(bytes uint64) func(*replication.Disk) {
+		return func(d *replication.Disk) { d.Total, d.Free, d.Writable = total, total-bytes, total-bytes }
+	}
+	for bytes, moves := range map[uint64]int{46_476: 0, 20_000: 1} {
+		i := fullAndEmpty()
+		i.Disks = workers(worker("a", used(72_129)), worker("b", used(13_365)))
+		i.Rows, i.Jobs = rows(volume(1, "a", tierOf(3), length(bytes))), jobsOf(running(90, rebalance, ""))
+		i.Settings = &messages.Settings{RebalanceSpread: 0.02}
+		assert.Len(t, replication.Plan(ranked(i)).Steps, moves, "%d bytes", bytes)
+	}
+}

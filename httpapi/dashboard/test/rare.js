@@ -20,6 +20,7 @@ test("1,000 workers are paged and filtered", async () => {
     workers: Array.from({ length: 1000 }, (_, i) => ({
       ...workers[i % 4],
       worker_id: `n-${i}`,
+      disks: workers[i % 4].disks.map((disk) => ({ ...disk, disk_id: `n-${i}` })),
       name: `host-${i}`,
       rack: `rack-${Math.floor(i / 40)}`,
       state: i === 777 ? "unreachable" : "healthy",
