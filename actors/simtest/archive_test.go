@@ -39,6 +39,9 @@ func TestStory_WhatIsSaidToBeJournaledSurvivesTheNextMoment(t *testing.T) {
 		p.journaled()
 		put := p.put("/models/a", "a", nil)
 		require.Nil(t, put.Error)
+		for _, h := range p.story.hosts { // writing the journal takes longer than asking about it
+			h.node.SlowDisk(20*time.Millisecond, time.Minute)
+		}
 		require.True(t,
 			p.story.world.RunUntil(func() bool { return p.archive().JournalIndex >= put.Row.Version }, time.Minute))
 		p.story.loseTheLog(t, true)
