@@ -84,6 +84,9 @@ func TestChangeDisks_StrandsContentUntilTheDiskIsBackOrRemoved(t *testing.T) {
 
 	r.refuses(model.CodeConflict, removeDisk("w-a.1", false))
 	r.refuses(model.CodeConflict, removeDisk("w-a.1", true))
+	r.mustDo(transition("w-a", messages.WorkerState_HEALTHY, messages.WorkerState_DEGRADED, 3))
+	r.refuses(model.CodeConflict, removeDisk("w-a.1", true))
+	r.mustDo(transition("w-a", messages.WorkerState_DEGRADED, messages.WorkerState_HEALTHY, 0))
 	r.mustDo(failed)
 	r.mustDo(removeDisk("w-a.1", true))
 	assert.NotEmpty(t, r.volume(volume).Lost)

@@ -152,7 +152,7 @@ func (c *State) removeDisk(e core.Entry, remove *messages.RemoveWorker) *message
 	leaves := func(m *messages.VolumeMember) bool { return m.Disk == d.Id }
 	if refused := c.checkNoLoss("disk", d.Id, leaves); refused != nil {
 		// A mistyped name must not destroy data that a drain would save.
-		if d.State == messages.DiskState_DISK_HEALTHY && w.State == messages.WorkerState_HEALTHY && remove.Forced {
+		if d.State == messages.DiskState_DISK_HEALTHY && w.State <= messages.WorkerState_DEGRADED && remove.Forced {
 			return refusal.New("disk_works", "disk", d.Id)
 		}
 		if !remove.Forced {
