@@ -26,6 +26,7 @@ type rig struct {
 	added   *messages.AddDiskReply
 	observe func(*messages.CapacityReport) // runs in a child before each report
 	hasSet  map[string]bool                // whether the child at a path has the settings
+	devices map[string]string              // by path; "/data" is the data directory
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -60,6 +61,8 @@ func (r *rig) boot(rt runtime.Runtime) error {
 		State: &State{}, Dir: dir, Mounts: []Mount{{Path: "/a"}, {Path: "/b"}}, Readers: &volume.Disks{},
 		DataDir: func() runtime.Actor { return r.child("n", rt.FS(), Opened{}) },
 		Disk:    func(o Opened) runtime.Actor { return r.child(o.Disk.ID(), o.Disk.FS, o) },
+		Inspect: func(path string) Hardware { return Hardware{Device: r.devices[path]} },
+		DirPath: "/data", DirDevice: r.devices["/data"],
 	}
 	_, err = rt.SpawnRoot(messages.MemberPath, func() runtime.Actor { return actorFunc(r.receive) })
 	require.NoError(r, err)

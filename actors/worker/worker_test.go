@@ -181,3 +181,28 @@ func TestWorker_ACloneOfARunningDiskStaysRefusedWithoutIt(t *testing.T) {
 	r.run()
 	require.True(t, r.at("/a").AcceptsWrites)
 }
+
+func TestWorker_WarnsOnceAboutDisksThatShareADevice(t *testing.T) {
+	for name, c := range map[string]struct{ dataDir, a, b, want string }{
+		"unknown devices":               {},
+		"separate devices":              {"sda", "sdb", "sdc", ""},
+		"two disks":                     {"", "sdb", "sdb", "/a and /b|/b and /a"},
+		"a disk and the data directory": {"sda", "sdb", "sda", "/data and /b"},
+		"all three":                     {"sda", "sda", "sda", "/data and /[ab]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.devices = map[string]string{"/data": c.dataDir, "/a": c.a, "/b": c.b}
+			r.restart()
+			require.True(t, r.at("/a").AcceptsWrites && r.at("/b").AcceptsWrites)
+			warnings := r.last.DataDir.Warnings
+			if c.want == "" {
+				require.Empty(t, warnings)
+				return
+			}
+			require.Len(t, warnings, 1)
+			require.Equal(t, "disks_share_device", warnings[0].Code)
+			require.Regexp(t, c.want, warnings[0].Text)
+		})
+	}
+}
