@@ -103,7 +103,8 @@ prepare_disks() {
 		/mnt/* | /srv/*) ;;
 		*) fail "the service cannot write to $path; mount the disk below /mnt or /srv" ;;
 		esac
-		[ -e "$path/disk.yaml" ] || [ -z "$(find "$path/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
+		[ -e "$path/disk.yaml" ] || [ -e "$path/disk.spare.yaml" ] ||
+			[ -z "$(find "$path/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
 			fail "$path has files that are not Tiercel's; use an empty file system"
 	done
 	# Recursive, because the user may have had another number before the system was reinstalled.

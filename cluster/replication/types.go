@@ -8,7 +8,7 @@ import (
 	"tiercel/messages"
 )
 
-// Disk is a disk that may hold copies. Its State is the worse of its own and its worker's.
+// Disk is a disk that may hold copies. Its State is the worse of the disk's state and the worker's.
 type Disk struct {
 	placement.Disk
 	// ChangedAt is the log index of the newest change of its state or its worker's; 0: none.
