@@ -8,7 +8,7 @@ export CI=true
 unset "${!TIERCEL_@}" "${!DRILL_@}"
 
 # Compiling is a large part of both. GOFLAGS cannot hold a path with spaces.
-[[ $PWD == *" "* ]] || export GOFLAGS="${GOFLAGS:-$(go env GOFLAGS)} -toolexec=$PWD/.ci/compile"
+[[ $PWD == *" "* ]] || export GOFLAGS="${GOFLAGS:-$(go env GOFLAGS)} -toolexec=$PWD/.ci/toolexec"
 
 # .ci/tools installs boto3 for Debian's Python, which pyenv or a virtual environment may hide.
 if ! python3 -c 'import boto3' 2>/dev/null; then
