@@ -229,6 +229,7 @@ type StatReply struct {
 	Away              []string               `protobuf:"bytes,11,rep,name=away,proto3" json:"away,omitempty"`                                                    // members of these volumes that are unreachable or gone, by the log
 	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`                                 // if the request has tier_of
 	Locations         []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"`                                          // of the members of these volumes
+	Faults            *Faults                `protobuf:"bytes,21,opt,name=faults,proto3" json:"faults,omitempty"`                                                // added by the gateway; absent without a master
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -357,6 +358,13 @@ func (x *StatReply) GetTierOf() uint32 {
 func (x *StatReply) GetLocations() []*NodeLocation {
 	if x != nil {
 		return x.Locations
+	}
+	return nil
+}
+
+func (x *StatReply) GetFaults() *Faults {
+	if x != nil {
+		return x.Faults
 	}
 	return nil
 }
@@ -1259,6 +1267,7 @@ type VolumeTotals struct {
 	ByDisk           map[string]uint64      `protobuf:"bytes,6,rep,name=by_disk,json=byDisk,proto3" json:"by_disk,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // number of volumes
 	ByScheme         []*ContentByScheme     `protobuf:"bytes,230,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty"`
 	ByKey            []*ContentByKey        `protobuf:"bytes,231,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty"` // ascending. Key 0 has the unencrypted content of clients
+	Survives         []*Survival            `protobuf:"bytes,7,rep,name=survives,proto3" json:"survives,omitempty"`          // of the weakest volume of each tier, by the log
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1349,6 +1358,13 @@ func (x *VolumeTotals) GetByKey() []*ContentByKey {
 	return nil
 }
 
+func (x *VolumeTotals) GetSurvives() []*Survival {
+	if x != nil {
+		return x.Survives
+	}
+	return nil
+}
+
 type ClusterStatusReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1382,6 +1398,9 @@ type ClusterStatusReply struct {
 	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"`               // the catalog is still searching for records that should have another scheme
 	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`                         // added by the gateway; empty without a master
 	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`                     // likewise
+	// Added by the gateway; absent without a master. Each tier includes the log.
+	Survives      []*Survival `protobuf:"bytes,81,rep,name=survives,proto3" json:"survives,omitempty"`
+	LogSurvives   *Survival   `protobuf:"bytes,82,opt,name=log_survives,json=logSurvives,proto3" json:"log_survives,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1629,6 +1648,20 @@ func (x *ClusterStatusReply) GetSpace() *SpaceReport {
 func (x *ClusterStatusReply) GetNetwork() *NetworkStatus {
 	if x != nil {
 		return x.Network
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetSurvives() []*Survival {
+	if x != nil {
+		return x.Survives
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetLogSurvives() *Survival {
+	if x != nil {
+		return x.LogSurvives
 	}
 	return nil
 }
@@ -4886,7 +4919,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x05 \x01(\x04R\tversionId\x12\x17\n" +
-	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\x8c\x04\n" +
+	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xb8\x04\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -4903,7 +4936,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06silent\x18\xbe\x01 \x03(\tR\x06silent\x12\x12\n" +
 	"\x04away\x18\v \x03(\tR\x04away\x12\x17\n" +
 	"\atier_of\x18\f \x01(\rR\x06tierOf\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"Z\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\x12*\n" +
+	"\x06faults\x18\x15 \x01(\v2\x12.tiercel.v1.FaultsR\x06faults\"Z\n" +
 	"\fNodeLocation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -4984,7 +5018,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
 	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xea\x04\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\x9c\x05\n" +
 	"\fVolumeTotals\x128\n" +
 	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
 	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
@@ -4994,7 +5028,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x12=\n" +
 	"\aby_disk\x18\x06 \x03(\v2$.tiercel.v1.VolumeTotals.ByDiskEntryR\x06byDisk\x129\n" +
 	"\tby_scheme\x18\xe6\x01 \x03(\v2\x1b.tiercel.v1.ContentBySchemeR\bbyScheme\x120\n" +
-	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x1a\xb2\x01\n" +
+	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x120\n" +
+	"\bsurvives\x18\a \x03(\v2\x14.tiercel.v1.SurvivalR\bsurvives\x1a\xb2\x01\n" +
 	"\x05Class\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12'\n" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
@@ -5004,7 +5039,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\x1a9\n" +
 	"\vByDiskEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xed\t\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd8\n" +
+	"\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -5040,7 +5076,9 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tmoves_due\x18\xdd\x01 \x01(\bR\bmovesDue\x12\x1d\n" +
 	"\treviewing\x18\xdc\x01 \x01(\bR\treviewing\x12-\n" +
 	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
-	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\"X\n" +
+	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\x120\n" +
+	"\bsurvives\x18Q \x03(\v2\x14.tiercel.v1.SurvivalR\bsurvives\x127\n" +
+	"\flog_survives\x18R \x01(\v2\x14.tiercel.v1.SurvivalR\vlogSurvives\"X\n" +
 	"\aTierUse\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12#\n" +
@@ -5369,31 +5407,33 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*Error)(nil),                // 61: tiercel.v1.Error
 	(*FileRow)(nil),              // 62: tiercel.v1.FileRow
 	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
-	(*MultipartRef)(nil),         // 64: tiercel.v1.MultipartRef
-	(*Extent)(nil),               // 65: tiercel.v1.Extent
-	(*ListedFile)(nil),           // 66: tiercel.v1.ListedFile
-	(*LinkRef)(nil),              // 67: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 68: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 69: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 70: tiercel.v1.EventQuery
-	(*ContentByScheme)(nil),      // 71: tiercel.v1.ContentByScheme
-	(*ContentByKey)(nil),         // 72: tiercel.v1.ContentByKey
-	(*ClusterRow)(nil),           // 73: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 74: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 75: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 76: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 77: tiercel.v1.Warning
-	(*EventPage)(nil),            // 78: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 79: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 80: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 81: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 82: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 83: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 84: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 85: tiercel.v1.CommitOutcome
-	(*Query)(nil),                // 86: tiercel.v1.Query
-	(*QueryReply)(nil),           // 87: tiercel.v1.QueryReply
-	(*ReaderPin)(nil),            // 88: tiercel.v1.ReaderPin
+	(*Faults)(nil),               // 64: tiercel.v1.Faults
+	(*MultipartRef)(nil),         // 65: tiercel.v1.MultipartRef
+	(*Extent)(nil),               // 66: tiercel.v1.Extent
+	(*ListedFile)(nil),           // 67: tiercel.v1.ListedFile
+	(*LinkRef)(nil),              // 68: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 69: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 70: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 71: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 72: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 73: tiercel.v1.ContentByKey
+	(*Survival)(nil),             // 74: tiercel.v1.Survival
+	(*ClusterRow)(nil),           // 75: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 76: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 77: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 78: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 79: tiercel.v1.Warning
+	(*EventPage)(nil),            // 80: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 81: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 82: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 83: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 84: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 85: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 86: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 87: tiercel.v1.CommitOutcome
+	(*Query)(nil),                // 88: tiercel.v1.Query
+	(*QueryReply)(nil),           // 89: tiercel.v1.QueryReply
+	(*ReaderPin)(nil),            // 90: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5402,129 +5442,133 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	62,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
 	63,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	64,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	61,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	65,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	63,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 12: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	60,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	61,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	66,  // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	60,  // 18: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	67,  // 19: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	68,  // 20: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 21: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 22: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	69,  // 23: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 24: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 25: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 26: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	12,  // 27: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	70,  // 28: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	13,  // 29: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	13,  // 30: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	58,  // 31: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	59,  // 32: tiercel.v1.VolumeTotals.by_disk:type_name -> tiercel.v1.VolumeTotals.ByDiskEntry
-	71,  // 33: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
-	72,  // 34: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
-	60,  // 35: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 36: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	73,  // 37: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	74,  // 38: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 39: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	75,  // 40: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	76,  // 41: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	77,  // 42: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	78,  // 43: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	79,  // 44: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	17,  // 45: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	15,  // 46: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	14,  // 47: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	80,  // 48: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	81,  // 49: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	82,  // 50: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	83,  // 51: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 52: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	20,  // 53: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	64,  // 54: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 55: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 56: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	22,  // 57: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	23,  // 58: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 59: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 60: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 61: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	26,  // 62: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	74,  // 63: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 64: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 65: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 66: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	18,  // 67: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	30,  // 68: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	84,  // 69: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	85,  // 70: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	84,  // 71: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 72: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 73: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 74: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 75: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 76: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 77: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 78: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	47,  // 79: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	73,  // 80: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 81: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 82: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 83: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	11,  // 84: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	50,  // 85: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	53,  // 86: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	19,  // 87: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	24,  // 88: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	27,  // 89: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	55,  // 90: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	9,   // 91: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	86,  // 92: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
-	60,  // 93: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	49,  // 94: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 95: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 96: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 97: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	16,  // 98: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	51,  // 99: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	54,  // 100: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	21,  // 101: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	25,  // 102: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	28,  // 103: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	56,  // 104: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	10,  // 105: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	87,  // 106: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
-	60,  // 107: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 108: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 109: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	52,  // 110: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	65,  // 111: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 112: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	88,  // 113: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 114: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 115: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 116: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 117: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 118: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 119: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 120: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	57,  // 121: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 122: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 123: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	124, // [124:124] is the sub-list for method output_type
-	124, // [124:124] is the sub-list for method input_type
-	124, // [124:124] is the sub-list for extension type_name
-	124, // [124:124] is the sub-list for extension extendee
-	0,   // [0:124] is the sub-list for field type_name
+	64,  // 6: tiercel.v1.StatReply.faults:type_name -> tiercel.v1.Faults
+	60,  // 7: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	65,  // 8: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 9: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	61,  // 10: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	66,  // 11: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	63,  // 12: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 13: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 14: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 15: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	60,  // 16: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	61,  // 17: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	67,  // 18: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	60,  // 19: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	68,  // 20: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	69,  // 21: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 22: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 23: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	70,  // 24: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 25: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 26: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 27: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	12,  // 28: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	71,  // 29: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	13,  // 30: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	13,  // 31: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	58,  // 32: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	59,  // 33: tiercel.v1.VolumeTotals.by_disk:type_name -> tiercel.v1.VolumeTotals.ByDiskEntry
+	72,  // 34: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	73,  // 35: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	74,  // 36: tiercel.v1.VolumeTotals.survives:type_name -> tiercel.v1.Survival
+	60,  // 37: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 38: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	75,  // 39: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	76,  // 40: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 41: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	77,  // 42: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	78,  // 43: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	79,  // 44: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	80,  // 45: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	81,  // 46: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	17,  // 47: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	15,  // 48: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	14,  // 49: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	82,  // 50: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	83,  // 51: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	84,  // 52: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	85,  // 53: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	74,  // 54: tiercel.v1.ClusterStatusReply.survives:type_name -> tiercel.v1.Survival
+	74,  // 55: tiercel.v1.ClusterStatusReply.log_survives:type_name -> tiercel.v1.Survival
+	60,  // 56: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	20,  // 57: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	65,  // 58: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 59: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 60: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	22,  // 61: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	23,  // 62: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 63: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 64: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 65: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	26,  // 66: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	76,  // 67: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 68: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 69: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 70: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	18,  // 71: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	30,  // 72: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	86,  // 73: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	87,  // 74: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	86,  // 75: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 76: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 77: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 78: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 79: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 80: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 81: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 82: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	47,  // 83: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	75,  // 84: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 85: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 86: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 87: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	11,  // 88: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	50,  // 89: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	53,  // 90: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	19,  // 91: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	24,  // 92: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	27,  // 93: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	55,  // 94: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	9,   // 95: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	88,  // 96: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
+	60,  // 97: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	49,  // 98: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 99: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 100: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 101: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	16,  // 102: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	51,  // 103: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	54,  // 104: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	21,  // 105: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	25,  // 106: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	28,  // 107: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	56,  // 108: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	10,  // 109: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	89,  // 110: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
+	60,  // 111: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 112: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 113: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	52,  // 114: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	66,  // 115: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 116: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	90,  // 117: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 118: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 119: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 120: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 121: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 122: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 123: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 124: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	57,  // 125: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 126: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 127: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	128, // [128:128] is the sub-list for method output_type
+	128, // [128:128] is the sub-list for method input_type
+	128, // [128:128] is the sub-list for extension type_name
+	128, // [128:128] is the sub-list for extension extendee
+	0,   // [0:128] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }

@@ -1439,7 +1439,9 @@ type Conditions struct {
 	// Of a delete in a versioned directory: it leaves a delete marker even if there is no file, as in S3.
 	MarkMissing bool `protobuf:"varint,7,opt,name=mark_missing,json=markMissing,proto3" json:"mark_missing,omitempty"`
 	// Of a change of tier: a lifecycle rule must ask for it now.
-	ByRule        bool `protobuf:"varint,8,opt,name=by_rule,json=byRule,proto3" json:"by_rule,omitempty"`
+	ByRule bool `protobuf:"varint,8,opt,name=by_rule,json=byRule,proto3" json:"by_rule,omitempty"`
+	// With by_rule, or of a rewritten record: as in BeginItem.
+	Keeps         *Survival `protobuf:"bytes,9,opt,name=keeps,proto3" json:"keeps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1528,6 +1530,13 @@ func (x *Conditions) GetByRule() bool {
 		return x.ByRule
 	}
 	return false
+}
+
+func (x *Conditions) GetKeeps() *Survival {
+	if x != nil {
+		return x.Keeps
+	}
+	return nil
 }
 
 type FileAttributes struct {
@@ -2998,6 +3007,7 @@ type CreateVolume struct {
 	Decision      string                 `protobuf:"bytes,3,opt,name=decision,proto3" json:"decision,omitempty"`
 	Large         bool                   `protobuf:"varint,4,opt,name=large,proto3" json:"large,omitempty"`
 	Erasure       uint32                 `protobuf:"varint,5,opt,name=erasure,proto3" json:"erasure,omitempty"` // members[i] gets fragment i
+	Widest        bool                   `protobuf:"varint,6,opt,name=widest,proto3" json:"widest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3065,6 +3075,13 @@ func (x *CreateVolume) GetErasure() uint32 {
 		return x.Erasure
 	}
 	return 0
+}
+
+func (x *CreateVolume) GetWidest() bool {
+	if x != nil {
+		return x.Widest
+	}
+	return false
 }
 
 type SealVolume struct {
@@ -3554,6 +3571,7 @@ type RemoveWorker struct {
 	Forced        bool                   `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
 	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
+	Down          []string               `protobuf:"bytes,5,rep,name=down,proto3" json:"down,omitempty"` // nodes and disks whose faults are not in the log yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3614,6 +3632,13 @@ func (x *RemoveWorker) GetDisk() string {
 		return x.Disk
 	}
 	return ""
+}
+
+func (x *RemoveWorker) GetDown() []string {
+	if x != nil {
+		return x.Down
+	}
+	return nil
 }
 
 // A member's copy of a sealed volume is complete and intact: its digest is the
@@ -5864,7 +5889,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x16.tiercel.v1.SetLicenseR\alicense\"C\n" +
 	"\vOpenSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\x8b\x02\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xb7\x02\n" +
 	"\n" +
 	"Conditions\x12$\n" +
 	"\x0emust_not_exist\x18\x01 \x01(\bR\fmustNotExist\x12\x1a\n" +
@@ -5875,7 +5900,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0esource_version\x18\x05 \x01(\x04R\rsourceVersion\x12!\n" +
 	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12!\n" +
 	"\fmark_missing\x18\a \x01(\bR\vmarkMissing\x12\x17\n" +
-	"\aby_rule\x18\b \x01(\bR\x06byRule\"\xc2\x06\n" +
+	"\aby_rule\x18\b \x01(\bR\x06byRule\x12*\n" +
+	"\x05keeps\x18\t \x01(\v2\x14.tiercel.v1.SurvivalR\x05keeps\"\xc2\x06\n" +
 	"\x0eFileAttributes\x12,\n" +
 	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -6039,13 +6065,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06replay\x18\x05 \x01(\bR\x06replay\";\n" +
 	"\vAbortUpload\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x14\n" +
-	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\x88\x01\n" +
+	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\xa0\x01\n" +
 	"\fCreateVolume\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x1a\n" +
 	"\bdecision\x18\x03 \x01(\tR\bdecision\x12\x14\n" +
 	"\x05large\x18\x04 \x01(\bR\x05large\x12\x18\n" +
-	"\aerasure\x18\x05 \x01(\rR\aerasure\"\xdd\x01\n" +
+	"\aerasure\x18\x05 \x01(\rR\aerasure\x12\x16\n" +
+	"\x06widest\x18\x06 \x01(\bR\x06widest\"\xdd\x01\n" +
 	"\n" +
 	"SealVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -6087,12 +6114,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x03 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +
 	"\x06missed\x18\x04 \x01(\rR\x06missed\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\"d\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\"x\n" +
 	"\fRemoveWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x12\n" +
-	"\x04disk\x18\x04 \x01(\tR\x04disk\"\xa5\x01\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x12\n" +
+	"\x04down\x18\x05 \x03(\tR\x04down\"\xa5\x01\n" +
 	"\fVerifyMember\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -6375,26 +6403,27 @@ var file_messages_commands_proto_goTypes = []any{
 	(*ChangeAccess)(nil),        // 75: tiercel.v1.ChangeAccess
 	(*TierRow)(nil),             // 76: tiercel.v1.TierRow
 	(*Settings)(nil),            // 77: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 78: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 79: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 80: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 81: tiercel.v1.Digests
-	(*Encryption)(nil),          // 82: tiercel.v1.Encryption
-	(*Extent)(nil),              // 83: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 84: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 85: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 86: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 87: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 88: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 89: tiercel.v1.DiskRow
-	(*Election)(nil),            // 90: tiercel.v1.Election
-	(WorkerState)(0),            // 91: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 92: tiercel.v1.StormBrake
-	(JobKind)(0),                // 93: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 94: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 95: tiercel.v1.JobWalk
-	(JobState)(0),               // 96: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 97: tiercel.v1.LicenseRow
+	(*Survival)(nil),            // 78: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 79: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 80: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 81: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 82: tiercel.v1.Digests
+	(*Encryption)(nil),          // 83: tiercel.v1.Encryption
+	(*Extent)(nil),              // 84: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 85: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 86: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 87: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 88: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 89: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 90: tiercel.v1.DiskRow
+	(*Election)(nil),            // 91: tiercel.v1.Election
+	(WorkerState)(0),            // 92: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 93: tiercel.v1.StormBrake
+	(JobKind)(0),                // 94: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 95: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 96: tiercel.v1.JobWalk
+	(JobState)(0),               // 97: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 98: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -6462,64 +6491,65 @@ var file_messages_commands_proto_depIdxs = []int32{
 	76,  // 62: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
 	77,  // 63: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
 	55,  // 64: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	78,  // 65: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	64,  // 66: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 67: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	79,  // 68: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	80,  // 69: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	81,  // 70: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	82,  // 71: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 72: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	83,  // 73: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 74: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	83,  // 75: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 76: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 77: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 78: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	78,  // 79: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 80: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	78,  // 81: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 82: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 83: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 84: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 85: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 86: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	84,  // 87: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 88: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	85,  // 89: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	86,  // 90: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	87,  // 91: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 92: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	65,  // 93: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	80,  // 94: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	66,  // 95: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	83,  // 96: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 97: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	88,  // 98: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	89,  // 99: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	90,  // 100: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	91,  // 101: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	91,  // 102: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	92,  // 103: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	40,  // 104: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	40,  // 105: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	83,  // 106: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	83,  // 107: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	83,  // 108: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	83,  // 109: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	93,  // 110: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	94,  // 111: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	95,  // 112: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	96,  // 113: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	77,  // 114: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	76,  // 115: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	97,  // 116: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	40,  // 117: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	118, // [118:118] is the sub-list for method output_type
-	118, // [118:118] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	78,  // 65: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	79,  // 66: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	64,  // 67: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 68: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	80,  // 69: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	81,  // 70: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	82,  // 71: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	83,  // 72: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 73: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	84,  // 74: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 75: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	84,  // 76: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 77: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 78: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 79: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	79,  // 80: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 81: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	79,  // 82: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 83: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 84: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 85: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 86: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 87: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	85,  // 88: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 89: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	86,  // 90: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	87,  // 91: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	88,  // 92: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 93: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	65,  // 94: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	81,  // 95: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	66,  // 96: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	84,  // 97: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 98: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	89,  // 99: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	90,  // 100: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	91,  // 101: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	92,  // 102: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	92,  // 103: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	93,  // 104: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	40,  // 105: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	40,  // 106: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	84,  // 107: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	84,  // 108: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	84,  // 109: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	84,  // 110: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	94,  // 111: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	95,  // 112: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	96,  // 113: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	97,  // 114: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	77,  // 115: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	76,  // 116: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	98,  // 117: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	40,  // 118: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	119, // [119:119] is the sub-list for method output_type
+	119, // [119:119] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

@@ -84,25 +84,27 @@ func (x *Begin) GetSession() uint64 {
 }
 
 type BeginItem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Item          uint64                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
-	Tier          uint32                 `protobuf:"varint,2,opt,name=tier,proto3" json:"tier,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Avoid         []uint64               `protobuf:"varint,5,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
-	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"`            // compaction, which frees space: it may use half of the reserve
-	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`             // with reserved: it may also use the last part, because a drop waits for the journal
-	ForJob        bool                   `protobuf:"varint,17,opt,name=for_job,json=forJob,proto3" json:"for_job,omitempty"` // a tier move or a rewrite: it must leave the room that clients need
-	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
-	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
-	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                          // of the session: one put, or all parts of an upload
-	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`              // total size of the write if known, else the size up to this item
-	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                                       // id in the log of the upload that it belongs to; 0: not there yet
-	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"`          // only reserve write_bytes of the tenant's quota; grant no volume
-	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                         // items with the same nonzero number share a volume if possible, and so one group commit
-	LargeFrom     string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`                 // the entry node, if the item belongs to a large write
-	Erasure       uint32                 `protobuf:"varint,15,opt,name=erasure,proto3" json:"erasure,omitempty"`                                     // it should go to a coded volume of this scheme
-	RulesVersion  *uint64                `protobuf:"varint,16,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"` // as in FileAttributes
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Item         uint64                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	Tier         uint32                 `protobuf:"varint,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	Bytes        uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Tenant       string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Avoid        []uint64               `protobuf:"varint,5,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
+	Reserved     bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"`            // compaction, which frees space: it may use half of the reserve
+	Archive      bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`             // with reserved: it may also use the last part, because a drop waits for the journal
+	ForJob       bool                   `protobuf:"varint,17,opt,name=for_job,json=forJob,proto3" json:"for_job,omitempty"` // a tier move or a rewrite: it must leave the room that clients need
+	Path         string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
+	Part         *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
+	Write        uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                          // of the session: one put, or all parts of an upload
+	WriteBytes   uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`              // total size of the write if known, else the size up to this item
+	Upload       uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                                       // id in the log of the upload that it belongs to; 0: not there yet
+	ReserveOnly  bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"`          // only reserve write_bytes of the tenant's quota; grant no volume
+	Batch        uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                         // items with the same nonzero number share a volume if possible, and so one group commit
+	LargeFrom    string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`                 // the entry node, if the item belongs to a large write
+	Erasure      uint32                 `protobuf:"varint,15,opt,name=erasure,proto3" json:"erasure,omitempty"`                                     // it should go to a coded volume of this scheme
+	RulesVersion *uint64                `protobuf:"varint,16,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"` // as in FileAttributes
+	// Of content that a job moves: what it survives now. Its volume must survive as much, if tier and scheme can.
+	Keeps         *Survival `protobuf:"bytes,18,opt,name=keeps,proto3" json:"keeps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +263,13 @@ func (x *BeginItem) GetRulesVersion() uint64 {
 		return *x.RulesVersion
 	}
 	return 0
+}
+
+func (x *BeginItem) GetKeeps() *Survival {
+	if x != nil {
+		return x.Keeps
+	}
+	return nil
 }
 
 type BeginReply struct {
@@ -1060,7 +1069,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\x85\x04\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xb1\x04\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1082,7 +1091,8 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"large_from\x18\x0e \x01(\tR\tlargeFrom\x12\x18\n" +
 	"\aerasure\x18\x0f \x01(\rR\aerasure\x12(\n" +
-	"\rrules_version\x18\x10 \x01(\x04H\x00R\frulesVersion\x88\x01\x01B\x10\n" +
+	"\rrules_version\x18\x10 \x01(\x04H\x00R\frulesVersion\x88\x01\x01\x12*\n" +
+	"\x05keeps\x18\x12 \x01(\v2\x14.tiercel.v1.SurvivalR\x05keepsB\x10\n" +
 	"\x0e_rules_version\"h\n" +
 	"\n" +
 	"BeginReply\x12*\n" +
@@ -1184,41 +1194,43 @@ var file_messages_coordinator_proto_goTypes = []any{
 	nil,                         // 14: tiercel.v1.VolumesInUse.WritesEntry
 	(*Header)(nil),              // 15: tiercel.v1.Header
 	(*MultipartRef)(nil),        // 16: tiercel.v1.MultipartRef
-	(*Error)(nil),               // 17: tiercel.v1.Error
-	(*Command)(nil),             // 18: tiercel.v1.Command
-	(*CommandResult)(nil),       // 19: tiercel.v1.CommandResult
-	(*TierRow)(nil),             // 20: tiercel.v1.TierRow
-	(*Settings)(nil),            // 21: tiercel.v1.Settings
-	(*ClusterRow)(nil),          // 22: tiercel.v1.ClusterRow
+	(*Survival)(nil),            // 17: tiercel.v1.Survival
+	(*Error)(nil),               // 18: tiercel.v1.Error
+	(*Command)(nil),             // 19: tiercel.v1.Command
+	(*CommandResult)(nil),       // 20: tiercel.v1.CommandResult
+	(*TierRow)(nil),             // 21: tiercel.v1.TierRow
+	(*Settings)(nil),            // 22: tiercel.v1.Settings
+	(*ClusterRow)(nil),          // 23: tiercel.v1.ClusterRow
 }
 var file_messages_coordinator_proto_depIdxs = []int32{
 	15, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
 	16, // 2: tiercel.v1.BeginItem.part:type_name -> tiercel.v1.MultipartRef
-	15, // 3: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	3,  // 4: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	17, // 5: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	14, // 6: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
-	15, // 7: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	18, // 8: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	15, // 9: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	8,  // 10: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	19, // 11: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	15, // 12: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	20, // 13: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	15, // 14: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	21, // 15: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	15, // 16: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	17, // 17: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	22, // 18: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	15, // 19: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	15, // 20: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	17, // 21: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	17, // 3: tiercel.v1.BeginItem.keeps:type_name -> tiercel.v1.Survival
+	15, // 4: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	3,  // 5: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	18, // 6: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	14, // 7: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
+	15, // 8: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	19, // 9: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	15, // 10: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	8,  // 11: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	20, // 12: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	15, // 13: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	21, // 14: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	15, // 15: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	22, // 16: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	15, // 17: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	18, // 18: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	23, // 19: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	15, // 20: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	15, // 21: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	18, // 22: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_messages_coordinator_proto_init() }

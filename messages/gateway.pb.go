@@ -127,8 +127,9 @@ type PutReply struct {
 	// content is stored elsewhere.
 	Earlier bool `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	// Why no volumes are named: the version was "replaced" since, or its location is "unknown".
-	Placement     string `protobuf:"bytes,13,opt,name=placement,proto3" json:"placement,omitempty"`
-	ErasureWanted uint32 `protobuf:"varint,14,opt,name=erasure_wanted,json=erasureWanted,proto3" json:"erasure_wanted,omitempty"` // not 0 if content went to replicas in place of this scheme
+	Placement     string  `protobuf:"bytes,13,opt,name=placement,proto3" json:"placement,omitempty"`
+	ErasureWanted uint32  `protobuf:"varint,14,opt,name=erasure_wanted,json=erasureWanted,proto3" json:"erasure_wanted,omitempty"` // not 0 if content went to replicas in place of this scheme
+	Faults        *Faults `protobuf:"bytes,21,opt,name=faults,proto3" json:"faults,omitempty"`                                     // as in StatReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -259,6 +260,13 @@ func (x *PutReply) GetErasureWanted() uint32 {
 		return x.ErasureWanted
 	}
 	return 0
+}
+
+func (x *PutReply) GetFaults() *Faults {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
 }
 
 // Stores many whole small bodies: their Begin, Append and Commit travel together, so that they cost each replica one
@@ -1724,10 +1732,11 @@ type RewriteRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	From          *Extent                `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	File          *FileAttributes        `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`  // only tenant, path, tier and erasure
+	File          *FileAttributes        `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`  // only tenant, path, tier, erasure and conditions.keeps
 	Part          uint64                 `protobuf:"varint,4,opt,name=part,proto3" json:"part,omitempty"` // position in that file
 	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`
 	Encoding      *Encoding              `protobuf:"bytes,6,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Coded         bool                   `protobuf:"varint,7,opt,name=coded,proto3" json:"coded,omitempty"` // the old record is coded, so the new one is, however small
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1804,6 +1813,13 @@ func (x *RewriteRecord) GetEncoding() *Encoding {
 	return nil
 }
 
+func (x *RewriteRecord) GetCoded() bool {
+	if x != nil {
+		return x.Coded
+	}
+	return false
+}
+
 var File_messages_gateway_proto protoreflect.FileDescriptor
 
 const file_messages_gateway_proto_rawDesc = "" +
@@ -1816,7 +1832,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x04body\x18\x03 \x01(\fR\x04body\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x121\n" +
 	"\x06shares\x18\x05 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x120\n" +
-	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\x9d\x04\n" +
+	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xc9\x04\n" +
 	"\bPutReply\x12\x1b\n" +
 	"\tbody_held\x18\t \x01(\bR\bbodyHeld\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -1833,7 +1849,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\rcopies_wanted\x18\v \x01(\rR\fcopiesWanted\x12\x18\n" +
 	"\aearlier\x18\f \x01(\bR\aearlier\x12\x1c\n" +
 	"\tplacement\x18\r \x01(\tR\tplacement\x12%\n" +
-	"\x0eerasure_wanted\x18\x0e \x01(\rR\rerasureWanted\"]\n" +
+	"\x0eerasure_wanted\x18\x0e \x01(\rR\rerasureWanted\x12*\n" +
+	"\x06faults\x18\x15 \x01(\v2\x12.tiercel.v1.FaultsR\x06faults\"]\n" +
 	"\bPutBatch\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x05items\x18\x02 \x03(\v2\x0f.tiercel.v1.PutR\x05items\"\x90\x01\n" +
@@ -1939,14 +1956,15 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\v2\x15.tiercel.v1.ChangeKeyH\x00R\x03key\x12/\n" +
 	"\x04mark\x18\x03 \x01(\v2\x19.tiercel.v1.MarkEncryptedH\x00R\x04mark\x122\n" +
 	"\x06access\x18\x04 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\x06accessB\x06\n" +
-	"\x04kind\"\xed\x01\n" +
+	"\x04kind\"\x83\x02\n" +
 	"\rRewriteRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12&\n" +
 	"\x04from\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12.\n" +
 	"\x04file\x18\x03 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x04R\x04part\x12\x12\n" +
 	"\x04body\x18\x05 \x01(\fR\x04body\x120\n" +
-	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencodingB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12\x14\n" +
+	"\x05coded\x18\a \x01(\bR\x05codedB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_gateway_proto_rawDescOnce sync.Once
@@ -1994,24 +2012,25 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*CommandResult)(nil),   // 29: tiercel.v1.CommandResult
 	(*FileRow)(nil),         // 30: tiercel.v1.FileRow
 	(*VolumeRow)(nil),       // 31: tiercel.v1.VolumeRow
-	(*Conditions)(nil),      // 32: tiercel.v1.Conditions
-	(*ComposeFile)(nil),     // 33: tiercel.v1.ComposeFile
-	(*ChangeBucket)(nil),    // 34: tiercel.v1.ChangeBucket
-	(*ChangeMultipart)(nil), // 35: tiercel.v1.ChangeMultipart
-	(*SetXetEntry)(nil),     // 36: tiercel.v1.SetXetEntry
-	(*SetVersioning)(nil),   // 37: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 38: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 39: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 40: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 41: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),     // 42: tiercel.v1.SetEncoding
-	(*ChangeLink)(nil),      // 43: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 44: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 45: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 46: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 47: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 48: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 49: tiercel.v1.Extent
+	(*Faults)(nil),          // 32: tiercel.v1.Faults
+	(*Conditions)(nil),      // 33: tiercel.v1.Conditions
+	(*ComposeFile)(nil),     // 34: tiercel.v1.ComposeFile
+	(*ChangeBucket)(nil),    // 35: tiercel.v1.ChangeBucket
+	(*ChangeMultipart)(nil), // 36: tiercel.v1.ChangeMultipart
+	(*SetXetEntry)(nil),     // 37: tiercel.v1.SetXetEntry
+	(*SetVersioning)(nil),   // 38: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 39: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 40: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 41: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 42: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),     // 43: tiercel.v1.SetEncoding
+	(*ChangeLink)(nil),      // 44: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 45: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 46: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 47: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 48: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 49: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 50: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2023,64 +2042,65 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	29, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
 	30, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
 	31, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	24, // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
-	0,  // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	24, // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	28, // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
-	1,  // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	24, // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	25, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	24, // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	28, // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	24, // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	27, // 19: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
-	24, // 20: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	28, // 21: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	24, // 22: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	25, // 23: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	24, // 24: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	24, // 25: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	32, // 26: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	24, // 27: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	24, // 28: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	33, // 29: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	24, // 30: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	34, // 31: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
-	35, // 32: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
-	36, // 33: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
-	37, // 34: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	38, // 35: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	39, // 36: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	40, // 37: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	41, // 38: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	42, // 39: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	24, // 40: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	43, // 41: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 42: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 43: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 44: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 45: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	44, // 46: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 47: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 48: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 49: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	44, // 50: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 51: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 52: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	45, // 53: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 54: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	46, // 55: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	47, // 56: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	48, // 57: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 58: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	49, // 59: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 60: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 61: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	32, // 9: tiercel.v1.PutReply.faults:type_name -> tiercel.v1.Faults
+	24, // 10: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	0,  // 11: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
+	24, // 12: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	28, // 13: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	1,  // 14: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
+	24, // 15: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	25, // 16: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	24, // 17: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	28, // 18: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	24, // 19: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	27, // 20: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
+	24, // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	28, // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	24, // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	25, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	24, // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	24, // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	33, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	24, // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	24, // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	34, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	24, // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	35, // 32: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
+	36, // 33: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
+	37, // 34: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
+	38, // 35: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	39, // 36: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	40, // 37: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	41, // 38: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	42, // 39: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	43, // 40: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	24, // 41: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	44, // 42: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 43: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 44: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 45: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 46: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	45, // 47: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 48: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 49: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 50: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	45, // 51: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 52: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 53: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	46, // 54: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 55: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	47, // 56: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	48, // 57: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	49, // 58: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 59: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	50, // 60: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 61: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 62: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }

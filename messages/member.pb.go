@@ -43,6 +43,7 @@ type MasterReady struct {
 	Incarnation     uint64                 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                          // of the master: its address may be newer than what its row says
 	Space           *SpaceReport           `protobuf:"bytes,15,opt,name=space,proto3" json:"space,omitempty"`
 	Network         *NetworkStatus         `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"` // absent: no problem
+	Faults          *Faults                `protobuf:"bytes,21,opt,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -185,6 +186,13 @@ func (x *MasterReady) GetSpace() *SpaceReport {
 func (x *MasterReady) GetNetwork() *NetworkStatus {
 	if x != nil {
 		return x.Network
+	}
+	return nil
+}
+
+func (x *MasterReady) GetFaults() *Faults {
+	if x != nil {
+		return x.Faults
 	}
 	return nil
 }
@@ -838,7 +846,7 @@ var File_messages_member_proto protoreflect.FileDescriptor
 const file_messages_member_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/member.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x15messages/worker.proto\"\xc5\x04\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x15messages/worker.proto\"\xf1\x04\n" +
 	"\vMasterReady\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -857,7 +865,8 @@ const file_messages_member_proto_rawDesc = "" +
 	"\x0esilent_workers\x18\r \x01(\rR\rsilentWorkers\x12 \n" +
 	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12-\n" +
 	"\x05space\x18\x0f \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
-	"\anetwork\x18\x14 \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\"\x8e\x01\n" +
+	"\anetwork\x18\x14 \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\x12*\n" +
+	"\x06faults\x18\x15 \x01(\v2\x12.tiercel.v1.FaultsR\x06faults\"\x8e\x01\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12 \n" +
@@ -951,10 +960,11 @@ var file_messages_member_proto_goTypes = []any{
 	(*CapacityReport)(nil),   // 10: tiercel.v1.CapacityReport
 	(*SpaceReport)(nil),      // 11: tiercel.v1.SpaceReport
 	(*NetworkStatus)(nil),    // 12: tiercel.v1.NetworkStatus
-	(*Header)(nil),           // 13: tiercel.v1.Header
-	(*WorkerRow)(nil),        // 14: tiercel.v1.WorkerRow
-	(*Error)(nil),            // 15: tiercel.v1.Error
-	(*LicenseRow)(nil),       // 16: tiercel.v1.LicenseRow
+	(*Faults)(nil),           // 13: tiercel.v1.Faults
+	(*Header)(nil),           // 14: tiercel.v1.Header
+	(*WorkerRow)(nil),        // 15: tiercel.v1.WorkerRow
+	(*Error)(nil),            // 16: tiercel.v1.Error
+	(*LicenseRow)(nil),       // 17: tiercel.v1.LicenseRow
 }
 var file_messages_member_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
@@ -962,21 +972,22 @@ var file_messages_member_proto_depIdxs = []int32{
 	1,  // 2: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
 	11, // 3: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	12, // 4: tiercel.v1.MasterReady.network:type_name -> tiercel.v1.NetworkStatus
-	13, // 5: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	14, // 6: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	13, // 7: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	15, // 8: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	1,  // 9: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	13, // 10: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	13, // 11: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	13, // 12: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	13, // 13: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	16, // 14: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	13, // 5: tiercel.v1.MasterReady.faults:type_name -> tiercel.v1.Faults
+	14, // 6: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	15, // 7: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	14, // 8: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	16, // 9: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	1,  // 10: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	14, // 11: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	14, // 12: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	14, // 13: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	14, // 14: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	17, // 15: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_messages_member_proto_init() }

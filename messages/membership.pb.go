@@ -1426,13 +1426,13 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x10epoch_generation\x18\x04 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
 	"\n" +
 	"epoch_term\x18\x05 \x01(\x04R\tepochTerm\x12\x18\n" +
-	"\aalready\x18\x06 \x01(\bR\aalready\"\xa0\x01\n" +
+	"\aalready\x18\x06 \x01(\bR\aalready\"\xa2\x01\n" +
 	"\n" +
 	"RemoveNode\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x03 \x01(\bR\x06forced\x12\x12\n" +
-	"\x04disk\x18\x04 \x01(\tR\x04disk:&\x92\xf4\x18\"\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk:(\x92\xf4\x18$\b\x01\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
 	"\x0fRemoveNodeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"n\n" +

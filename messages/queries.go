@@ -34,6 +34,7 @@ func (*ReleasesQuery) resultOf(r *QueryReply) *ReleasesPage         { return r.R
 func (*CurrentReleasesQuery) resultOf(r *QueryReply) *ReleasesPage  { return r.Releases }
 func (*ReleaseRowsQuery) resultOf(r *QueryReply) *ReleaseRowsPage   { return r.ReleaseRows }
 func (*XetEntriesQuery) resultOf(r *QueryReply) *XetEntriesPage     { return r.XetEntries }
+func (*HeldFilesQuery) resultOf(r *QueryReply) *HeldFilesPage       { return r.HeldFiles }
 func (*RenamedQuery) resultOf(r *QueryReply) *ListedFile            { return r.Renamed }
 func (*ReleaseDirectoriesQuery) resultOf(r *QueryReply) *ReleaseDirectories {
 	return r.ReleaseDirectories

@@ -53,6 +53,7 @@ type Query struct {
 	//	*Query_UploadLease
 	//	*Query_XetEntries
 	//	*Query_Renamed
+	//	*Query_HeldFiles
 	Kind          isQuery_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -289,6 +290,15 @@ func (x *Query) GetRenamed() *RenamedQuery {
 	return nil
 }
 
+func (x *Query) GetHeldFiles() *HeldFilesQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_HeldFiles); ok {
+			return x.HeldFiles
+		}
+	}
+	return nil
+}
+
 type isQuery_Kind interface {
 	isQuery_Kind()
 }
@@ -373,6 +383,10 @@ type Query_Renamed struct {
 	Renamed *RenamedQuery `protobuf:"bytes,29,opt,name=renamed,proto3,oneof"`
 }
 
+type Query_HeldFiles struct {
+	HeldFiles *HeldFilesQuery `protobuf:"bytes,30,opt,name=held_files,json=heldFiles,proto3,oneof"`
+}
+
 func (*Query_Versioning) isQuery_Kind() {}
 
 func (*Query_Lifecycle) isQuery_Kind() {}
@@ -413,6 +427,8 @@ func (*Query_XetEntries) isQuery_Kind() {}
 
 func (*Query_Renamed) isQuery_Kind() {}
 
+func (*Query_HeldFiles) isQuery_Kind() {}
+
 // Has an error, or the result of the query's kind (resultOf in queries.go).
 type QueryReply struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -437,6 +453,7 @@ type QueryReply struct {
 	UploadLease        *UploadLeaseRow        `protobuf:"bytes,27,opt,name=upload_lease,json=uploadLease,proto3" json:"upload_lease,omitempty"`
 	XetEntries         *XetEntriesPage        `protobuf:"bytes,28,opt,name=xet_entries,json=xetEntries,proto3" json:"xet_entries,omitempty"`
 	Renamed            *ListedFile            `protobuf:"bytes,29,opt,name=renamed,proto3" json:"renamed,omitempty"`
+	HeldFiles          *HeldFilesPage         `protobuf:"bytes,30,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -614,6 +631,13 @@ func (x *QueryReply) GetXetEntries() *XetEntriesPage {
 func (x *QueryReply) GetRenamed() *ListedFile {
 	if x != nil {
 		return x.Renamed
+	}
+	return nil
+}
+
+func (x *QueryReply) GetHeldFiles() *HeldFilesPage {
+	if x != nil {
+		return x.HeldFiles
 	}
 	return nil
 }
@@ -2506,13 +2530,117 @@ func (x *ListedXetEntry) GetHasList() bool {
 	return false
 }
 
+// The files of clients with content in these volumes. A file may be listed several times.
+type HeldFilesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volumes       []uint64               `protobuf:"varint,1,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldFilesQuery) Reset() {
+	*x = HeldFilesQuery{}
+	mi := &file_messages_queries_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldFilesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldFilesQuery) ProtoMessage() {}
+
+func (x *HeldFilesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldFilesQuery.ProtoReflect.Descriptor instead.
+func (*HeldFilesQuery) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *HeldFilesQuery) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *HeldFilesQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type HeldFilesPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*HeldFile            `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldFilesPage) Reset() {
+	*x = HeldFilesPage{}
+	mi := &file_messages_queries_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldFilesPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldFilesPage) ProtoMessage() {}
+
+func (x *HeldFilesPage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldFilesPage.ProtoReflect.Descriptor instead.
+func (*HeldFilesPage) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *HeldFilesPage) GetFiles() []*HeldFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *HeldFilesPage) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 var File_messages_queries_proto protoreflect.FileDescriptor
 
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xd5\n" +
-	"\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\x9a\v\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12E\n" +
@@ -2539,8 +2667,10 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\fupload_lease\x18\x1b \x01(\v2\x1c.tiercel.v1.UploadLeaseQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\vuploadLease\x12>\n" +
 	"\vxet_entries\x18\x1c \x01(\v2\x1b.tiercel.v1.XetEntriesQueryH\x00R\n" +
 	"xetEntries\x12<\n" +
-	"\arenamed\x18\x1d \x01(\v2\x18.tiercel.v1.RenamedQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\arenamedB\x06\n" +
-	"\x04kind\"\xe3\b\n" +
+	"\arenamed\x18\x1d \x01(\v2\x18.tiercel.v1.RenamedQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\arenamed\x12C\n" +
+	"\n" +
+	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFilesB\x06\n" +
+	"\x04kind\"\x9d\t\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2567,7 +2697,9 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\fupload_lease\x18\x1b \x01(\v2\x1a.tiercel.v1.UploadLeaseRowR\vuploadLease\x12;\n" +
 	"\vxet_entries\x18\x1c \x01(\v2\x1a.tiercel.v1.XetEntriesPageR\n" +
 	"xetEntries\x120\n" +
-	"\arenamed\x18\x1d \x01(\v2\x16.tiercel.v1.ListedFileR\arenamed\"&\n" +
+	"\arenamed\x18\x1d \x01(\v2\x16.tiercel.v1.ListedFileR\arenamed\x128\n" +
+	"\n" +
+	"held_files\x18\x1e \x01(\v2\x19.tiercel.v1.HeldFilesPageR\theldFiles\"&\n" +
 	"\fRenamedQuery\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
@@ -2687,7 +2819,13 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\x0eListedXetEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x03row\x18\x02 \x01(\v2\x17.tiercel.v1.XetEntryRowR\x03row\x12\x19\n" +
-	"\bhas_list\x18\x03 \x01(\bR\ahasListB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\bhas_list\x18\x03 \x01(\bR\ahasList\"@\n" +
+	"\x0eHeldFilesQuery\x12\x18\n" +
+	"\avolumes\x18\x01 \x03(\x04R\avolumes\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"O\n" +
+	"\rHeldFilesPage\x12*\n" +
+	"\x05files\x18\x01 \x03(\v2\x14.tiercel.v1.HeldFileR\x05files\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04nextB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_queries_proto_rawDescOnce sync.Once
@@ -2701,7 +2839,7 @@ func file_messages_queries_proto_rawDescGZIP() []byte {
 	return file_messages_queries_proto_rawDescData
 }
 
-var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_messages_queries_proto_goTypes = []any{
 	(*Query)(nil),                   // 0: tiercel.v1.Query
 	(*QueryReply)(nil),              // 1: tiercel.v1.QueryReply
@@ -2740,29 +2878,32 @@ var file_messages_queries_proto_goTypes = []any{
 	(*XetEntriesQuery)(nil),         // 34: tiercel.v1.XetEntriesQuery
 	(*XetEntriesPage)(nil),          // 35: tiercel.v1.XetEntriesPage
 	(*ListedXetEntry)(nil),          // 36: tiercel.v1.ListedXetEntry
-	(*Header)(nil),                  // 37: tiercel.v1.Header
-	(*Error)(nil),                   // 38: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 39: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 40: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 41: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 42: tiercel.v1.UploadLeaseRow
-	(*ListedFile)(nil),              // 43: tiercel.v1.ListedFile
-	(*VersioningRow)(nil),           // 44: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 45: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 46: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 47: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 48: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 49: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 50: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 51: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 52: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 53: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 54: tiercel.v1.MultipartRef
-	(*ListedRelease)(nil),           // 55: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 56: tiercel.v1.XetEntryRow
+	(*HeldFilesQuery)(nil),          // 37: tiercel.v1.HeldFilesQuery
+	(*HeldFilesPage)(nil),           // 38: tiercel.v1.HeldFilesPage
+	(*Header)(nil),                  // 39: tiercel.v1.Header
+	(*Error)(nil),                   // 40: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 41: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 42: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 43: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 44: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 45: tiercel.v1.ListedFile
+	(*VersioningRow)(nil),           // 46: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 47: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 48: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 49: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 50: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 51: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 52: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 53: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 54: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 55: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 56: tiercel.v1.MultipartRef
+	(*ListedRelease)(nil),           // 57: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 58: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 59: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
-	37, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
+	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
 	3,  // 1: tiercel.v1.Query.versioning:type_name -> tiercel.v1.VersioningQuery
 	5,  // 2: tiercel.v1.Query.lifecycle:type_name -> tiercel.v1.LifecycleQuery
 	7,  // 3: tiercel.v1.Query.effect:type_name -> tiercel.v1.EffectQuery
@@ -2783,49 +2924,52 @@ var file_messages_queries_proto_depIdxs = []int32{
 	23, // 18: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
 	34, // 19: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
 	2,  // 20: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
-	37, // 21: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	38, // 22: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	4,  // 23: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	6,  // 24: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	8,  // 25: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	10, // 26: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	39, // 27: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	14, // 28: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	40, // 29: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	18, // 30: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	20, // 31: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	22, // 32: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	25, // 33: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	41, // 34: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	29, // 35: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	31, // 36: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	33, // 37: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	42, // 38: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	35, // 39: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	43, // 40: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
-	44, // 41: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	45, // 42: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	46, // 43: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	47, // 44: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	48, // 45: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	49, // 46: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	15, // 47: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	50, // 48: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	51, // 49: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	52, // 50: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	53, // 51: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	54, // 52: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	43, // 53: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	54, // 54: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	41, // 55: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	55, // 56: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 57: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	56, // 58: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	37, // 21: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
+	39, // 22: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	40, // 23: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 24: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 25: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 26: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 27: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	41, // 28: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 29: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	42, // 30: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 31: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 32: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 33: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 34: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	43, // 35: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 36: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 37: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	33, // 38: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	44, // 39: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	35, // 40: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	45, // 41: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	38, // 42: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
+	46, // 43: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	47, // 44: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	48, // 45: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	49, // 46: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	50, // 47: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	51, // 48: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 49: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	52, // 50: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	53, // 51: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	54, // 52: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	55, // 53: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	56, // 54: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	45, // 55: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	56, // 56: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	43, // 57: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	57, // 58: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 59: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	58, // 60: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	59, // 61: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -2862,6 +3006,7 @@ func file_messages_queries_proto_init() {
 		(*Query_UploadLease)(nil),
 		(*Query_XetEntries)(nil),
 		(*Query_Renamed)(nil),
+		(*Query_HeldFiles)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2869,7 +3014,7 @@ func file_messages_queries_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_queries_proto_rawDesc), len(file_messages_queries_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1350,8 +1350,10 @@ type TierReplication struct {
 	DebtBytes         uint64                 `protobuf:"varint,6,opt,name=debt_bytes,json=debtBytes,proto3" json:"debt_bytes,omitempty"`
 	OldestDebtSeconds float64                `protobuf:"fixed64,7,opt,name=oldest_debt_seconds,json=oldestDebtSeconds,proto3" json:"oldest_debt_seconds,omitempty"`
 	Stranded          uint64                 `protobuf:"varint,8,opt,name=stranded,proto3" json:"stranded,omitempty"`
-	Lost              uint64                 `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"`           // volumes
-	Followers         []*FollowerLag         `protobuf:"bytes,10,rep,name=followers,proto3" json:"followers,omitempty"` // summed by node
+	Lost              uint64                 `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"`                                     // volumes
+	Followers         []*FollowerLag         `protobuf:"bytes,10,rep,name=followers,proto3" json:"followers,omitempty"`                           // summed by node
+	Narrow            uint64                 `protobuf:"varint,11,opt,name=narrow,proto3" json:"narrow,omitempty"`                                // volumes that would survive more on other disks
+	NarrowReason      string                 `protobuf:"bytes,12,opt,name=narrow_reason,json=narrowReason,proto3" json:"narrow_reason,omitempty"` // what is missing, if some of them cannot move
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1454,6 +1456,257 @@ func (x *TierReplication) GetFollowers() []*FollowerLag {
 		return x.Followers
 	}
 	return nil
+}
+
+func (x *TierReplication) GetNarrow() uint64 {
+	if x != nil {
+		return x.Narrow
+	}
+	return 0
+}
+
+func (x *TierReplication) GetNarrowReason() string {
+	if x != nil {
+		return x.NarrowReason
+	}
+	return ""
+}
+
+// What would happen if parts of the cluster were lost now, in addition to those that are down or in maintenance?
+type WhatIf struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Lose          []string               `protobuf:"bytes,2,rep,name=lose,proto3" json:"lose,omitempty"` // KIND:NAME; see whatif.Parse
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WhatIf) Reset() {
+	*x = WhatIf{}
+	mi := &file_messages_repair_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WhatIf) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WhatIf) ProtoMessage() {}
+
+func (x *WhatIf) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WhatIf.ProtoReflect.Descriptor instead.
+func (*WhatIf) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *WhatIf) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *WhatIf) GetLose() []string {
+	if x != nil {
+		return x.Lose
+	}
+	return nil
+}
+
+type WhatIfReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Total         *LossEffect            `protobuf:"bytes,3,opt,name=total,proto3" json:"total,omitempty"`
+	Tiers         []*LossEffect          `protobuf:"bytes,4,rep,name=tiers,proto3" json:"tiers,omitempty"`
+	Reasons       []string               `protobuf:"bytes,5,rep,name=reasons,proto3" json:"reasons,omitempty"`         // why writes would stop, or the repair would not fit
+	Volumes       []uint64               `protobuf:"varint,6,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // that would be unreadable, those of tier 1 first
+	Partial       bool                   `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`        // there are more volumes or files than were listed or counted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WhatIfReply) Reset() {
+	*x = WhatIfReply{}
+	mi := &file_messages_repair_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WhatIfReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WhatIfReply) ProtoMessage() {}
+
+func (x *WhatIfReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WhatIfReply.ProtoReflect.Descriptor instead.
+func (*WhatIfReply) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *WhatIfReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetTotal() *LossEffect {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetTiers() []*LossEffect {
+	if x != nil {
+		return x.Tiers
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetReasons() []string {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *WhatIfReply) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+type LossEffect struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Writable        bool                   `protobuf:"varint,1,opt,name=writable,proto3" json:"writable,omitempty"`
+	UnreadableBytes uint64                 `protobuf:"varint,2,opt,name=unreadable_bytes,json=unreadableBytes,proto3" json:"unreadable_bytes,omitempty"` // of content; the edge replaces it by the sizes of the files
+	UnreadableFiles uint64                 `protobuf:"varint,3,opt,name=unreadable_files,json=unreadableFiles,proto3" json:"unreadable_files,omitempty"`
+	Samples         []*HeldFile            `protobuf:"bytes,4,rep,name=samples,proto3" json:"samples,omitempty"`                             // added by the edge
+	RepairBytes     uint64                 `protobuf:"varint,5,opt,name=repair_bytes,json=repairBytes,proto3" json:"repair_bytes,omitempty"` // that must be written to restore the readable volumes
+	RepairFits      bool                   `protobuf:"varint,6,opt,name=repair_fits,json=repairFits,proto3" json:"repair_fits,omitempty"`    // the remaining hosts are enough for that, and have the space
+	RepairSeconds   float64                `protobuf:"fixed64,7,opt,name=repair_seconds,json=repairSeconds,proto3" json:"repair_seconds,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *LossEffect) Reset() {
+	*x = LossEffect{}
+	mi := &file_messages_repair_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LossEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LossEffect) ProtoMessage() {}
+
+func (x *LossEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LossEffect.ProtoReflect.Descriptor instead.
+func (*LossEffect) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *LossEffect) GetWritable() bool {
+	if x != nil {
+		return x.Writable
+	}
+	return false
+}
+
+func (x *LossEffect) GetUnreadableBytes() uint64 {
+	if x != nil {
+		return x.UnreadableBytes
+	}
+	return 0
+}
+
+func (x *LossEffect) GetUnreadableFiles() uint64 {
+	if x != nil {
+		return x.UnreadableFiles
+	}
+	return 0
+}
+
+func (x *LossEffect) GetSamples() []*HeldFile {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+func (x *LossEffect) GetRepairBytes() uint64 {
+	if x != nil {
+		return x.RepairBytes
+	}
+	return 0
+}
+
+func (x *LossEffect) GetRepairFits() bool {
+	if x != nil {
+		return x.RepairFits
+	}
+	return false
+}
+
+func (x *LossEffect) GetRepairSeconds() float64 {
+	if x != nil {
+		return x.RepairSeconds
+	}
+	return 0
 }
 
 var File_messages_repair_proto protoreflect.FileDescriptor
@@ -1568,7 +1821,7 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x121\n" +
 	"\x05tiers\x18\x03 \x03(\v2\x1b.tiercel.v1.TierReplicationR\x05tiers\x12-\n" +
-	"\x12pending_operations\x18\x04 \x01(\x04R\x11pendingOperations\"\xbf\x02\n" +
+	"\x12pending_operations\x18\x04 \x01(\x04R\x11pendingOperations\"\xfc\x02\n" +
 	"\x0fTierReplication\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\x04R\x04open\x12\x16\n" +
@@ -1581,7 +1834,30 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\bstranded\x18\b \x01(\x04R\bstranded\x12\x12\n" +
 	"\x04lost\x18\t \x01(\x04R\x04lost\x125\n" +
 	"\tfollowers\x18\n" +
-	" \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowersB\x12Z\x10tiercel/messagesb\x06proto3"
+	" \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowers\x12\x16\n" +
+	"\x06narrow\x18\v \x01(\x04R\x06narrow\x12#\n" +
+	"\rnarrow_reason\x18\f \x01(\tR\fnarrowReason\"h\n" +
+	"\x06WhatIf\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04lose\x18\x02 \x03(\tR\x04lose:\x1e\x92\xf4\x18\x1a\b\x01\x12\vWhatIfReply\x1a\awhat-if(\x01\"\x8c\x02\n" +
+	"\vWhatIfReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
+	"\x05total\x18\x03 \x01(\v2\x16.tiercel.v1.LossEffectR\x05total\x12,\n" +
+	"\x05tiers\x18\x04 \x03(\v2\x16.tiercel.v1.LossEffectR\x05tiers\x12\x18\n" +
+	"\areasons\x18\x05 \x03(\tR\areasons\x12\x18\n" +
+	"\avolumes\x18\x06 \x03(\x04R\avolumes\x12\x18\n" +
+	"\apartial\x18\a \x01(\bR\apartial\"\x99\x02\n" +
+	"\n" +
+	"LossEffect\x12\x1a\n" +
+	"\bwritable\x18\x01 \x01(\bR\bwritable\x12)\n" +
+	"\x10unreadable_bytes\x18\x02 \x01(\x04R\x0funreadableBytes\x12)\n" +
+	"\x10unreadable_files\x18\x03 \x01(\x04R\x0funreadableFiles\x12.\n" +
+	"\asamples\x18\x04 \x03(\v2\x14.tiercel.v1.HeldFileR\asamples\x12!\n" +
+	"\frepair_bytes\x18\x05 \x01(\x04R\vrepairBytes\x12\x1f\n" +
+	"\vrepair_fits\x18\x06 \x01(\bR\n" +
+	"repairFits\x12%\n" +
+	"\x0erepair_seconds\x18\a \x01(\x01R\rrepairSecondsB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_repair_proto_rawDescOnce sync.Once
@@ -1595,7 +1871,7 @@ func file_messages_repair_proto_rawDescGZIP() []byte {
 	return file_messages_repair_proto_rawDescData
 }
 
-var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_messages_repair_proto_goTypes = []any{
 	(*AskBandwidth)(nil),             // 0: tiercel.v1.AskBandwidth
 	(*BandwidthGranted)(nil),         // 1: tiercel.v1.BandwidthGranted
@@ -1617,53 +1893,63 @@ var file_messages_repair_proto_goTypes = []any{
 	(*DescribeReplication)(nil),      // 17: tiercel.v1.DescribeReplication
 	(*DescribeReplicationReply)(nil), // 18: tiercel.v1.DescribeReplicationReply
 	(*TierReplication)(nil),          // 19: tiercel.v1.TierReplication
-	nil,                              // 20: tiercel.v1.AskBandwidth.MemberBytesEntry
-	(*Header)(nil),                   // 21: tiercel.v1.Header
-	(*Error)(nil),                    // 22: tiercel.v1.Error
-	(JobKind)(0),                     // 23: tiercel.v1.JobKind
-	(*JobRow)(nil),                   // 24: tiercel.v1.JobRow
-	(JobState)(0),                    // 25: tiercel.v1.JobState
-	(*FollowerLag)(nil),              // 26: tiercel.v1.FollowerLag
+	(*WhatIf)(nil),                   // 20: tiercel.v1.WhatIf
+	(*WhatIfReply)(nil),              // 21: tiercel.v1.WhatIfReply
+	(*LossEffect)(nil),               // 22: tiercel.v1.LossEffect
+	nil,                              // 23: tiercel.v1.AskBandwidth.MemberBytesEntry
+	(*Header)(nil),                   // 24: tiercel.v1.Header
+	(*Error)(nil),                    // 25: tiercel.v1.Error
+	(JobKind)(0),                     // 26: tiercel.v1.JobKind
+	(*JobRow)(nil),                   // 27: tiercel.v1.JobRow
+	(JobState)(0),                    // 28: tiercel.v1.JobState
+	(*FollowerLag)(nil),              // 29: tiercel.v1.FollowerLag
+	(*HeldFile)(nil),                 // 30: tiercel.v1.HeldFile
 }
 var file_messages_repair_proto_depIdxs = []int32{
-	21, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	20, // 1: tiercel.v1.AskBandwidth.member_bytes:type_name -> tiercel.v1.AskBandwidth.MemberBytesEntry
-	21, // 2: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	22, // 3: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	21, // 4: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	21, // 5: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	22, // 6: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	24, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	23, // 1: tiercel.v1.AskBandwidth.member_bytes:type_name -> tiercel.v1.AskBandwidth.MemberBytesEntry
+	24, // 2: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	25, // 3: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	24, // 4: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	24, // 5: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	25, // 6: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
 	15, // 7: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
 	4,  // 8: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
 	15, // 9: tiercel.v1.StartJobReply.jobs:type_name -> tiercel.v1.JobInfo
-	21, // 10: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	21, // 11: tiercel.v1.DrainHost.header:type_name -> tiercel.v1.Header
-	21, // 12: tiercel.v1.ChangeMaintenance.header:type_name -> tiercel.v1.Header
-	21, // 13: tiercel.v1.ListMaintenance.header:type_name -> tiercel.v1.Header
-	21, // 14: tiercel.v1.MaintenanceReply.header:type_name -> tiercel.v1.Header
-	22, // 15: tiercel.v1.MaintenanceReply.error:type_name -> tiercel.v1.Error
+	24, // 10: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	24, // 11: tiercel.v1.DrainHost.header:type_name -> tiercel.v1.Header
+	24, // 12: tiercel.v1.ChangeMaintenance.header:type_name -> tiercel.v1.Header
+	24, // 13: tiercel.v1.ListMaintenance.header:type_name -> tiercel.v1.Header
+	24, // 14: tiercel.v1.MaintenanceReply.header:type_name -> tiercel.v1.Header
+	25, // 15: tiercel.v1.MaintenanceReply.error:type_name -> tiercel.v1.Error
 	10, // 16: tiercel.v1.MaintenanceReply.hosts:type_name -> tiercel.v1.HostMaintenance
-	21, // 17: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	21, // 18: tiercel.v1.StartRewrite.header:type_name -> tiercel.v1.Header
-	21, // 19: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	23, // 20: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	21, // 21: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	22, // 22: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	24, // 17: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	24, // 18: tiercel.v1.StartRewrite.header:type_name -> tiercel.v1.Header
+	24, // 19: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	26, // 20: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	24, // 21: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	25, // 22: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
 	15, // 23: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	24, // 24: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	27, // 24: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
 	4,  // 25: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	21, // 26: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	25, // 27: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	21, // 28: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	21, // 29: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	22, // 30: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	24, // 26: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	28, // 27: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	24, // 28: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	24, // 29: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	25, // 30: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
 	19, // 31: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	26, // 32: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	29, // 32: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	24, // 33: tiercel.v1.WhatIf.header:type_name -> tiercel.v1.Header
+	24, // 34: tiercel.v1.WhatIfReply.header:type_name -> tiercel.v1.Header
+	25, // 35: tiercel.v1.WhatIfReply.error:type_name -> tiercel.v1.Error
+	22, // 36: tiercel.v1.WhatIfReply.total:type_name -> tiercel.v1.LossEffect
+	22, // 37: tiercel.v1.WhatIfReply.tiers:type_name -> tiercel.v1.LossEffect
+	30, // 38: tiercel.v1.LossEffect.samples:type_name -> tiercel.v1.HeldFile
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_messages_repair_proto_init() }
@@ -1681,7 +1967,7 @@ func file_messages_repair_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_repair_proto_rawDesc), len(file_messages_repair_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2393,6 +2393,7 @@ type VolumeRow struct {
 	ConvertBytes  map[uint32]int64 `protobuf:"bytes,220,rep,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the live bytes that should have another scheme, by that scheme
 	Merges        uint32           `protobuf:"varint,21,opt,name=merges,proto3" json:"merges,omitempty"`                                                                                                             // at least the number of times that any of its records was merged
 	Merging       bool             `protobuf:"varint,22,opt,name=merging,proto3" json:"merging,omitempty"`                                                                                                           // it was retired because it is small
+	Widest        bool             `protobuf:"varint,23,opt,name=widest,proto3" json:"widest,omitempty"`                                                                                                             // while it is open, it takes only moved records that no other volume is safe enough for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2626,6 +2627,13 @@ func (x *VolumeRow) GetMerges() uint32 {
 func (x *VolumeRow) GetMerging() bool {
 	if x != nil {
 		return x.Merging
+	}
+	return false
+}
+
+func (x *VolumeRow) GetWidest() bool {
+	if x != nil {
+		return x.Widest
 	}
 	return false
 }
@@ -5536,6 +5544,221 @@ func (x *ActivationRow) GetBase() string {
 	return ""
 }
 
+// How many simultaneous losses of each kind something survives, whichever they are. -1: it is unavailable already.
+type Survival struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disks         int32                  `protobuf:"zigzag32,1,opt,name=disks,proto3" json:"disks,omitempty"`
+	Hosts         int32                  `protobuf:"zigzag32,2,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Racks         int32                  `protobuf:"zigzag32,3,opt,name=racks,proto3" json:"racks,omitempty"`
+	Datacenters   int32                  `protobuf:"zigzag32,4,opt,name=datacenters,proto3" json:"datacenters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Survival) Reset() {
+	*x = Survival{}
+	mi := &file_messages_rows_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Survival) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Survival) ProtoMessage() {}
+
+func (x *Survival) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Survival.ProtoReflect.Descriptor instead.
+func (*Survival) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Survival) GetDisks() int32 {
+	if x != nil {
+		return x.Disks
+	}
+	return 0
+}
+
+func (x *Survival) GetHosts() int32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *Survival) GetRacks() int32 {
+	if x != nil {
+		return x.Racks
+	}
+	return 0
+}
+
+func (x *Survival) GetDatacenters() int32 {
+	if x != nil {
+		return x.Datacenters
+	}
+	return 0
+}
+
+// The faults that the master has detected, including those that are not in the log yet.
+type Faults struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`            // that do not report
+	Disks         []string               `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`            // of other nodes: failing, failed or missing
+	Incomplete    bool                   `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // there are too many to list
+	Log           *Survival              `protobuf:"bytes,4,opt,name=log,proto3" json:"log,omitempty"`                // what the quorum of the log still survives
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Faults) Reset() {
+	*x = Faults{}
+	mi := &file_messages_rows_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Faults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Faults) ProtoMessage() {}
+
+func (x *Faults) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Faults.ProtoReflect.Descriptor instead.
+func (*Faults) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *Faults) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Faults) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *Faults) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *Faults) GetLog() *Survival {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+// A file, an old version or a part with content in a volume.
+type HeldFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Tier          uint32                 `protobuf:"varint,4,opt,name=tier,proto3" json:"tier,omitempty"`
+	Row           uint64                 `protobuf:"fixed64,5,opt,name=row,proto3" json:"row,omitempty"` // a hash of its key
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldFile) Reset() {
+	*x = HeldFile{}
+	mi := &file_messages_rows_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldFile) ProtoMessage() {}
+
+func (x *HeldFile) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldFile.ProtoReflect.Descriptor instead.
+func (*HeldFile) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *HeldFile) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *HeldFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *HeldFile) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *HeldFile) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
+func (x *HeldFile) GetRow() uint64 {
+	if x != nil {
+		return x.Row
+	}
+	return 0
+}
+
 type LinkStamp_Seen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -5546,7 +5769,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5781,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +5822,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[53]
+	mi := &file_messages_rows_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5611,7 +5834,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[53]
+	mi := &file_messages_rows_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5885,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[54]
+	mi := &file_messages_rows_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5674,7 +5897,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[54]
+	mi := &file_messages_rows_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6150,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xe0\b\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xf8\b\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -5966,7 +6189,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\aerasure\x18\x14 \x01(\rR\aerasure\x12M\n" +
 	"\rconvert_bytes\x18\xdc\x01 \x03(\v2'.tiercel.v1.VolumeRow.ConvertBytesEntryR\fconvertBytes\x12\x16\n" +
 	"\x06merges\x18\x15 \x01(\rR\x06merges\x12\x18\n" +
-	"\amerging\x18\x16 \x01(\bR\amerging\x1a?\n" +
+	"\amerging\x18\x16 \x01(\bR\amerging\x12\x16\n" +
+	"\x06widest\x18\x17 \x01(\bR\x06widest\x1a?\n" +
 	"\x11ConvertBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
@@ -6344,7 +6568,26 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x06LINKED\x10\x01\x12\f\n" +
 	"\bRECEIVED\x10\x02\x12\t\n" +
-	"\x05FOUND\x10\x03*O\n" +
+	"\x05FOUND\x10\x03\"n\n" +
+	"\bSurvival\x12\x14\n" +
+	"\x05disks\x18\x01 \x01(\x11R\x05disks\x12\x14\n" +
+	"\x05hosts\x18\x02 \x01(\x11R\x05hosts\x12\x14\n" +
+	"\x05racks\x18\x03 \x01(\x11R\x05racks\x12 \n" +
+	"\vdatacenters\x18\x04 \x01(\x11R\vdatacenters\"|\n" +
+	"\x06Faults\x12\x14\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\x12&\n" +
+	"\x03log\x18\x04 \x01(\v2\x14.tiercel.v1.SurvivalR\x03log\"{\n" +
+	"\bHeldFile\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x12\n" +
+	"\x04tier\x18\x04 \x01(\rR\x04tier\x12\x10\n" +
+	"\x03row\x18\x05 \x01(\x06R\x03row*O\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
@@ -6408,7 +6651,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -6469,21 +6712,24 @@ var file_messages_rows_proto_goTypes = []any{
 	(*CommandResult)(nil),        // 56: tiercel.v1.CommandResult
 	(*StagingRow)(nil),           // 57: tiercel.v1.StagingRow
 	(*ActivationRow)(nil),        // 58: tiercel.v1.ActivationRow
-	nil,                          // 59: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 60: tiercel.v1.LinkStamp.Seen
-	nil,                          // 61: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 62: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 63: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 64: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 65: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 66: tiercel.v1.Encryption
-	(*Release)(nil),              // 67: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 68: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 69: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 70: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 71: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 72: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 73: tiercel.v1.ChangeRelease
+	(*Survival)(nil),             // 59: tiercel.v1.Survival
+	(*Faults)(nil),               // 60: tiercel.v1.Faults
+	(*HeldFile)(nil),             // 61: tiercel.v1.HeldFile
+	nil,                          // 62: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 63: tiercel.v1.LinkStamp.Seen
+	nil,                          // 64: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 65: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 66: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 67: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 68: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 69: tiercel.v1.Encryption
+	(*Release)(nil),              // 70: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 71: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 72: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 73: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),           // 74: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 75: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 76: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -6491,40 +6737,40 @@ var file_messages_rows_proto_depIdxs = []int32{
 	12, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	13, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	11, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	65, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	68, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
 	18, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	59, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	62, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	21, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	24, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	22, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	66, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	69, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
 	19, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	63, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	24, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	67, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	70, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
 	24, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	25, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	68, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	71, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
 	18, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	28, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	29, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	69, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	72, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
 	49, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
 	49, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	61, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	64, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
 	33, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	32, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
 	34, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
 	23, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	62, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	65, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	34, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	70, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	70, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	73, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	73, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	39, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
 	56, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	63, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	66, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	3,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
 	44, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	43, // 41: tiercel.v1.WorkerRow.disks:type_name -> tiercel.v1.DiskRow
@@ -6538,29 +6784,30 @@ var file_messages_rows_proto_depIdxs = []int32{
 	49, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	47, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	49, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	71, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	72, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	74, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	75, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
 	46, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	4,  // 55: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	5,  // 56: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
 	53, // 57: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
 	52, // 58: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
-	64, // 59: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	67, // 60: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	67, // 59: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	70, // 60: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
 	6,  // 61: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	73, // 62: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	67, // 63: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	76, // 62: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	70, // 63: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
 	7,  // 64: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
 	8,  // 65: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
 	24, // 66: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
 	24, // 67: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
 	24, // 68: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	67, // 69: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	70, // 69: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	59, // 70: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6581,7 +6828,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   56,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -29,7 +29,7 @@ type Scheme uint32
 // Replicated is the Scheme of a volume whose members are full copies.
 const Replicated Scheme = 0
 
-// SchemeOf returns the scheme data+parity. Both must be below 256.
+// SchemeOf returns the scheme data+parity. Both must be below 16.
 func SchemeOf(data, parity int) Scheme { return Scheme(data<<8 | parity) }
 
 // ParseScheme parses a text such as "4+2". It returns invalid_argument unless the scheme is Valid.
@@ -51,7 +51,32 @@ func (s Scheme) Coded() bool { return s != Replicated }
 func (s Scheme) Data() int { return max(1, int(s>>8)) }
 
 // Parity returns how many fragments may be lost.
-func (s Scheme) Parity() int { return int(s & 0xff) }
+func (s Scheme) Parity() int { return int(s & 0x0f) }
+
+// PerHost returns how many members of a volume may share a host, each on its own disk.
+func (s Scheme) PerHost() int { return 1 + int(s>>4&0x0f) }
+
+// WithPerHost returns s with up to n fragments on each host. It returns invalid_argument unless the result survives
+// the loss of a host.
+func (s Scheme) WithPerHost(n int) (Scheme, error) {
+	if n < 1 || n > s.Parity() {
+		return 0, Errorf(CodeInvalidArgument, "parse scheme",
+			"per_host needs an erasure scheme, and must be between 1 and its number of parity fragments (%d), "+
+				"so that files survive the loss of a host", s.Parity())
+	}
+	return s&^0xf0 | Scheme(n-1)<<4, nil
+}
+
+// Hosts returns the least number of hosts that can hold all fragments.
+func (s Scheme) Hosts() int { return (s.Fragments() + s.PerHost() - 1) / s.PerHost() }
+
+// Label is like String, but mentions PerHost if that is above 1.
+func (s Scheme) Label() string {
+	if s.PerHost() == 1 {
+		return s.String()
+	}
+	return fmt.Sprintf("%v (%d per host)", s, s.PerHost())
+}
 
 // Fragments returns the number of distinct fragments. That is 1 for Replicated.
 func (s Scheme) Fragments() int { return s.Data() + s.Parity() }
@@ -59,7 +84,7 @@ func (s Scheme) Fragments() int { return s.Data() + s.Parity() }
 // Valid reports whether s is a code within the limits. It is false for Replicated.
 func (s Scheme) Valid() bool {
 	return s.Data() >= MinDataFragments && s.Data() <= MaxDataFragments && s.Parity() >= 1 &&
-		s.Parity() <= MaxParityFragments
+		s.Parity() <= MaxParityFragments && s.PerHost() <= s.Parity()
 }
 
 // MemberBytes returns how many bytes of a body each member stores.

@@ -1,0 +1,7 @@
+// Package durability says how many lost disks, hosts, racks and datacenters a volume or the log survives, and where its
+// members should be to survive the most (docs/design.md "Durability"). All rules that place, move, remove or report
+// copies or votes use it.
+//
+// It is pure, and imports cluster/model, cluster/tier (the copies of a tier) and messages. Read survival.go, then
+// goal.go. rows.go applies both to the rows of the catalog.
+package durability

@@ -1,0 +1,140 @@
+package durability
+
+import (
+	"cmp"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// LocationOf returns the location of a worker's disk. The row may be nil.
+func LocationOf(disk string, w *messages.WorkerRow) Location {
+	return Location{DC: w.GetDc(), Rack: w.GetRack(), Host: w.HostID(disk), Disk: disk}
+}
+
+// ShapeIn returns the shape of a new volume of a tier.
+func ShapeIn(cluster *messages.ClusterRow, t model.Tier, s model.Scheme) Shape {
+	return ShapeOf(s, tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor())))
+}
+
+// Works reports whether the log has no fault of a disk or of its worker, whose row may be nil.
+func Works(disk string, w *messages.WorkerRow) bool {
+	d := w.Disk(disk)
+	return d != nil && d.State == messages.DiskState_DISK_HEALTHY && w.State < messages.WorkerState_UNREACHABLE
+}
+
+// Staying returns the disks that are neither draining nor given up, even if they are down now. It takes the results of
+// messages.DisksOf.
+func Staying(disks []string, rows []*messages.WorkerRow) (t Topology) {
+	for i, disk := range disks {
+		if rows[i].State < messages.WorkerState_DECOMMISSIONED && !rows[i].Draining {
+			t.Add(LocationOf(disk, rows[i]))
+		}
+	}
+	return t
+}
+
+// Locator returns the location of a disk, and whether the members on it count.
+type Locator func(disk string) (at Location, counts bool)
+
+// Listed returns a Locator for the locations in a reply. A node that is not listed counts as a separate host. down has
+// lists of the nodes and disks that do not count.
+func Listed(locations []*messages.NodeLocation, down ...[]string) Locator {
+	return func(disk string) (Location, bool) {
+		node := messages.NodeOf(disk)
+		at := Location{Host: node, Disk: disk}
+		for _, l := range locations {
+			if l.Node == node {
+				at.DC, at.Rack, at.Host = l.Dc, l.Rack, cmp.Or(l.Host, node)
+			}
+		}
+		return at, !slices.ContainsFunc(down, func(ids []string) bool {
+			return slices.Contains(ids, disk) || slices.Contains(ids, node)
+		})
+	}
+}
+
+// Holds reports whether a member is known to have all committed records of its volume: it was verified or fenced, or
+// each write has waited for it. The followers of an open volume count, although those of tier 2 may lag.
+func Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
+	switch {
+	case m.Damaged || m.Absent:
+		return false
+	case m.Verified:
+		return true
+	case m.Job != 0:
+		return false
+	case m.Fenced:
+		return m.FencedEnd >= row.CommittedEnd
+	}
+	return model.Tier(row.Tier) == model.TierCritical || row.Scheme().Coded() || len(row.Members) == 1
+}
+
+// OfVolume returns what a volume survives with the members that hold its content.
+func OfVolume(row *messages.VolumeRow, locate Locator) Survival { return OfMembers(row, locate, Holds) }
+
+// OfMembers is OfVolume with another test of the members. If a fragment has several members, as during a move, only the
+// best one counts. The result is then a lower bound.
+func OfMembers(
+	row *messages.VolumeRow, locate Locator, holds func(*messages.VolumeRow, *messages.VolumeMember) bool,
+) Survival {
+	type duplicate struct {
+		of int
+		at Location
+	}
+	var duplicates []duplicate
+	members, fragments := make([]Location, 0, 8), make([]uint32, 0, 8)
+	for _, m := range row.Members {
+		at, counts := locate(m.Disk)
+		if !counts || !holds(row, m) {
+			continue
+		}
+		if i := slices.Index(fragments, m.Fragment); i >= 0 && row.Scheme().Coded() {
+			duplicates = append(duplicates, duplicate{i, at})
+		} else {
+			members, fragments = append(members, at), append(fragments, m.Fragment)
+		}
+	}
+	best := Of(row.Scheme().Data(), members)
+	for _, d := range duplicates {
+		other := slices.Clone(members)
+		other[d.of] = d.at
+		if s := Of(row.Scheme().Data(), other); s.Keeps(best) {
+			best, members = s, other
+		}
+	}
+	return best
+}
+
+// OfLog returns what the quorum of the log survives. sets has the Raft ids of the voters: one set, or two during a
+// change. down has the nodes that do not report.
+//
+// The level Disk concerns content disks. A data directory without content is a part of its host, so the result is
+// model.MaxFragments if a majority has such a directory.
+func OfLog(sets [][]uint64, nodes []string, rows []*messages.WorkerRow, down []string) Survival {
+	all := Unavailable
+	for n, set := range sets {
+		var voters []Location
+		need, separate := Quorum(len(set)).Need, 0
+		for i, w := range rows {
+			if slices.Contains(set, w.RaftId) && w.State < messages.WorkerState_UNREACHABLE &&
+				!slices.Contains(down, nodes[i]) {
+				voters = append(voters, LocationOf(nodes[i], w))
+				if w.MetadataOnly {
+					separate++
+				}
+			}
+		}
+		s := Of(need, voters)
+		if separate >= need {
+			s[Disk] = model.MaxFragments
+		}
+		if n > 0 {
+			s = s.Min(all)
+		}
+		all = s
+	}
+	return all
+}
