@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -8,28 +9,36 @@ import (
 
 // resolveTier sets the tier of o: the requested one, or else the tier of its path.
 func (g *Gateway) resolveTier(o *op) {
-	file := o.file
-	if o.upload != nil {
-		file = o.upload.file
-	}
+	file := o.wholeFile()
 	if file.Tier == 0 {
 		file.Tier = uint32(g.tierOf(file))
 	}
 	o.file.Tier = file.Tier
 }
 
-// schemeFor returns the scheme of o's rule if its body is large enough and its tier allows that, or else Replicated.
-func (g *Gateway) schemeFor(o *op) model.Scheme {
-	file, bytes := o.file, uint64(len(o.body))
+// wholeFile returns the attributes of the file to which the content of o belongs.
+func (o *op) wholeFile() *messages.FileAttributes {
 	if o.upload != nil {
-		file = o.upload.file
+		return o.upload.file
 	}
+	return o.file
+}
+
+// schemeFor returns the scheme of o's rule if its record is large enough and its tier allows that, or else Replicated.
+func (g *Gateway) schemeFor(o *op) model.Scheme {
+	file, cluster := o.wholeFile(), g.master.GetCluster()
+	scheme := model.Scheme(file.Erasure)
+	if !tier.AllowsScheme(cluster.GetTiers(), model.Tier(file.Tier), int(cluster.GetReplicationFactor()), scheme) {
+		return model.Replicated
+	}
+	body, fileBytes := uint64(len(o.body)), o.needs
 	if o.opening {
-		bytes = o.needs
+		body = o.needs
 	}
-	scheme, cluster := model.Scheme(file.Erasure), g.master.GetCluster()
-	if !scheme.Coded() || bytes < max(1, cluster.GetSettings().GetErasureMinBytes()) ||
-		!tier.AllowsScheme(cluster.GetTiers(), model.Tier(file.Tier), int(cluster.GetReplicationFactor()), scheme) {
+	if file.Part != nil || o.staysCoded {
+		fileBytes = encoding.UnknownSize
+	}
+	if !encoding.LargeEnough(cluster.GetSettings(), body, uint64(o.contentBytes()), fileBytes) {
 		return model.Replicated
 	}
 	return scheme
@@ -37,10 +46,7 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 
 // forJob reports whether o is a write of a rewrite or of a tier move.
 func (o *op) forJob() bool {
-	if o.upload != nil {
-		return o.upload.file.Conditions.GetByRule()
-	}
-	return o.replaces != nil || o.file.Conditions.GetByRule()
+	return o.replaces != nil || o.wholeFile().Conditions.GetByRule()
 }
 
 // missedScheme returns the scheme that o asked for if its content went to replicas, or else 0.

@@ -107,6 +107,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			Part: o.file.Part,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
 			ReserveOnly: o.opening, Erasure: uint32(o.wanted), ForJob: o.forJob(),
+			Keeps: o.wholeFile().Conditions.GetKeeps(),
 		}
 		if o.appends == 0 { // later, a volume may still be reading the body, so it cannot be encoded again
 			item.RulesVersion = o.file.RulesVersion

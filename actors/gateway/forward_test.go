@@ -32,7 +32,7 @@ func questions() []question {
 		{messages.MembershipPath, &messages.ListWorkers{Header: h()}},
 		{messages.MembershipPath, &messages.DescribeMaster{Header: h()}},
 		{messages.MembershipPath, &messages.PromoteWorker{Header: h()}},
-		{messages.MembershipPath, &messages.RemoveNode{Header: h()}},
+		{messages.RepairPath, &messages.RemoveNode{Header: h()}},
 		{messages.MembershipPath, &messages.ReleaseBrake{Header: h()}},
 		{messages.RepairPath, &messages.StartRebalance{Header: h()}},
 		{messages.RepairPath, &messages.DrainWorker{Header: h()}},

@@ -36,7 +36,7 @@ func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 func (g *Gateway) onRewriteRecord(ctx *runtime.Context, m *messages.RewriteRecord) {
 	o := &op{
 		file: cloneAttributes(m.File), body: m.Body, encoding: m.Encoding, content: true, part: m.Part,
-		replaces: m.From, reply: replyMutation,
+		replaces: m.From, staysCoded: m.Coded, reply: replyMutation,
 	}
 	o.build = func(o *op) *messages.Command {
 		return &messages.Command{Kind: &messages.Command_ReplaceRecord{

@@ -32,18 +32,19 @@ type op struct {
 	bulkLane string    // of a bulk command; joinBulkLane adds it to the lanes
 	access   bool      // it changes the access table
 
-	file     *messages.FileAttributes
-	body     []byte
-	encoding *messages.Encoding // of body
-	content  bool               // has a body to append, even an empty one
-	small    bool               // a small put that came alone: it may wait for others
-	began    time.Time          // when it last asked for a volume
-	volume   uint64             // granted
-	avoid    []uint64
-	appends  int // times the body was handed to a volume
-	extent   *messages.Extent
-	replaces *messages.Extent // the record of which body is another encoding, or nil
-	replicas []string
+	file       *messages.FileAttributes
+	body       []byte
+	encoding   *messages.Encoding // of body
+	content    bool               // has a body to append, even an empty one
+	small      bool               // a small put that came alone: it may wait for others
+	began      time.Time          // when it last asked for a volume
+	volume     uint64             // granted
+	avoid      []uint64
+	appends    int // times the body was handed to a volume
+	extent     *messages.Extent
+	replaces   *messages.Extent // the record of which body is another encoding, or nil
+	staysCoded bool             // as in RewriteRecord.coded
+	replicas   []string
 	// wanted is the scheme that it asked for, and scheme that of the granted volume.
 	wanted, scheme model.Scheme
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.

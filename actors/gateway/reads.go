@@ -306,7 +306,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	var reply proto.Message
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
-		k.Stat.Silent = g.silentAmong(nil)
+		k.Stat.Silent, k.Stat.Faults = g.silentAmong(nil), g.faults()
 		reply = k.Stat
 	case *messages.LookupAnswer_Manifest:
 		reply = k.Manifest

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/affected"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/maintenance"
 	"tiercel/cluster/network"
 	"tiercel/cluster/shortage"
@@ -41,7 +42,9 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		s.State = "read_only"
 	}
 	degraded = degraded || g.master.SilentWorkers > 0
-	inventory.DiscountSilent(s, g.master.Silent)
+	if f := g.faults(); f != nil && !s.Unchecked {
+		inventory.AddFaults(s, f, logconf.VoterSets(s.ConfState))
+	}
 	s.Warnings = append(s.Warnings, maintenance.Warnings(s.Cluster)...)
 	if silent, n := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); n > 0 {
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
@@ -156,4 +159,12 @@ func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
 	return warning.RecoveryScan.Each(fmt.Sprintf("%d volumes may hold content that is newer than the recovered "+
 		"catalog; it goes to /lost+found when they are scanned. Start all old workers with --join, and remove those "+
 		"that will not return", count))
+}
+
+// faults returns what the master has detected, or nil if there is no master.
+func (g *Gateway) faults() *messages.Faults {
+	if !g.serving() {
+		return nil
+	}
+	return g.master.Faults
 }

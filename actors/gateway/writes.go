@@ -89,7 +89,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 			r.Volumes, r.ErasureWanted = o.upload.volumes, o.upload.missedScheme
 			r.Row.Extents = o.upload.extents
 		}
-		r.Earlier = result.Version != o.index
+		r.Earlier, r.Faults = result.Version != o.index, g.faults()
 		r.EpochGeneration, r.EpochTerm = g.master.EpochGeneration, g.master.EpochTerm
 		cluster := g.master.Cluster
 		r.ReplicationFactor = cluster.GetReplicationFactor()

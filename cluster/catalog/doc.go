@@ -53,4 +53,6 @@
 // cluster/settings (which settings are shares), cluster/upgrade (cluster versions), messages and store/kv.
 // It also imports cluster/keys (which version of a key is active), cluster/health (limit of disks), cluster/encoding.
 // Its tests also import cluster/affected.
+//
+// It takes what members survive from cluster/durability.
 package catalog

@@ -39,6 +39,8 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 		r.Encoding, err = s.PreviewEncoding(k.EncodingPreview)
 	case *messages.Query_Records:
 		r.Records = s.RecordsPage(k.Records)
+	case *messages.Query_HeldFiles:
+		r.HeldFiles = s.HeldFilesPage(k.HeldFiles)
 	case *messages.Query_Access:
 		r.Access = s.Access().Page(k.Access.AfterVersion)
 		r.Access.Nodes = uint32(len(s.WorkerByNode))

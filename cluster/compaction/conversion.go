@@ -30,7 +30,7 @@ func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 		s.conversionObstacle(to) != "":
 		return false
 	case !t.Reserved:
-		return s.hosts.roomy >= s.hosts.members(to)
+		return s.hosts.roomy.Fits(s.hosts.shape(to))
 	}
 	// On full disks, the records must shrink, and leave enough dead space for their volume to be compacted.
 	marked := row.ConvertBytes[uint32(t.Scheme)]
@@ -117,13 +117,14 @@ func (s *Space) ConversionReport() *messages.ConversionReport {
 	for _, to := range slices.SortedFunc(maps.Keys(left.bytes), compareForms) {
 		r.RemainingBytes += uint64(left.bytes[to])
 		why := s.conversionObstacle(to)
-		if need := s.hosts.members(to); why == "" && s.hosts.roomy < need {
-			why = fmt.Sprintf("that needs room on %d hosts, and %d have it; delete files, release backups or add space",
-				need, s.hosts.roomy)
+		if why == "" && !s.hosts.roomy.Fits(s.hosts.shape(to)) {
+			why = s.hosts.tooFew(
+				"that needs room on %d hosts, and %d have it; delete files, release backups or add space",
+				to, &s.hosts.roomy)
 		}
 		if why != "" {
 			r.Blockers = append(r.Blockers, fmt.Sprintf("records of tier %d wait to be stored as %s: %s",
-				to.tier, cmp.Or(to.scheme.String(), "replicas"), why))
+				to.tier, cmp.Or(to.scheme.Label(), "replicas"), why))
 		}
 	}
 	return r

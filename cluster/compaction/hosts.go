@@ -2,8 +2,8 @@ package compaction
 
 import (
 	"fmt"
-	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -16,18 +16,24 @@ type hosts struct {
 	cluster *messages.ClusterRow
 	// leaving has the disks that are draining or decommissioned, or have left.
 	leaving map[string]bool
-	// Numbers of hosts, each a part of the one before: with a disk that is not leaving, with one that takes new
-	// volumes now, and with one that has room for more. They are capped at model.MaxFragments.
-	staying, online, roomy int
-	// fast counts the online hosts whose disk and link are not slow. Only those get new coded volumes.
-	fast int
+	// working has the disks that are not leaving, and of which the log has no fault.
+	working map[string]durability.Location
+	// Sets of disks, each a part of the one before: those that no operator has drained or removed, those that are not
+	// leaving, those that take new volumes now, and those that have room for more.
+	owned, staying, online, roomy durability.Topology
+	// fast has the online disks that are neither slow nor behind a slow link. Only those get new coded volumes.
+	fast durability.Topology
+	// down has the disks that the log has as failed, missing, unreachable or gone.
+	down map[string]bool
 }
 
 // SetDisks takes the row of the cluster, and the results of messages.DisksOf. Disks and Settings must be current.
 func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*messages.WorkerRow) {
 	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
-	leaving, staying, online, roomy := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
-	fast := map[string]bool{}
+	h := hosts{
+		cluster: cluster, leaving: make(map[string]bool), down: make(map[string]bool),
+		working: make(map[string]durability.Location), staying: durability.Staying(disks, rows),
+	}
 	s.Failed, s.broken = make(map[string]bool), make(map[string]bool)
 	for i, disk := range disks {
 		row, report, state := rows[i], s.Disks[disk].GetReport(), rows[i].Disk(disk).GetState()
@@ -39,23 +45,23 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 		if cluster.InMaintenance(disk, row) {
 			s.Maintenance[disk] = true
 		}
-		if gone || row.Draining {
-			leaving[disk] = true
-			continue
+		at := durability.LocationOf(disk, row)
+		h.leaving[disk], h.down[disk] = gone || row.Draining, !durability.Works(disk, row)
+		if !h.leaving[disk] && !h.down[disk] {
+			h.working[disk] = at
 		}
-		count := func(set map[string]bool, ok bool) {
-			if ok && len(set) < model.MaxFragments {
-				set[row.HostID(disk)] = true
+		add := func(set *durability.Topology, ok bool) {
+			if ok {
+				set.Add(at)
 			}
 		}
-		writable := !s.Offline[disk] && !s.Maintenance[disk] && row.State < messages.WorkerState_UNREACHABLE &&
-			!s.broken[disk]
-		count(staying, true)
-		count(online, writable)
-		count(fast, writable && s.Disks[disk].GetSlow() == "" && s.Disks[disk].GetSlowLink() == nil)
-		count(roomy, writable && !s.crowded(disk))
+		writable := !h.leaving[disk] && !h.down[disk] && !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk]
+		add(&h.owned, row.State != messages.WorkerState_LEFT && !row.Draining)
+		add(&h.online, writable)
+		add(&h.fast, writable && s.Disks[disk].GetSlow() == "" && s.Disks[disk].GetSlowLink() == nil)
+		add(&h.roomy, writable && !s.crowded(disk))
 	}
-	s.hosts = hosts{cluster, leaving, len(staying), len(online), len(roomy), len(fast)}
+	s.hosts = h
 }
 
 // crowded reports whether a disk is short of space, or close to it. Moves that free nothing stop there, so that they
@@ -74,12 +80,15 @@ func formOf(row *messages.VolumeRow) form { return form{model.Tier(row.Tier), ro
 
 func (f form) with(scheme model.Scheme) form { return form{f.tier, scheme} }
 
-// members returns how many members a new volume must have to take converted records.
-func (h *hosts) members(f form) int {
-	if f.scheme.Coded() {
-		return f.scheme.Fragments()
-	}
-	return max(1, min(h.staying, h.copies(f.tier)))
+// shape returns the shape that a new volume must have to take converted records.
+func (h *hosts) shape(f form) durability.Shape {
+	return durability.ShapeOf(f.scheme, max(1, min(h.staying.Hosts(), h.copies(f.tier))))
+}
+
+// tooFew formats the number of hosts that a form needs, and how many of them a set of disks has.
+func (h *hosts) tooFew(format string, f form, disks *durability.Topology) string {
+	s := h.shape(f)
+	return fmt.Sprintf(format, (s.Members+s.PerHost-1)/s.PerHost, disks.Places(s)/s.PerHost)
 }
 
 func (h *hosts) copies(t model.Tier) int {
@@ -99,10 +108,10 @@ func (h *hosts) obstacle(f form) string {
 		return "the licence does not cover the replication of that tier"
 	case !h.allows(f):
 		return "that scheme survives fewer lost hosts than the tier promises"
-	case h.online < h.members(f):
-		return fmt.Sprintf("that needs %d hosts, and %d take writes", h.members(f), h.online)
-	case f.scheme.Coded() && h.fast < h.members(f):
-		return fmt.Sprintf("that needs %d hosts, and only %d are not slow", h.members(f), h.fast)
+	case !h.online.Fits(h.shape(f)):
+		return h.tooFew("that needs %d hosts, and %d take writes", f, &h.online)
+	case f.scheme.Coded() && !h.fast.Fits(h.shape(f)):
+		return h.tooFew("that needs %d hosts, and only %d are not slow", f, &h.fast)
 	}
 	return ""
 }
@@ -114,15 +123,15 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 	if !scheme.Coded() || row.State == messages.VolumeState_OPEN || row.LiveBytes <= 0 {
 		return ""
 	}
-	stays := func(m *messages.VolumeMember) bool { return !h.leaving[m.Disk] }
-	sound := func(m *messages.VolumeMember) bool { return stays(m) && hasRecords(m) && !m.Damaged }
+	remain := &h.staying
+	if scheme.PerHost() > 1 { // such a cluster is small, and replicas would fill the disks of its other hosts
+		remain = &h.owned
+	}
 	switch {
 	case !h.allows(formOf(row)):
 		return fmt.Sprintf("its scheme %v survives fewer lost hosts than its tier promises", scheme)
-	case h.staying < scheme.Fragments():
-		return fmt.Sprintf("its scheme %v needs %d hosts, and %d remain", scheme, scheme.Fragments(), h.staying)
-	case row.Tolerates(sound) < 0 && slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged):
-		return "too few of its fragments are intact"
+	case !remain.Fits(h.shape(formOf(row))):
+		return h.tooFew("its scheme "+scheme.Label()+" needs %d hosts, and %d remain", formOf(row), remain)
 	}
 	return ""
 }

@@ -21,7 +21,7 @@ type Pass struct {
 // sources returns the online disks from which the records of a volume can be read, or nil if they are too few.
 func (s *Space) sources(row *messages.VolumeRow) (disks []string) {
 	source := func(m *messages.VolumeMember) bool {
-		if m.Damaged && Damaged(row) { // a disk that fails some reads may serve others
+		if hasRecords(m) && s.NeedsSalvage(row) { // a disk that fails some reads may serve others
 			return !s.Offline[m.Disk] || s.Failed[m.Disk]
 		}
 		return !s.Offline[m.Disk] &&
@@ -58,7 +58,7 @@ func (s *Space) TargetRoom() uint64 {
 }
 
 // Passes spreads the due volumes that no running pass has over the disks without a pass. The volume with the least to
-// move comes first, because it frees its space first.
+// move comes first, because it frees its space first. Only salvage comes before it.
 //
 // A volume frees nothing until it is empty. So there is only one pass if the targets may not hold all due content.
 func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass) {
@@ -70,7 +70,13 @@ func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass
 	if tight {
 		most = 1 - len(running)
 	}
-	leastLive := func(a, b *messages.VolumeRow) int { return cmp.Compare(a.LiveBytes, b.LiveBytes) }
+	rank := func(row *messages.VolumeRow) int64 {
+		if s.NeedsSalvage(row) {
+			return -1
+		}
+		return row.LiveBytes
+	}
+	leastLive := func(a, b *messages.VolumeRow) int { return cmp.Compare(rank(a), rank(b)) }
 	for _, row := range slices.SortedStableFunc(slices.Values(due), leastLive) {
 		if slices.ContainsFunc(running, func(p Pass) bool { return slices.Contains(p.Volumes, row.Id) }) {
 			continue

@@ -19,7 +19,7 @@ const (
 	MaxRetiringBytes = 4 << 30
 	// MaxDead limits how many volumes without content are retired at a time.
 	MaxDead = 64
-	// MaxSalvage is MaxRetiring for damaged volumes. The limit is separate because such a volume stays
+	// MaxSalvage limits how many damaged volumes retire in one round. They count for no other limit, because each stays
 	// until its unreadable files are deleted.
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
@@ -28,7 +28,7 @@ const (
 	ShortDeadShare = 0.05
 )
 
-const salvageCause = "each of its copies is damaged; what can be read is moved"
+const salvageCause = "it has no intact copy on a working disk; the readable records are moved"
 
 // Choice is a sealed volume to be retired now.
 type Choice struct {
@@ -57,11 +57,6 @@ func Plan(
 			p.choices = append(p.choices, choice(row, "it has no live data"))
 		}
 	}
-	for _, row := range rows {
-		if row.State == messages.VolumeState_SEALED && Damaged(row) {
-			p.take(row, salvageCause)
-		}
-	}
 	for _, row := range p.worthIt(rows) {
 		p.take(row, fmt.Sprintf("%.0f %% of it is dead", 100*deadShare(row)))
 	}
@@ -83,9 +78,8 @@ type planner struct {
 
 // slot is what the limits apply to, so that a slow disk, or a tier or scheme without a target, delays no other.
 type slot struct {
-	disk    string
-	form    form
-	damaged bool
+	disk string
+	form form
 }
 
 // load is what retires in a slot.
@@ -93,11 +87,9 @@ type load struct{ volumes, bytes int64 }
 
 // occupy adds a volume to the loads of its disks, or subtracts it.
 func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
-	if !Damaged(row) {
-		p.retiring += int(sign)
-	}
+	p.retiring += int(sign)
 	for _, m := range row.Members {
-		s := slot{m.Disk, formOf(row), Damaged(row)}
+		s := slot{m.Disk, formOf(row)}
 		p.loads[s] = load{p.loads[s].volumes + sign, p.loads[s].bytes + sign*row.LiveBytes}
 	}
 }
@@ -105,10 +97,7 @@ func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
 // fits reports whether one more volume may retire within the limits.
 func (p *planner) fits(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		l := p.loads[slot{m.Disk, formOf(row), Damaged(row)}]
-		if Damaged(row) {
-			return l.volumes >= MaxSalvage
-		}
+		l := p.loads[slot{m.Disk, formOf(row)}]
 		return p.retiring >= MaxRetiringInCluster || l.volumes >= MaxRetiring ||
 			l.volumes > 0 && l.bytes+row.LiveBytes > MaxRetiringBytes
 	})
@@ -149,11 +138,16 @@ func length(row *messages.VolumeRow) uint64 { return max(row.SealedEnd, row.Comm
 
 // Damaged reports whether a volume has content that cannot be read without a damaged member. Most records of such a
 // member are good, and two members are rarely bad in the same place.
-func Damaged(row *messages.VolumeRow) bool {
+func Damaged(row *messages.VolumeRow) bool { return damagedWithout(row, nil) }
+
+func hasDamage(row *messages.VolumeRow) bool {
+	return slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged)
+}
+
+func damagedWithout(row *messages.VolumeRow, down map[string]bool) bool {
 	// Good, or possibly good once its disk is back.
-	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) }
-	return row.GetLiveBytes() > 0 && slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged) &&
-		row.Tolerates(good) < 0
+	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) && !down[m.Disk] }
+	return row.GetLiveBytes() > 0 && hasDamage(row) && row.Tolerates(good) < 0
 }
 
 // worthIt lists the volumes that have enough dead bytes or await a purge, the deadest first.
@@ -191,7 +185,7 @@ func (p *planner) canEmpty(row *messages.VolumeRow) bool { return p.open[row.Tie
 // readable reports whether a volume has a source to move records from. One with a lost part stays until the files in it
 // are deleted.
 func readable(row *messages.VolumeRow) bool {
-	return len(row.Lost) == 0 && (Damaged(row) || row.Tolerates((*messages.VolumeMember).Whole) >= 0)
+	return len(row.Lost) == 0 && row.Tolerates((*messages.VolumeMember).Whole) >= 0
 }
 
 // small reports whether the records of a sealed volume take fewer bytes than a limit, without their parity.

@@ -3,6 +3,7 @@ package compaction
 import (
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -43,14 +44,25 @@ func (r *Rest) Fits(s *Space) bool {
 	}
 	return r != nil && r.deadShare == DeadShareOf(s.Settings) && r.mergeBelow == s.Settings.GetMergeBelowBytes() &&
 		r.purge == PurgeOf(s.Settings) && r.evictable == s.Evictable && slices.EqualFunc(r.backups, s.Backups, same) &&
-		slices.EqualFunc(r.lasting, s.lasting(), same) && r.hosts.staying == s.hosts.staying &&
+		slices.EqualFunc(r.lasting, s.lasting(), same) &&
+		samePlaces(&r.hosts.staying, &s.hosts.staying) && samePlaces(&r.hosts.owned, &s.hosts.owned) &&
 		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
+}
+
+// samePlaces reports whether the same schemes fit on two sets of disks.
+func samePlaces(a, b *durability.Topology) bool {
+	for perHost := 1; perHost <= model.MaxParityFragments; perHost++ {
+		if s := (durability.Shape{Members: model.MaxFragments, PerHost: perHost}); a.Places(s) != b.Places(s) {
+			return false
+		}
+	}
+	return true
 }
 
 // Learn takes the disks of s, and returns the disks whose volumes must be checked again.
 func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
 	for _, disk := range disks {
-		if short := s.Short(disk); short != r.short[disk] || r.hosts.leaving[disk] != s.hosts.leaving[disk] {
+		if short := s.Short(disk); short != r.short[disk] {
 			r.short[disk], changed = short, append(changed, disk)
 		}
 	}
@@ -65,7 +77,7 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 		pressure = Squeezed
 	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
-		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row) &&
+		!pressure.worthCompacting(row, length(row), r.deadShare) && !hasDamage(row) &&
 		len(row.ConvertBytes) == 0 && r.hosts.unfit(row) == "" && !r.purge.Awaits(row)
 }
 
@@ -101,7 +113,7 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
-		return stays[row.Id] || row.State != messages.VolumeState_SEALED || Damaged(row)
+		return stays[row.Id] || row.State != messages.VolumeState_SEALED || s.NeedsSalvage(row)
 	})
 }
 

@@ -78,7 +78,9 @@ func (s *Space) Movable() []*messages.VolumeRow {
 }
 
 // atRisk reports whether the records of a volume must move, because repair cannot restore it.
-func (s *Space) atRisk(row *messages.VolumeRow) bool { return Damaged(row) || s.hosts.unfit(row) != "" }
+func (s *Space) atRisk(row *messages.VolumeRow) bool {
+	return s.NeedsSalvage(row) || s.hosts.unfit(row) != ""
+}
 
 // Urgent reports whether the compaction of a volume must not wait for its conversion.
 func (s *Space) Urgent(row *messages.VolumeRow) bool { return s.atRisk(row) || s.Pressure(row) > Roomy }

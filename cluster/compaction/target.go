@@ -3,6 +3,7 @@ package compaction
 import (
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -24,7 +25,30 @@ func (s *Space) TargetOf(row *messages.VolumeRow, wanted model.Scheme) (Target, 
 	if t, ok := s.escape(row, wanted); ok {
 		return t, true
 	}
-	return s.escape(row, model.Replicated)
+	return s.fallBack(row)
+}
+
+// fallBack is escape to replicas for which no rule asks. They must survive as much as the fragments still do.
+func (s *Space) fallBack(row *messages.VolumeRow) (Target, bool) {
+	t, ok := s.escape(row, model.Replicated)
+	replicas := s.hosts.shape(formOf(row).with(model.Replicated))
+	return t, ok && (!s.hosts.allows(formOf(row)) || s.hosts.online.Best(replicas).Survives.Keeps(s.Keeps(row)))
+}
+
+// Keeps returns what the records of a volume must survive after a move: as much as now. Most records of a damaged member
+// are intact, so it counts. A member that is silent or in maintenance may be back in a moment, so it counts, too, unless
+// the move is Urgent. Anything is better for a volume that needs salvage.
+func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
+	if s.NeedsSalvage(row) {
+		return durability.Unavailable
+	}
+	urgent := s.Urgent(row)
+	return durability.OfMembers(row, func(disk string) (durability.Location, bool) {
+		at, works := s.hosts.working[disk]
+		return at, works && (!urgent || !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk])
+	}, func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
+		return m.Damaged || durability.Holds(row, m)
+	})
 }
 
 // escape returns the target for the records of a coded volume that cannot keep their scheme. They take another one only
@@ -37,20 +61,20 @@ func (s *Space) escape(row *messages.VolumeRow, scheme model.Scheme) (Target, bo
 	case s.shrinks(row, length(row), uint64(row.LiveBytes), to):
 		return Target{scheme, true}, atRisk || s.Pressure(row) > Roomy
 	}
-	return Target{Scheme: scheme}, atRisk && s.hosts.roomy >= s.hosts.members(to)
+	return Target{Scheme: scheme}, atRisk && s.hosts.roomy.Fits(s.hosts.shape(to))
 }
 
 // shrinks reports whether the online disks gain space if each member of a volume frees some bytes, and a part of those
 // moves to another form.
 func (s *Space) shrinks(row *messages.VolumeRow, freed, moved uint64, to form) bool {
 	online := row.Distinct(func(m *messages.VolumeMember) bool { return !s.Offline[m.Disk] })
-	written := to.scheme.MemberBytes(moved*uint64(row.Scheme().Data())) * uint64(s.hosts.members(to))
+	written := to.scheme.MemberBytes(moved*uint64(row.Scheme().Data())) * uint64(s.hosts.shape(to).Members)
 	return written < freed*uint64(online) && !Pinned(s.Backups, row)
 }
 
 // lacksTarget reports whether no record of a volume can be moved out now.
 func (s *Space) lacksTarget(row *messages.VolumeRow) bool {
-	_, ok := s.TargetOf(row, model.Replicated)
+	_, ok := s.TargetOf(row, row.Scheme())
 	return !ok && row.LiveBytes > 0 && !slices.ContainsFunc(wantedSchemes(row), func(wanted model.Scheme) bool {
 		_, possible := s.TargetOf(row, wanted)
 		return possible
@@ -63,24 +87,26 @@ func (s *Space) Accepts(row *messages.VolumeRow, t Target, g *messages.BeginGran
 	granted := model.Scheme(g.Erasure)
 	if granted != t.Scheme {
 		var ok bool
-		if t, ok = s.escape(row, granted); !ok || row.State != messages.VolumeState_RETIRING {
+		if t, ok = s.fallBack(row); !ok || row.State != messages.VolumeState_RETIRING {
 			return false
 		}
 	}
-	return granted == row.Scheme() || len(g.Members) >= s.hosts.members(formOf(row).with(granted)) &&
+	return granted == row.Scheme() || len(g.Members) >= s.hosts.shape(formOf(row).with(granted)).Members &&
 		(t.Reserved || !slices.ContainsFunc(g.Members, s.crowded))
 }
 
-// Retirements returns the volumes to retire now, out of the Movable ones: the coded volumes that repair cannot restore,
+// Retirements returns the volumes to retire now, out of the Movable ones: the volumes that repair cannot restore,
 // and those that Plan chooses. The former have their own limits, because they may wait for room that the latter free.
 func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	p := planner{loads: make(map[slot]load)}
 	var others, unfit []*messages.VolumeRow
 	for _, row := range movable {
 		switch {
-		case s.needsRescue(row) && len(p.choices) < MaxSalvage:
-			p.choices = append(p.choices, choice(row, salvageCause))
-		case s.hosts.unfit(row) == "" || Damaged(row) || row.AwaitsScan() || len(row.Lost) > 0:
+		case s.NeedsSalvage(row):
+			if row.State == messages.VolumeState_SEALED && !row.AwaitsScan() && len(p.choices) < MaxSalvage {
+				p.choices = append(p.choices, choice(row, salvageCause))
+			}
+		case s.hosts.unfit(row) == "" || row.AwaitsScan() || len(row.Lost) > 0:
 			others = append(others, row)
 		case row.State == messages.VolumeState_RETIRING:
 			p.occupy(row, 1)
@@ -98,9 +124,6 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	return append(p.choices, Plan(others, s.Settings, s.Pressure)...)
 }
 
-// needsRescue reports whether a sealed volume is Damaged and on a failed disk. It cannot wait until the unreadable
-// files of other volumes are deleted, so MaxSalvage limits only how many retire in one round.
-func (s *Space) needsRescue(row *messages.VolumeRow) bool {
-	return row.State == messages.VolumeState_SEALED && Damaged(row) && readable(row) && !row.AwaitsScan() &&
-		slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return s.Failed[m.Disk] })
-}
+// NeedsSalvage is like Damaged, but does not wait for the members on disks that are down. Repair has no whole source for
+// such a volume, so its readable records are moved one by one.
+func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool { return damagedWithout(row, s.hosts.down) }

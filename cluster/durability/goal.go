@@ -105,6 +105,11 @@ func (t *Topology) Places(s Shape) (n int) {
 // Fits reports whether the disks can hold all members of a shape.
 func (t *Topology) Fits(s Shape) bool { return t.Places(s) == s.Members }
 
+// Takes reports whether some disk can hold a member of a shape in addition to others.
+func (t *Topology) Takes(s Shape, others []Location) bool {
+	return Goal{Shape: s}.LeastCrowded(t.disks, others) >= 0
+}
+
 // Best returns the goal for a new volume, with as many members as fit.
 func (t *Topology) Best(s Shape) Goal { return t.goalsOf(s)[0] }
 

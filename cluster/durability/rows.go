@@ -75,6 +75,18 @@ func Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 // OfVolume returns what a volume survives with the members that hold its content.
 func OfVolume(row *messages.VolumeRow, locate Locator) Survival { return OfMembers(row, locate, Holds) }
 
+// OfFile returns what content survives that needs all of these volumes, or zeros if there are none.
+func OfFile(rows []*messages.VolumeRow, locate Locator) (s Survival) {
+	for i, row := range rows {
+		of := OfVolume(row, locate)
+		if i == 0 {
+			s = of
+		}
+		s = s.Min(of)
+	}
+	return s
+}
+
 // OfMembers is OfVolume with another test of the members. If a fragment has several members, as during a move, only the
 // best one counts. The result is then a lower bound.
 func OfMembers(

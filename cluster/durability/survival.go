@@ -65,6 +65,15 @@ func Of(need int, members []Location) (s Survival) {
 	return s
 }
 
+// Domains returns in how many domains of each level some members are.
+func Domains(members []Location) [levels]int {
+	n := Of(1, members) // replicas survive the loss of all their domains but one
+	for l := range n {
+		n[l]++
+	}
+	return n
+}
+
 // domainSizes appends a number for each member: the members in its domain if it is the first one there, and else 0. It
 // compares pairs instead of filling a map, because it runs for every volume, and a volume has few members.
 func domainSizes(l Level, members []Location, sizes []int) []int {

@@ -3,6 +3,7 @@ package encoding
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -167,7 +168,7 @@ func Bytes(rules []*messages.EncodingRule) (n int) {
 func Schemes(rules []*messages.EncodingRule) (schemes []string) {
 	for _, r := range rules {
 		if s := model.Scheme(r.Erasure); s.Coded() {
-			schemes = append(schemes, s.String())
+			schemes = append(schemes, s.Label())
 		}
 	}
 	slices.Sort(schemes)
@@ -186,4 +187,13 @@ const detailVersion = "rules_version"
 func IsCurrent(version uint64, err error) bool {
 	e, ok := errors.AsType[*model.Error](err)
 	return ok && e.Details[detailVersion] == fmt.Sprint(version)
+}
+
+// UnknownSize stands for the size of a file whose parts are still arriving.
+const UnknownSize = math.MaxUint64
+
+// LargeEnough reports whether a record gets the scheme of its rule. All sizes are in bytes. A small record gets it only
+// as a piece of a large file, which would otherwise be no more durable than the replicas of its tail.
+func LargeEnough(s *messages.Settings, body, content, file uint64) bool {
+	return body > 0 && (body >= s.GetErasureMinBytes() || file > content && file >= s.GetErasureMinBytes())
 }

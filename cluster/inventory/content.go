@@ -15,7 +15,7 @@ type contentShare struct {
 	encrypted []keyBytes
 }
 
-// form groups volumes by their scheme, and by how many members they can still lose. -1 means unreadable.
+// form groups volumes by their scheme, and by how many hosts they can still lose. -1 means unreadable.
 type form struct {
 	erasure   uint32
 	tolerates int32
@@ -28,25 +28,9 @@ type keyBytes struct {
 	bytes int64
 }
 
-// Tolerates is like VolumeRow.Tolerates, but the replicas on the disks of one node count once.
-func Tolerates(row *messages.VolumeRow, good func(*messages.VolumeMember) bool) int {
-	return row.Tolerates(func(m *messages.VolumeMember) bool {
-		first := slices.IndexFunc(row.Members, func(o *messages.VolumeMember) bool {
-			return o.Fragment == m.Fragment && messages.NodeOf(o.Disk) == messages.NodeOf(m.Disk) && good(o)
-		})
-		return first >= 0 && row.Members[first] == m
-	})
-}
-
-func contentOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) contentShare {
-	usable := func(m *messages.VolumeMember) bool {
-		s := state(m.Disk)
-		return (s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) &&
-			!m.Damaged && !m.Absent && (m.Verified || m.Job == 0)
-	}
-	tolerates := Tolerates(row, usable)
+func contentOf(row *messages.VolumeRow, tolerates int) contentShare {
 	s := contentShare{
-		form:  form{row.Erasure, int32(max(tolerates, -1))},
+		form:  form{row.Erasure, int32(tolerates)},
 		sizes: sizes{row.ContentBytes, row.LiveBytes * int64(len(row.Members))},
 	}
 	for _, k := range row.Encrypted {
@@ -99,29 +83,4 @@ func (t *contentTotals) fill(m *messages.VolumeTotals) {
 		plain.ContentBytes -= t.byKey[key]
 		m.ByKey = append(m.ByKey, &messages.ContentByKey{Key: key, ContentBytes: t.byKey[key]})
 	}
-}
-
-// DiscountSilent lowers the losses that a status says content survives, by the hosts that are silent but not yet logged
-// as unreachable. The result is a lower bound, because such a host may hold none of it. It calls nothing unreadable.
-func DiscountSilent(s *messages.ClusterStatusReply, silent []string) {
-	hosts := map[string]bool{}
-	for _, node := range silent {
-		if i := slices.Index(s.WorkerNodes, node); i >= 0 && s.Workers[i].State < messages.WorkerState_UNREACHABLE {
-			hosts[s.Workers[i].HostID(node)] = true
-		}
-	}
-	if len(hosts) == 0 || s.VolumeTotals == nil {
-		return
-	}
-	var sums []*messages.ContentByScheme
-	for _, c := range s.VolumeTotals.ByScheme {
-		c.Tolerates = max(min(c.Tolerates, 0), c.Tolerates-int32(len(hosts)))
-		if last := len(sums) - 1; last >= 0 && sums[last].Erasure == c.Erasure && sums[last].Tolerates == c.Tolerates {
-			sums[last].ContentBytes += c.ContentBytes
-			sums[last].DiskBytes += c.DiskBytes
-		} else {
-			sums = append(sums, c)
-		}
-	}
-	s.VolumeTotals.ByScheme = sums
 }

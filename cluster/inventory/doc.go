@@ -5,4 +5,6 @@
 //
 // It imports cluster/compaction (which volumes are damaged), cluster/replication (which volumes can be read) and
 // messages. Read view.go first.
+//
+// It takes what members survive from cluster/durability.
 package inventory

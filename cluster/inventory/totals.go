@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
@@ -19,6 +20,7 @@ type Share struct {
 	awaitsScan bool
 	unreadable bool
 	content    contentShare
+	risk       risk
 }
 
 // Unreadable reports whether the volume is damaged, stranded, or lost in whole or in part.
@@ -30,11 +32,28 @@ type class struct {
 	content                 messages.ContentState // of the live data; zero if all of it can be read
 }
 
-// ShareOf returns the share of a volume. state returns the state of a disk.
-func ShareOf(row *messages.VolumeRow, state func(disk string) messages.WorkerState) Share {
+// Disk is what a share depends on, besides its volume.
+type Disk struct {
+	durability.Location
+	State messages.WorkerState // for readers
+	Works bool
+}
+
+// DiskOf describes a disk by the row of its worker, which may be nil.
+func DiskOf(disk string, w *messages.WorkerRow) Disk {
+	return Disk{durability.LocationOf(disk, w), w.ReadState(disk), durability.Works(disk, w)}
+}
+
+// ShareOf returns the share of a volume.
+func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
+	state := func(disk string) messages.WorkerState { return disks(disk).State }
+	survives := durability.OfVolume(row, func(id string) (durability.Location, bool) {
+		d := disks(id)
+		return d.Location, d.Works
+	})
 	s := Share{
 		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
-		awaitsScan: row.AwaitsScan(), content: contentOf(row, state),
+		awaitsScan: row.AwaitsScan(), content: contentOf(row, survives[durability.Host]), risk: riskOf(row, survives),
 	}
 	counts := func(m *messages.VolumeMember) bool { return state(m.Disk) != messages.WorkerState_DECOMMISSIONED }
 	for _, m := range row.Members {
@@ -46,7 +65,12 @@ func ShareOf(row *messages.VolumeRow, state func(disk string) messages.WorkerSta
 		s.liveBytes = max(0, row.LiveBytes)
 	}
 	verified := func(m *messages.VolumeMember) bool { return m.Verified && counts(m) }
-	s.class.verified = uint32(Tolerates(row, verified) + row.Scheme().Data())
+	s.class.verified = uint32(row.Distinct(verified))
+	if !row.Scheme().Coded() { // replicas on one host count once
+		anywhere := func(id string) (durability.Location, bool) { return disks(id).Location, true }
+		holds := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return verified(m) }
+		s.class.verified = uint32(1 + durability.OfMembers(row, anywhere, holds)[durability.Host])
+	}
 	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
 	switch {
@@ -66,6 +90,7 @@ type Totals struct {
 	classes                          map[class]classSum
 	rawBytes, unverified, awaitsScan int64
 	content                          contentTotals
+	risks                            map[risk]int64 // volumes
 }
 
 type classSum struct{ volumes, liveBytes int64 }
@@ -79,8 +104,9 @@ func (t *Totals) Add(s Share, sign int64) {
 		t.awaitsScan += sign
 	}
 	if t.classes == nil {
-		t.classes = make(map[class]classSum)
+		t.classes, t.risks = make(map[class]classSum), make(map[risk]int64)
 	}
+	store(t.risks, s.risk, t.risks[s.risk]+sign)
 	sum := t.classes[s.class]
 	if t.classes[s.class] = (classSum{sum.volumes + sign, sum.liveBytes + sign*s.liveBytes}); sum.volumes+sign == 0 {
 		delete(t.classes, s.class)
@@ -94,6 +120,7 @@ func (t *Totals) Message(nodes []string, byDisk ByDisk) *messages.VolumeTotals {
 		ByWorker: make([]uint64, len(nodes)), ByDisk: make(map[string]uint64, len(byDisk)),
 	}
 	t.content.fill(m)
+	m.Survives = t.weakest()
 	byNode := make(map[string]uint64, len(nodes))
 	for disk, ids := range byDisk { // sums: the order does not matter
 		m.ByDisk[disk] = uint64(len(ids))

@@ -128,11 +128,14 @@ func (v *View) Judge(rule Rule) {
 
 // Recheck applies the rule again to the volumes of disks about which it has learned something new.
 func (v *View) Recheck(disks []string) {
+	var ids []uint64
 	for _, disk := range disks {
-		for _, row := range v.On(disk) {
-			v.withdraw(row)
-			v.classify(row)
-		}
+		ids = append(ids, v.byDisk[disk]...)
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		v.withdraw(v.rows[id])
+		v.classify(v.rows[id])
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // End is the last position and configuration in the log of a stopped node.
@@ -44,4 +45,17 @@ func Summarize(ends []End) Summary {
 	}
 	s.Majority = s.Voters > 0 && Quorum(conf, here)
 	return s
+}
+
+// VoterSets returns the sets of voters of which a commit needs a majority: one, or two during a change. It takes an
+// encoded raftpb.ConfState, and returns nil if that is empty or malformed.
+func VoterSets(encoded []byte) [][]uint64 {
+	conf := &raftpb.ConfState{}
+	switch err := proto.Unmarshal(encoded, conf); {
+	case err != nil || len(conf.Voters) == 0:
+		return nil
+	case len(conf.VotersOutgoing) > 0:
+		return [][]uint64{conf.Voters, conf.VotersOutgoing}
+	}
+	return [][]uint64{conf.Voters}
 }

@@ -4,33 +4,26 @@ import (
 	"fmt"
 	"slices"
 
-	"tiercel/cluster/inventory"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/names"
 	"tiercel/cluster/tier"
 	"tiercel/cluster/warning"
+	"tiercel/cluster/whatif"
 	"tiercel/messages"
 )
 
 // Input is the master's view of the cluster.
-type Input struct {
-	Cluster   *messages.ClusterRow
-	Hosts     names.Hosts
-	Workers   map[string]*messages.WorkerRow
-	Responds  func(node string) bool // whether it has reported in the last few seconds
-	VolumesOn func(disk string) []*messages.VolumeRow
-	Log       []*messages.LogProgress // of all voters and learners
-	Joint     bool                    // a change of voters is in progress
-	Network   *messages.NetworkStatus // may be nil
-}
+type Input = whatif.Input
 
 // maxNamed limits the hosts in one sentence.
 const maxNamed = 8
 
 // Assess returns what would happen if a host stopped now. Other hosts in maintenance count as down, even if they run.
 func Assess(in Input, host names.Host) *messages.HostMaintenance {
-	a := assessment{Input: in, host: host, stays: make(map[string]bool), out: &messages.HostMaintenance{
+	after := whatif.Without(in, whatif.Loss{Nodes: host.Nodes})
+	a := assessment{Scenario: after, host: host, out: &messages.HostMaintenance{
 		Name: host.Name, Workers: uint32(len(host.Nodes)),
 		UntilUnixMs: in.Cluster.MaintenanceOf(host.ID).GetUntilUnixMs(),
 	}}
@@ -43,27 +36,13 @@ func Assess(in Input, host names.Host) *messages.HostMaintenance {
 }
 
 type assessment struct {
-	Input
-	host     names.Host
-	stays    map[string]bool // the nodes that would still be running
-	isolated []string        // nodes that run, but count neither for the quorum nor for writes
-	writable int             // hosts that would still take new data
-	out      *messages.HostMaintenance
+	*whatif.Scenario
+	host names.Host
+	out  *messages.HostMaintenance
 }
 
 func addf(list *[]string, format string, args ...any) {
 	*list = append(*list, fmt.Sprintf(format, args...))
-}
-
-func (a *assessment) up(node string) bool {
-	return a.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && a.Responds(node)
-}
-
-// takesWrites reports whether a node has a working disk that is not being drained.
-func (a *assessment) takesWrites(node string) bool {
-	w := a.Workers[node]
-	return !w.Draining && slices.ContainsFunc(w.ContentDisks(node),
-		func(d *messages.DiskRow) bool { return d.State == messages.DiskState_DISK_HEALTHY && !d.Draining })
 }
 
 // volumes returns the volumes on the host, each once. It skips disks that are missing or being evacuated.
@@ -85,26 +64,21 @@ func (a *assessment) volumes() (rows []*messages.VolumeRow) {
 	return rows
 }
 
-// checkCuts sets one host of each cut pair aside, so that the hosts that remain can all reach each other.
+// checkCuts warns of the cuts between other hosts. Those that the status has no room to name may be anywhere.
 func (a *assessment) checkCuts() {
-	var pairs []string
 	unnamed := a.Network.GetCut()
 	for _, p := range a.Network.GetPairs() {
-		if p.Kind != messages.PeerProblem_CUT {
-			continue
-		}
-		unnamed--
-		to, err := a.Hosts.Find(p.To.GetHost())
-		if err == nil && to.ID != a.host.ID && p.From.GetHost() != a.host.Name {
-			a.isolated, pairs = append(a.isolated, to.Nodes...), append(pairs, p.From.GetHost()+" and "+to.Name)
+		if p.Kind == messages.PeerProblem_CUT {
+			unnamed--
 		}
 	}
-	if a.warnOf("the network is cut between other hosts", pairs); unnamed > 0 {
+	a.warnOf("the network is cut between other hosts", a.Cuts)
+	if unnamed > 0 {
 		addf(&a.out.Blockers, "the network is cut between %d pairs of hosts", a.Network.Cut)
 	}
 }
 
-// checkHosts finds the nodes that stay, and warns of those that do not.
+// checkHosts warns of the other hosts that are down.
 func (a *assessment) checkHosts() {
 	var planned, down []string
 	for _, h := range a.Hosts {
@@ -115,21 +89,13 @@ func (a *assessment) checkHosts() {
 			planned = append(planned, h.Name)
 			continue
 		}
-		all, writable := true, false
-		for _, node := range h.Nodes {
-			up := a.up(node)
-			a.stays[node], all, writable = up, all && up, writable || up && a.takesWrites(node)
-		}
-		if !all {
+		if slices.ContainsFunc(h.Nodes, func(node string) bool { return !a.Runs(node) }) {
 			down = append(down, h.Name)
-		}
-		if writable && !slices.Contains(a.isolated, h.Nodes[0]) {
-			a.writable++
 		}
 	}
 	var evacuated []string
 	for _, node := range a.host.Nodes {
-		if a.up(node) {
+		if a.Runs(node) {
 			a.out.WorkersUp++
 		} else if a.Workers[node].State == messages.WorkerState_DECOMMISSIONED {
 			evacuated = append(evacuated, node)
@@ -154,7 +120,7 @@ func (a *assessment) checkLog() {
 			nodeOf[a.Workers[node].RaftId] = node
 		}
 	}
-	var voters, remain, current int
+	var voters, current int
 	var votes, learns bool
 	for _, p := range a.Log {
 		node := nodeOf[p.RaftId]
@@ -164,52 +130,47 @@ func (a *assessment) checkLog() {
 			continue
 		}
 		voters, votes = voters+1, votes || here
-		if a.stays[node] && !slices.Contains(a.isolated, node) && p.RecentlyActive {
-			remain++
-			if p.CaughtUp {
-				current++
-			}
+		if a.Votes(p) && p.CaughtUp {
+			current++
 		}
 	}
-	switch quorum, standby := voters/2+1, voters == 1 && learns; {
+	switch quorum, standby := durability.Quorum(voters).Need, voters == 1 && learns; {
 	case votes && voters == 1:
 		addf(&a.out.Blockers, "it has the only voter, so the cluster would have no master")
-	case votes && remain < quorum:
-		addf(&a.out.Blockers, "the cluster would lose its quorum: %d of %d voters would remain, and it needs %d",
-			remain, voters, quorum)
-	case standby && a.writable < 2:
+	case votes && a.WhyNoQuorum() != "":
+		a.out.Blockers = append(a.out.Blockers, a.WhyNoQuorum())
+	case standby && a.WritableHosts(model.TierCritical) < 2:
 		addf(&a.out.Blockers, "it has the standby, without which tier 1 takes no writes")
 	case standby:
 		addf(&a.out.Pending, "the standby must move to another host")
 	case slices.Contains(a.host.Nodes, a.Cluster.Master):
 		addf(&a.out.Pending, "the master must move to another host")
-	case voters == 0 || a.Joint || votes && current < quorum:
+	case voters == 0 || a.Joint != nil || votes && current < quorum:
 		addf(&a.out.Pending, "the other voters must catch up")
 	}
 }
 
-// checkWrites checks that each tier keeps enough hosts for its writes.
+// checkWrites checks that each tier keeps enough hosts for its writes. Full disks that reject a tier even with the
+// host are no reason to keep it running: the maintenance may be meant to add space.
 func (a *assessment) checkWrites() {
-	present := 0
-	for _, row := range a.Workers { // a sum: the order does not matter
-		if row.State < messages.WorkerState_DECOMMISSIONED {
-			present++
-		}
-	}
-	if a.writable == 0 {
+	now, anyRoom := whatif.Without(a.Input, whatif.Loss{}), *a.Scenario
+	anyRoom.Disks = nil
+	if anyRoom.WritableHosts(model.TierCritical) == 0 {
 		addf(&a.out.Blockers, "no other host can take writes")
 		return
 	}
 	for _, t := range model.Tiers {
-		least := tier.MinCopies(a.Cluster.Tiers, t, present)
-		switch wanted := tier.Wanted(a.Cluster.Tiers, t, int(a.Cluster.ReplicationFactor)); {
-		case !license.Of(a.Cluster.License).Replicates(t):
-		case a.writable < least:
-			addf(&a.out.Blockers, "writes to tier %d would fail: they need %d hosts (min_copies), and %d would remain",
-				t, least, a.writable)
-		case a.writable < wanted:
+		after := a.Scenario
+		if now.WhyTooFewHosts(t) != "" {
+			after = &anyRoom
+		}
+		wanted := tier.Wanted(a.Cluster.Tiers, t, int(a.Cluster.ReplicationFactor))
+		switch why, hosts := after.WhyTooFewHosts(t), after.WritableHosts(t); {
+		case why != "":
+			a.out.Blockers = append(a.out.Blockers, why)
+		case hosts < wanted && license.Of(a.Cluster.License).Replicates(t):
 			addf(&a.out.Warnings, "new files of tier %d get %d of %d copies until the maintenance ends",
-				t, a.writable, wanted)
+				t, hosts, wanted)
 		}
 	}
 }
@@ -266,16 +227,11 @@ func (a *assessment) checkVolumes() {
 	}
 }
 
-// toleratesWithout returns how many of its members on the nodes that stay a volume could lose: now, and once they have
-// caught up.
+// toleratesWithout returns how many more hosts a volume could lose: now, and once its members have caught up.
 func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
-	stays := func(m *messages.VolumeMember) bool {
-		node := messages.NodeOf(m.Disk)
-		return a.stays[node] && !m.Damaged && a.Workers[node].Disk(m.Disk).GetState() == messages.DiskState_DISK_HEALTHY
-	}
-	return inventory.Tolerates(row, func(m *messages.VolumeMember) bool {
-		return stays(m) && (m.Verified || row.State == messages.VolumeState_OPEN)
-	}), inventory.Tolerates(row, stays)
+	undamaged := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return !m.Damaged }
+	return durability.OfMembers(row, a.Locate, a.Holds)[durability.Host],
+		durability.OfMembers(row, a.Locate, undamaged)[durability.Host]
 }
 
 // mebibytes rounds up, so that no content is shown as 0.

@@ -5,5 +5,5 @@
 // It is pure. It imports cluster/license, cluster/model, cluster/names, cluster/tier, cluster/warning and messages.
 // Read assess.go.
 //
-// It counts copies with cluster/inventory, so that it agrees with receipts and the status.
+// It decides with cluster/whatif and cluster/durability, so that it agrees with what-if and the status.
 package maintenance

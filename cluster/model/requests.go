@@ -24,8 +24,9 @@ type PutRequest struct {
 	IfMatch       bool     // an If-Match header was sent (Versions may be empty: never matches)
 	Source        string   // of a copy: the path whose content this is, which must still be at SourceVersion
 	SourceVersion uint64
-	SameContent   bool // it replaces a file by the same content in another tier, and leaves no old version
-	ByRule        bool // with SameContent: a lifecycle rule must ask for the change
+	SameContent   bool   // it replaces a file by the same content in another tier, and leaves no old version
+	ByRule        bool   // with SameContent: a lifecycle rule must ask for the change
+	Keeps         [4]int // with ByRule: the durability.Survival of the file now
 	// CopyOf is a version with the same content, or nil. If the file can share its records, Body is read only for
 	// Digest.
 	CopyOf         *Source

@@ -9,13 +9,10 @@ import (
 // IsCutFrom reports whether the network between this disk's node and that of another disk is cut.
 func (d *Disk) IsCutFrom(disk string) bool { return slices.Contains(d.CutFrom, messages.NodeOf(disk)) }
 
-// connectedGain outweighs any diversityGain.
-const connectedGain = 3
-
-// connectionGain prefers a primary that every node reaches, and followers that the primary reaches.
-func connectionGain(d *Disk, members []string) int {
+// cutPenalty is 0 for a primary that every node reaches, and for a follower that the primary reaches, and else 1.
+func cutPenalty(d *Disk, members []string) int {
 	if len(d.CutFrom) == 0 || len(members) > 0 && !d.IsCutFrom(members[0]) {
-		return connectedGain
+		return 0
 	}
-	return 0
+	return 1
 }

@@ -3,4 +3,6 @@
 //
 // It has no state and no randomness: the same input gives the same choice. Imports cluster/model, cluster/tier,
 // cluster/license (which placements are licensed) and messages.
+//
+// It takes what members survive from cluster/durability.
 package placement

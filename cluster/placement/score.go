@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -59,6 +60,10 @@ type Disk struct {
 	Planned float64
 	// CutFrom has the nodes with which its node cannot exchange messages. It is set only for open volumes.
 	CutFrom []string
+	// Group is set by AssignGroups, from the log index at which its worker joined and from its path.
+	Group  Group
+	Joined uint64
+	Path   string
 }
 
 // Terms are the parts of a score, each 0..1, before they are weighted.
@@ -147,9 +152,10 @@ type Request struct {
 	Stable bool
 	// First must be the first member, whatever its score; empty: the best disk is.
 	First string
-	// Existing are disks that hold a copy already and keep it. New copies go to other hosts, and away from their racks
-	// and datacenters where that is possible.
+	// Existing are disks that hold a copy already and keep it.
 	Existing []string
+	// Goal says how to spread the members. See GoalFor.
+	Goal durability.Goal
 }
 
 // Pick judges every disk and chooses members, the best first. There may be fewer than were asked for; the caller
@@ -157,28 +163,28 @@ type Request struct {
 // the same input gives the same choice.
 func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Evaluation) {
 	byID, judged := evaluate(req, disks, by)
-	d := domainsOf(req.Existing, byID)
-	members = choose(req, nil, judged, byID, d)
+	members = choose(req, nil, judged, byID)
 	for _, slow := range []Refusal{SlowDisk, SlowLink} {
 		if len(members) < req.Copies {
 			lift(judged, slow) // a slow copy is better than none
-			members = choose(req, members, judged, byID, d)
+			members = choose(req, members, judged, byID)
 		}
 		if cut := cutFollowers(members, byID); cut > 0 { // and better than one that the primary cannot reach
-			lifted, used := slices.Clone(judged), domainsOf(req.Existing, byID)
+			lifted := slices.Clone(judged)
 			lift(lifted, SlowDisk)
 			lift(lifted, slow)
-			if others := choose(req, nil, lifted, byID, used); cutFollowers(others, byID) < cut {
-				members, judged, d = others, lifted, used
+			if others := choose(req, nil, lifted, byID); cutFollowers(others, byID) < cut {
+				members, judged = others, lifted
 			}
 		}
 	}
 	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
 		lift(judged, InMaintenance)
-		members = choose(req, members, judged, byID, d)
+		members = choose(req, members, judged, byID)
 	}
-	return members, mark(judged, members, byID, d,
-		"another rack or datacenter comes first, and among similar scores the disk with fewer open volumes")
+	return members, mark(req, judged, members, byID,
+		"another rack or datacenter comes first, then the same group of disks, "+
+			"and among similar scores the disk with fewer open volumes")
 }
 
 // cutFollowers returns how many members the first one cannot reach.
@@ -209,8 +215,7 @@ func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluati
 			j.Refusal, j.Detail = Busy, byID[j.ID].Busy
 		}
 	}
-	d := domainsOf(members, byID)
-	return mark(judged, members, byID, d,
+	return mark(req, judged, members, byID,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
@@ -243,9 +248,9 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, jud
 
 // mark records which disks were chosen, which share a host with them, and why higher scores were passed over.
 func mark(
-	judged []Evaluation, members []string, byID map[string]*Disk, d *domains, passedOver string,
+	req Request, judged []Evaluation, members []string, byID map[string]*Disk, passedOver string,
 ) []Evaluation {
-	lowest := math.Inf(1)
+	lowest, placed := math.Inf(1), Locations(lookUp(byID, req.Existing, members))
 	for _, j := range judged {
 		if slices.Contains(members, j.ID) {
 			lowest = min(lowest, j.Score)
@@ -256,7 +261,7 @@ func mark(
 		switch {
 		case slices.Contains(members, j.ID):
 			j.Chosen, j.Refusal, j.Detail = slices.Index(members, j.ID)+1, "", ""
-		case j.Refusal == "" && d.sameHost(byID[j.ID]):
+		case j.Refusal == "" && req.Goal.Crowding(byID[j.ID].Location(), placed) == durability.Forbidden:
 			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byID[j.ID].Host
 		case j.Refusal == "" && j.Score > lowest:
 			j.Detail = passedOver
@@ -286,84 +291,10 @@ func rank(j Evaluation) int {
 	return 1 << 21
 }
 
-// choose adds disks to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
-// a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
-// Avoiding a cut comes before all of these. It returns nothing if req.First cannot be chosen.
-func choose(req Request, members []string, judged []Evaluation, byID map[string]*Disk, d *domains) []string {
-	for len(members) < req.Copies {
-		var best, next *Evaluation // judged has the highest scores first
-		level := 0
-		for i := range judged {
-			j := &judged[i]
-			w := byID[j.ID]
-			if j.Refusal != "" || slices.Contains(members, j.ID) || d.sameHost(w) ||
-				len(members) == 0 && req.First != "" && j.ID != req.First {
-				continue
-			}
-			switch l := connectionGain(w, members) + d.diversityGain(w); {
-			case best == nil || l > level:
-				best, next, level = j, j, l
-			case l == level && j.Open < next.Open && best.Score-j.Score <= SimilarScore:
-				next = j
-			}
-		}
-		if next == nil {
-			break
-		}
-		members = append(members, next.ID)
-		d.use(byID[next.ID])
-	}
-	return members
-}
-
-// domains are the failure domains in use.
-type domains struct{ hosts, racks, dcs map[string]bool }
-
-func newDomains() *domains {
-	return &domains{hosts: make(map[string]bool), racks: make(map[string]bool), dcs: make(map[string]bool)}
-}
-
-// domainsOf returns the failure domains that the known disks use.
-func domainsOf(disks []string, byID map[string]*Disk) *domains {
-	d := newDomains()
-	for _, disk := range disks {
-		if w := byID[disk]; w != nil {
-			d.use(w)
-		}
-	}
-	return d
-}
-
-func (d *domains) use(w *Disk) {
-	d.hosts[w.Machine()], d.racks[w.DC+"\x00"+w.Rack], d.dcs[w.DC] = true, true, true
-}
-
-// Spread returns over how many hosts, datacenters and racks disks are spread.
-func Spread(disks []*Disk) (hosts, dcs, racks int) {
-	d := newDomains()
-	for _, w := range disks {
-		d.use(w)
-	}
-	return len(d.hosts), len(d.dcs), len(d.racks)
-}
-
 // Machine identifies the host of a disk. A node without a host label counts as a separate host.
 func (d *Disk) Machine() string {
 	if d.Host == "" {
-		return "\x00" + messages.NodeOf(d.ID)
+		return messages.NodeOf(d.ID)
 	}
 	return d.Host
-}
-
-func (d *domains) sameHost(w *Disk) bool { return d.hosts[w.Machine()] }
-
-// diversityGain is 2 for a new datacenter, 1 for a new rack, 0 for neither.
-func (d *domains) diversityGain(w *Disk) int {
-	switch {
-	case !d.dcs[w.DC]:
-		return 2
-	case !d.racks[w.DC+"\x00"+w.Rack]:
-		return 1
-	}
-	return 0
 }

@@ -23,8 +23,8 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type and the
-// datacenter if the licence does not cover placement by them.
+// DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type if the
+// licence does not cover placement by it.
 func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
 	grant := license.Of(cluster.GetLicense())
 	d := Disk{
@@ -32,15 +32,13 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
 		Maintenance: cluster.InMaintenance(disk, row), Busy: v.GetBusy(),
+		Joined: row.RegisteredAt, Path: row.Disk(disk).GetPath(),
 	}
 	if l := v.GetSlowLink(); l != nil {
 		d.Slow, d.SlowLink = l.Reason(), true
 	}
 	if !grant.Has(license.DiskPlacement) {
 		d.DiskType = ""
-	}
-	if !grant.Has(license.CrossDC) {
-		d.DC = ""
 	}
 	r := v.GetReport()
 	if r == nil {

@@ -51,7 +51,7 @@ func adaptReason(v *volume, have string) reason {
 	key := JobKey{Kind: messages.JobKind_ADAPT, Tier: uint32(v.tier)}
 	if v.coded() {
 		return reason{key,
-			fmt.Sprintf("%s wants fragments on %d hosts, volumes have %s", v.row.Scheme(), len(v.all), have)}
+			fmt.Sprintf("%s wants %d fragments, volumes have %s", v.row.Scheme(), len(v.all), have)}
 	}
 	return reason{key, fmt.Sprintf("the %s tier wants %d copies, volumes have %s", v.tier.Name(), v.target, have)}
 }
@@ -85,7 +85,7 @@ func (p *planner) drainReason(disk string) reason {
 
 // missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
 func (p *planner) missing(v *volume) int {
-	return p.wantedNow(v) - p.spread(disksOf(v.good, v.pending)).hosts + one(p.sharesHost(v))
+	return p.wantedNow(v) - p.hostsOf(v.good, v.pending)
 }
 
 // add plans at most one further copy of a volume.
@@ -108,7 +108,6 @@ func (p *planner) add(v *volume) {
 	if v.changing() {
 		return // one change of a volume at a time
 	}
-	sources := v.sources("")
 	for _, r := range reasons {
 		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.runs(r.key) {
 			continue
@@ -123,19 +122,23 @@ func (p *planner) add(v *volume) {
 		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
 			continue // the volume may also lack a copy that can use more space
 		}
-		if disk == "" {
-			return
+		if disk != "" {
+			p.addOn(v, disk, r, decision)
 		}
-		v.added = disk
-		p.reserve(disk)
-		p.free[disk] -= float64(v.row.SealedEnd)
-		s := v.step(AddReplica, disk, r.key, r.cause+": "+decision)
-		if len(sources) > 0 {
-			s.From = sources[0]
-		}
-		p.emit(&p.adds, s)
 		return
 	}
+}
+
+// addOn plans a further member on a disk.
+func (p *planner) addOn(v *volume, disk string, r reason, decision string) {
+	v.added = disk
+	p.reserve(disk)
+	p.free[disk] -= float64(v.row.SealedEnd)
+	s := v.step(AddReplica, disk, r.key, r.cause+": "+decision)
+	if sources := v.sources(""); len(sources) > 0 {
+		s.From = sources[0]
+	}
+	p.emit(&p.adds, s)
 }
 
 // choose picks a disk for a copy in addition to those on holders. among, if not nil, limits the disks. decision
@@ -148,6 +151,7 @@ func (p *planner) choose(
 		return "", "", blocked
 	}
 	yields, lacks := p.yieldsSpace(v, job), among == nil && len(holders) < v.wanted
+	goal, _ := p.goal(v)
 	holders = v.withOthers(holders)
 	if among == nil {
 		if among = p.shortlist(v, holders, yields); len(among) == 0 {
@@ -155,7 +159,7 @@ func (p *planner) choose(
 		}
 	}
 	all := p.candidates(v, yields, among, holders)
-	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
+	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders, Goal: goal}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
 	if len(best) == 0 && lacks {
 		// A missing copy may use a host in maintenance. A lost one comes before the writes of clients, so it may also
@@ -180,8 +184,7 @@ func (p *planner) choose(
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
 	if len(next) == 0 || p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "" ||
-		others[0].Terms.Disk < judged[0].Terms.Disk ||
-		p.spread(append(slices.Clone(holders), next[0])).compare(p.spread(append(slices.Clone(holders), best[0]))) < 0 {
+		others[0].Terms.Disk < judged[0].Terms.Disk || !p.asGood(goal, best[0], next[0], p.known(holders)) {
 		return "", "", ""
 	}
 	return next[0], placement.Decision(others, 1), ""

@@ -19,4 +19,6 @@
 // Open volumes belong to cluster/volumes and count here only as debt. Scrubs and compactions are planned elsewhere. It
 // imports cluster/compaction (which volumes are emptied or pinned), cluster/model, cluster/placement, cluster/tier and
 // messages. Read types.go, then plan.go, add.go and remove.go.
+//
+// It takes what members survive from cluster/durability.
 package replication

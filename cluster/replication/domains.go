@@ -1,76 +1,55 @@
 package replication
 
 import (
-	"cmp"
 	"slices"
 
+	"tiercel/cluster/durability"
+	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
 
-// spread is over how many hosts, datacenters and racks a set of disks is spread.
-type spread struct{ hosts, dcs, racks int }
-
-// compare orders by hosts, then datacenters, then racks.
-func (s spread) compare(other spread) int {
-	return cmp.Or(s.hosts-other.hosts, s.dcs-other.dcs, s.racks-other.racks)
-}
-
-// spread compares pairs instead of filling sets, because it is called for every volume in every plan, and a volume has
-// few members.
-func (p *planner) spread(disks []string) (s spread) {
-	for i, disk := range disks {
-		d := p.disks[disk]
-		if d == nil {
-			continue
-		}
-		host, dc, rack := true, true, true
-		for _, earlier := range disks[:i] {
-			o := p.disks[earlier]
-			if o == nil {
-				continue
-			}
-			host = host && !sameHost(d, o)
-			dc = dc && d.DC != o.DC
-			rack = rack && (d.DC != o.DC || d.Rack != o.Rack)
-		}
-		s.hosts, s.dcs, s.racks = s.hosts+one(host), s.dcs+one(dc), s.racks+one(rack)
-	}
-	return s
-}
-
-// domainsOf returns the number of datacenters and racks with disks.
-func domainsOf(disks []Disk) spread {
-	dcs, racks := make(map[string]bool), make(map[[2]string]bool)
-	for i := range disks {
-		dcs[disks[i].DC], racks[[2]string{disks[i].DC, disks[i].Rack}] = true, true
-	}
-	return spread{dcs: len(dcs), racks: len(racks)}
-}
-
-// gainOf returns 2 if a disk is in another datacenter than all others, 1 if it is in another rack, and else 0. ok is
-// false if it shares a host with one.
-func gainOf(d *Disk, others []*Disk) (gain int, ok bool) {
-	gain = 2
-	for _, o := range others {
-		if sameHost(d, o) {
-			return 0, false
-		}
-		if d.DC == o.DC {
-			gain = min(gain, one(d.Rack != o.Rack))
-		}
-	}
-	return gain, true
-}
-
 // known returns the disks among ids that the catalog has.
-func (p *planner) known(ids []string) []*Disk {
-	disks := make([]*Disk, 0, len(ids))
+func (p *planner) known(ids []string) []*placement.Disk {
+	disks := make([]*placement.Disk, 0, len(ids))
 	for _, id := range ids {
 		if d := p.disks[id]; d != nil {
-			disks = append(disks, d)
+			disks = append(disks, &d.Disk)
 		}
 	}
 	return disks
+}
+
+// locations returns where the known ones of some disks are.
+func (p *planner) locations(ids []string) []durability.Location {
+	return placement.Locations(p.known(ids))
+}
+
+// hostsOf returns on how many hosts the members of some lists are.
+func (p *planner) hostsOf(lists ...[]*messages.VolumeMember) int {
+	members := make([]durability.Location, 0, 8)
+	for _, list := range lists {
+		for _, m := range list {
+			if d := p.disks[m.Disk]; d != nil {
+				members = append(members, d.Location())
+			}
+		}
+	}
+	return durability.Domains(members)[durability.Host]
+}
+
+// survival returns what a volume survives if v has its copies on these disks, and the other fragments stay as they are.
+func (p *planner) survival(v *volume, disks []string) durability.Survival {
+	if v.coded() {
+		disks = append(v.otherSources(), disks[:min(len(disks), 1)]...)
+	}
+	return durability.Of(v.row.Scheme().Data(), p.locations(disks))
+}
+
+func (v *volume) shape() durability.Shape { return durability.ShapeOf(v.row.Scheme(), v.wanted) }
+
+// goal returns how to spread a volume, and whether it would then survive more than now.
+func (p *planner) goal(v *volume) (_ durability.Goal, narrow bool) {
+	return p.holders.Above(v.shape(), v.survives)
 }
 
 func one(counts bool) int {
@@ -78,14 +57,6 @@ func one(counts bool) int {
 		return 1
 	}
 	return 0
-}
-
-// sameHost reports whether two disks are on one host. A node without a label counts as a separate host.
-func sameHost(a, b *Disk) bool {
-	if a.Host == "" || b.Host == "" {
-		return messages.NodeOf(a.ID) == messages.NodeOf(b.ID)
-	}
-	return a.Host == b.Host
 }
 
 func without(disks []string, disk string) []string {
@@ -97,4 +68,11 @@ func usedShare(free float64, total uint64) float64 {
 		return 0
 	}
 	return min(1, max(0, 1-free/float64(total)))
+}
+
+// asGood reports whether a member on the disk to is spread as well as one on from, and as close to the others' group.
+func (p *planner) asGood(goal durability.Goal, from, to string, others []*placement.Disk) bool {
+	a, b := p.disks[from], p.disks[to]
+	return b.Distance(others) <= a.Distance(others) &&
+		goal.Gain(a.Location(), b.Location(), placement.Locations(others)) >= 0
 }

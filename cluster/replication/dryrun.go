@@ -3,6 +3,7 @@ package replication
 import (
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -90,15 +91,18 @@ func openMoves(in *Input, key JobKey) (moves []Move) {
 
 // movesElsewhere reports whether a volume needs the copy that is drained, and there is a host for it.
 func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
-	hosts := make(map[string]bool)
+	var others []durability.Location
 	for _, m := range row.Members {
 		if i := slices.IndexFunc(in.Disks, func(d Disk) bool { return d.ID == m.Disk }); i >= 0 &&
 			canHold(&in.Disks[i]) {
-			hosts[in.Disks[i].Machine()] = true
+			others = append(others, in.Disks[i].Location())
 		}
 	}
-	return len(hosts) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
-		slices.ContainsFunc(in.Disks, func(d Disk) bool { return canHold(&d) && !hosts[d.Machine()] })
+	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), 0)}
+	return len(others) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
+		slices.ContainsFunc(in.Disks, func(d Disk) bool {
+			return canHold(&d) && goal.Crowding(d.Location(), others) != durability.Forbidden
+		})
 }
 
 // withTrialJob returns the jobs with a running one of this key.

@@ -53,7 +53,7 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 func (p *planner) removeFailed(v *volume) bool {
 	needed := min(v.target, len(p.spare))
 	for _, m := range v.failed {
-		if p.disks[m.Disk].Draining || p.spread(disksOf(v.good)).hosts < needed || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.hostsOf(v.good) < needed || !p.canGiveUp(v, m) {
 			continue
 		}
 		r := p.failedReason(m.Disk)
@@ -65,10 +65,12 @@ func (p *planner) removeFailed(v *volume) bool {
 	return false
 }
 
-// reliesOnFailing reports whether a copy that would remain without m is on a failing disk that still counts as good.
-// That state ends within health.DiskGrace.
+// reliesOnFailing reports whether a copy that would remain without m is on a failing or silent disk that still counts
+// as good. That state ends within health.DiskGrace, or five heartbeats.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
-	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool { return p.disks[disk].Failing != "" })
+	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool {
+		return p.disks[disk].Failing != "" || !p.disks[disk].Reached && slices.Contains(v.good, m)
+	})
 }
 
 // SoleHolder returns the only member that has received a volume's content, or nil if there are several or none.

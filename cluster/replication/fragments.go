@@ -8,7 +8,7 @@ import (
 )
 
 // Each fragment of a coded volume is planned like a volume that wants one copy. This file has the rules that span the
-// fragments: they are on separate hosts, and any k of them can rebuild another.
+// fragments: their scheme limits how many share a host, and any k can rebuild another.
 
 // fragmentsOf classifies the members of each fragment. A replicated volume has one fragment.
 func (p *planner) fragmentsOf(row *messages.VolumeRow) []*volume {
@@ -16,6 +16,10 @@ func (p *planner) fragmentsOf(row *messages.VolumeRow) []*volume {
 	for i := range all {
 		all[i] = p.classify(row, uint32(i))
 		all[i].all = all
+	}
+	survives := p.survival(all[0], all[0].sources(""))
+	for _, v := range all {
+		v.survives = survives
 	}
 	return all
 }
@@ -65,34 +69,32 @@ func (v *volume) withOthers(disks []string) []string {
 	return disks
 }
 
-// sharesHost reports whether a fragment should move because an earlier one has no other host. That happens after hosts
-// were relabeled, and when a recovery adopts members.
-func (p *planner) sharesHost(v *volume) bool {
-	return len(v.good) == 1 && p.hosts >= len(v.all) &&
-		slices.ContainsFunc(v.all[:v.fragment], func(f *volume) bool {
-			return len(f.good) == 1 && len(f.pending) == 0 &&
-				sameHost(p.disks[f.good[0].Disk], p.disks[v.good[0].Disk])
-		})
+// otherSources returns one source of each other fragment that has one.
+func (v *volume) otherSources() (disks []string) {
+	for _, f := range v.all {
+		if sources := f.sources(""); f != v && len(sources) > 0 {
+			disks = append(disks, sources[0])
+		}
+	}
+	return disks
 }
 
 // noHostFor returns the blocker of a fragment for which all hosts are taken, or "".
 func (p *planner) noHostFor(v *volume) string {
-	if !v.coded() {
+	if !v.coded() || p.holders.Fits(v.shape()) || p.holders.Takes(v.shape(), p.locations(v.withOthers(nil))) {
 		return ""
 	}
-	taken := slices.DeleteFunc(v.withOthers(nil), func(disk string) bool {
-		return p.disks[disk] == nil || p.onHost[p.disks[disk].Machine()] == 0
-	})
-	if p.spread(taken).hosts < p.hosts {
-		return ""
-	}
-	next := "compaction moves the content to replicas"
+	scheme, next := v.row.Scheme(), "compaction moves the content to replicas"
 	switch {
+	case p.replicasAreWeaker(v.row):
+		next = weakerReplicas
 	case !p.roomForReplicas(v.row):
 		next = noRoomForReplicas + "; add a host or delete files"
-	case len(p.spare) >= len(v.all):
+	case scheme.PerHost() > 1:
+		next = "add a host or disks, or " + next + " once the worker is removed or draining"
+	case p.staying.Fits(v.shape()):
 		next = "add a host, or " + next + " once the worker is decommissioned or draining"
 	}
-	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; %s", v.row.Scheme(), len(v.all), p.hosts,
-		next)
+	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; %s", scheme.Label(), scheme.Hosts(),
+		p.holders.Places(v.shape())/scheme.PerHost(), next)
 }

@@ -21,7 +21,7 @@ func (p *planner) wantedNow(v *volume) int {
 	if len(v.excused) == 0 {
 		return v.wanted
 	}
-	wanted := v.target - p.spread(disksOf(v.excused)).hosts
+	wanted := v.target - p.hostsOf(v.excused)
 	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
 		// Each reachable fragment beyond k-1 is worth one copy.
 		others := v.count(func(f *volume) bool { return f != v && (f.hasCopy() || len(f.pending) > 0) })
@@ -39,7 +39,7 @@ func lastCopyReason(disk string) reason {
 
 // awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
 func (p *planner) awaitExcused(v *volume, key JobKey) {
-	if len(v.excused) > 0 && p.spread(disksOf(v.good)).hosts < v.wanted {
+	if len(v.excused) > 0 && p.hostsOf(v.good) < v.wanted {
 		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", messages.NodeOf(v.excused[0].Disk)))
 	}
 }

@@ -110,7 +110,7 @@ func (p *planner) openToAdapt() {
 		}
 		v := p.fragmentsOf(row)[0]
 		r := adaptReason(v, "fewer")
-		switch have := p.spread(disksOf(row.Members)).hosts; {
+		switch have := p.hostsOf(row.Members); {
 		case have > v.target:
 			r = adaptReason(v, "more")
 		case have >= min(v.wanted, hosts):

@@ -3,6 +3,7 @@ package replication
 import (
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -25,6 +26,8 @@ func plan(in Input, ahead int) Output {
 	for _, v := range p.volumes {
 		p.add(v)
 	}
+	tiers := p.debt()
+	p.respread(&tiers)
 	p.rebalance()
 	for _, v := range p.volumes {
 		p.retryStalled(v)
@@ -36,7 +39,7 @@ func plan(in Input, ahead int) Output {
 	for _, d := range p.uncheckedRemovals {
 		p.check(d)
 	}
-	out := Output{Tiers: p.debt()}
+	out := Output{Tiers: tiers}
 	out.Steps = slices.Concat(p.settles, p.removes, p.adds, p.checks)
 	out.Jobs, out.Done = p.views()
 	return out
@@ -47,11 +50,11 @@ type planner struct {
 	disks   map[string]*Disk
 	ids     []string // of disks, sorted
 	volumes []*volume
-	hosts   int                // of the disks that can hold copies
-	onHost  map[string]int     // how many of those disks each host has
-	domains spread             // of all disks
-	free    map[string]float64 // free bytes of each disk after all running and planned copies finish
-	spare   map[string]int64   // see spareByHost
+	hosts   int                 // of the disks that can hold copies
+	holders durability.Topology // those disks
+	staying durability.Topology // see stays
+	free    map[string]float64  // free bytes of each disk after all running and planned copies finish
+	spare   map[string]int64    // see spareByHost
 	jobs    jobs
 	// unfinished has the size of the copies that each disk is writing. free counts their written part twice, because
 	// the disk's report includes it already.
@@ -74,8 +77,8 @@ func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, disks: make(map[string]*Disk, len(in.Disks)), free: make(map[string]float64),
 		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Disks),
-		onHost: make(map[string]int), changedAt: make(map[string]uint64), domains: domainsOf(in.Disks),
-		targets: make(map[model.Tier]*targets), choices: make(map[model.Tier]int),
+		changedAt: make(map[string]uint64),
+		targets:   make(map[model.Tier]*targets), choices: make(map[model.Tier]int),
 	}
 	p.jobs = newJobs(in.Jobs)
 	for i := range in.Disks {
@@ -86,11 +89,14 @@ func newPlanner(in Input) *planner {
 			p.changedAt[subject] = max(p.changedAt[subject], d.ChangedAt)
 		}
 		if canHold(d) {
-			p.onHost[d.Machine()]++
+			p.holders.Add(d.Location())
+		}
+		if stays(d) {
+			p.staying.Add(d.Location())
 		}
 	}
 	slices.Sort(p.ids)
-	p.hosts = len(p.onHost)
+	p.hosts = p.holders.Hosts()
 	for c, on := range in.Settling { // sums: the order does not matter
 		if d := p.disks[c.Disk]; on && d != nil && present(d.State) && !d.DiskFailed { // others receive nothing
 			p.incoming[c.Disk]++

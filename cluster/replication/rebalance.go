@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
 
@@ -229,14 +230,14 @@ func (p *planner) tooFull(h *holders, disk string) bool {
 
 // helpful returns disks to which moving a copy improves the balance, without bringing it closer to the other copies. It
 // tries the emptiest pickAmong such disks of each type.
-func (p *planner) helpful(h *holders, v *volume, from string, others []*Disk) (disks []string) {
-	least, _ := gainOf(p.disks[from], others)
+func (p *planner) helpful(h *holders, v *volume, from string, others []*placement.Disk) (disks []string) {
+	goal, _ := p.goal(v)
 	for _, diskType := range slices.Sorted(maps.Keys(h.byType)) {
 		list, tried := h.byType[diskType], 0
 		limit := p.leastUsed(from) - threshold(p.in.Settings)/2
 		emptier := list[sort.Search(len(list), func(i int) bool { return p.used(list[i]) <= limit }):]
 		for _, disk := range slices.Backward(emptier) {
-			if gain, ok := gainOf(p.disks[disk], others); !ok || gain < least {
+			if !p.asGood(goal, from, disk, others) {
 				continue
 			}
 			if p.improvesBalance(v, from, disk) {
@@ -259,8 +260,7 @@ func (p *planner) betterFor(h *holders, v *volume, from string) string {
 		return ""
 	}
 	to, _, _ := p.choose(v, messages.JobKind_REBALANCE, rest, helpful)
-	if to == "" || slices.Contains(members, to) ||
-		p.spread(v.withOthers(append(rest, to))).compare(p.spread(v.withOthers(members))) < 0 {
+	if to == "" || slices.Contains(members, to) {
 		return ""
 	}
 	if p.surplus(v, append(members, to), to) != from {

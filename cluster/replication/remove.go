@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/durability"
 	"tiercel/messages"
 )
 
@@ -35,7 +36,7 @@ func (p *planner) remove(v *volume) {
 	if v.changing() {
 		return
 	}
-	if p.removeCancelled(v) || p.spread(disksOf(v.good)).hosts < v.wanted {
+	if p.removeCancelled(v) || p.hostsOf(v.good) < v.wanted {
 		return
 	}
 	if !p.removeLeaving(v) && !p.removeFailed(v) && !p.removeUnfinished(v) {
@@ -52,7 +53,7 @@ func (p *planner) evacuated(v *volume) []*messages.VolumeMember {
 	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) bool {
 		d := p.disks[m.Disk]
 		mayReturn := d.State == messages.WorkerState_DECOMMISSIONED && !d.Missing && !d.DiskFailed && !d.Draining
-		return mayReturn && p.onHost[d.Machine()] == 0 && Filled(m) && !m.Damaged && !m.Absent
+		return mayReturn && p.holders.DisksOn(d.Machine()) == 0 && Filled(m) && !m.Damaged && !m.Absent
 	})
 }
 
@@ -105,7 +106,7 @@ func (p *planner) removeLeaving(v *volume) bool {
 // removeUnfinished gives up an unfinished copy that is not needed any more.
 func (p *planner) removeUnfinished(v *volume) bool {
 	for _, m := range v.pending {
-		if (p.isRebalance(m.Job) || p.sharesHost(v)) && !m.Damaged {
+		if (p.isRebalance(m.Job) || p.widens(v, m)) && !m.Damaged {
 			continue // it will replace another copy
 		}
 		key := p.jobOf(m)
@@ -143,22 +144,27 @@ func (p *planner) removeSurplus(v *volume) {
 	}
 }
 
-// surplus returns the disk whose copy a volume needs least: the remaining copies are spread as widely as possible, and
-// the disk is the fullest of those. It returns "" if there is none. It never returns keep, to which a rebalance has
-// just moved a copy.
+// surplus returns the disk whose copy a volume needs least, or "". The remaining copies survive as much as possible.
+// Among equals it spares keep, to which a rebalance has just moved a copy, and the group of the other members, and
+// takes the fullest disk.
 func (p *planner) surplus(v *volume, disks []string, keep string) (best string) {
-	var widest spread
+	goal, _ := p.goal(v)
+	var most durability.Survival
+	var crowded, farthest int
 	for _, disk := range slices.Sorted(slices.Values(disks)) {
-		rest := p.spread(without(disks, disk))
-		if disk == keep || rest.hosts < v.wanted {
+		rest := without(disks, disk)
+		if durability.Domains(p.locations(rest))[durability.Host] < v.wanted {
 			continue
 		}
-		if v.coded() {
-			rest = p.spread(v.withOthers(without(disks, disk)))
+		survives, crowding := p.survival(v, rest), 0
+		if v.coded() { // one move may not be enough to survive more
+			rest = v.withOthers(nil)
+			crowding = goal.Crowding(p.disks[disk].Location(), p.locations(rest))
 		}
-		order := rest.compare(widest)
-		if best == "" || order > 0 || order == 0 && p.used(disk) > p.used(best) {
-			best, widest = disk, rest
+		distance := p.disks[disk].Distance(p.known(rest))
+		if best == "" || cmp.Or(survives.Compare(most), cmp.Compare(crowding, crowded),
+			one(best == keep)-one(disk == keep), distance-farthest, cmp.Compare(p.used(disk), p.used(best))) > 0 {
+			best, most, crowded, farthest = disk, survives, crowding, distance
 		}
 	}
 	return best
@@ -203,7 +209,7 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 		return 1
 	}
 	hosts := p.hosts
-	if d := p.disks[m.Disk]; d != nil && canHold(d) && p.onHost[d.Machine()] == 1 {
+	if d := p.disks[m.Disk]; d != nil && canHold(d) && p.holders.DisksOn(d.Machine()) == 1 {
 		hosts--
 	}
 	return max(1, min(v.byTier, hosts))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -39,6 +40,19 @@ func (p *planner) roomForReplicas(row *messages.VolumeRow) bool {
 	return roomy >= p.replicasOf(row)
 }
 
+// replicasAreWeaker reports whether the members that stay of a coded volume survive more than replicas would.
+func (p *planner) replicasAreWeaker(row *messages.VolumeRow) bool {
+	now := durability.OfVolume(row, func(disk string) (durability.Location, bool) {
+		if d := p.disks[disk]; d != nil && canHold(d) {
+			return d.Location(), true
+		}
+		return durability.Location{}, false
+	})
+	return !p.staying.Best(durability.ShapeOf(model.Replicated, p.replicasOf(row))).Survives.Keeps(now)
+}
+
+const weakerReplicas = "replicas would survive less than the remaining fragments; add a host, or change the rule"
+
 // toReplicas returns the coded volumes whose content some drains move to replicas, and warnings about the
 // space that this takes.
 func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) {
@@ -46,7 +60,13 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 	freed, starts := make(map[string]int64), true
 	for _, row := range p.in.Rows {
 		from := slices.IndexFunc(drains, func(k JobKey) bool { return k.holds(row) })
-		if from < 0 || !row.Scheme().Coded() || row.Scheme().Fragments() <= len(p.spare) || row.LiveBytes <= 0 {
+		if from < 0 || !row.Scheme().Coded() || row.LiveBytes <= 0 ||
+			p.staying.Fits(durability.ShapeOf(row.Scheme(), 0)) {
+			continue
+		}
+		if p.replicasAreWeaker(row) {
+			warnings = []string{fmt.Sprintf("the drain cannot finish: %d hosts are too few for %s; %s",
+				len(p.spare), row.Scheme().Label(), weakerReplicas)}
 			continue
 		}
 		bytes, length := row.LiveBytes*int64(row.Scheme().Data()), int64(max(row.SealedEnd, row.CommittedEnd))
@@ -65,13 +85,15 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 		})
 	}
 	if len(moves) == 0 {
-		return nil, nil
+		return nil, warnings
 	}
 	for host, bytes := range p.spare { // a sum: the order does not matter
 		room += min(bytes+freed[host], content) // a host takes only one replica
 	}
-	warnings = []string{fmt.Sprintf("%d hosts are too few for erasure-coded content, which moves to replicas and "+
-		"then takes %s of disk instead of %s; add a host first to avoid that", len(p.spare), size(after), size(before))}
+	warnings = append(warnings, fmt.Sprintf(
+		"%d hosts are too few for erasure-coded content, which moves to replicas and "+
+			"then takes %s of disk instead of %s; add a host first to avoid that",
+		len(p.spare), size(after), size(before)))
 	if room < after || !starts {
 		warnings = append(warnings, noRoomForReplicas+", so the drain cannot finish; add a host or delete files")
 	}

@@ -3,22 +3,24 @@ package replication
 import (
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
 // Rest is the rule for the volumes that a plan need not look at: sealed, with exactly the wanted copies, all of them
-// intact and on separate hosts that stay. Only a rebalance, or the dry run of a drain, moves such a volume.
+// intact, on disks that stay, and spread as well as possible. Only a rebalance or a dry run moves such a volume.
 type Rest struct {
 	ByTier  [3]int // volumes at rest, by tier
 	cluster *messages.ClusterRow
-	hosts   map[string]string // of the disks that can hold copies; "" without a label
+	places  map[string]durability.Location // of the disks that can hold copies
+	holders durability.Topology            // the same disks
 }
 
 // NewRest returns the rule for the tiers of a cluster. It knows no disks yet.
 func NewRest(cluster *messages.ClusterRow) *Rest {
-	return &Rest{cluster: cluster, hosts: make(map[string]string)}
+	return &Rest{cluster: cluster, places: make(map[string]durability.Location)}
 }
 
 // Fits reports whether the tiers still want the same numbers of copies. A nil rule fits nothing.
@@ -29,19 +31,27 @@ func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
 	})
 }
 
-// Learn takes the result of messages.DisksOf, and returns the disks whose volumes must be checked again.
+// Learn takes the result of messages.DisksOf, and returns the disks whose volumes must be checked again. Those are all
+// disks if volumes can now be spread differently.
 func (r *Rest) Learn(disks []string, rows []*messages.WorkerRow) (changed []string) {
+	var holders durability.Topology
 	for i, disk := range disks {
-		host, held := r.hosts[disk]
-		works := rows[i].Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY
-		switch holds := present(rows[i].State) && !rows[i].Draining && works; {
-		case holds && (!held || host != rows[i].Host):
-			r.hosts[disk], changed = rows[i].Host, append(changed, disk)
-		case !holds && held:
-			delete(r.hosts, disk)
-			changed = append(changed, disk)
+		var at durability.Location
+		if durability.Works(disk, rows[i]) && !rows[i].Draining {
+			at = durability.LocationOf(disk, rows[i])
+			holders.Add(at)
+		}
+		if at != r.places[disk] {
+			r.places[disk], changed = at, append(changed, disk)
 		}
 	}
+	if len(changed) == 0 {
+		return nil
+	}
+	if !r.holders.SameGoals(&holders) {
+		changed = disks
+	}
+	r.holders = holders
 	return changed
 }
 
@@ -51,15 +61,17 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
 		return false
 	}
-	hosts := make([]string, 0, 8)
+	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), len(row.Members))}
+	members := make([]durability.Location, 0, 8)
 	for _, m := range row.Members {
-		host, holds := r.hosts[m.Disk]
-		if !holds || !m.Verified || m.Damaged || host != "" && slices.Contains(hosts, host) {
+		at := r.places[m.Disk]
+		if at.Disk == "" || !m.Whole() || goal.Crowding(at, members) == durability.Forbidden {
 			return false
 		}
-		hosts = append(hosts, host)
+		members = append(members, at)
 	}
-	return len(hosts) > 0 && row.Distinct((*messages.VolumeMember).Whole) == len(hosts)
+	_, narrow := r.holders.Above(goal.Shape, durability.Of(goal.Need, members))
+	return !narrow && row.Distinct((*messages.VolumeMember).Whole) == len(members)
 }
 
 // Count adds a volume at rest to the count of its tier, or subtracts it.

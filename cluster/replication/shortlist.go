@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
@@ -25,12 +26,14 @@ const (
 // targets has the disks that may receive copies of one tier, the best first.
 type targets struct {
 	disks    []target
+	hosts    int
 	uses     int    // shortlists since they were sorted
 	refusals string // for the first copy without a target
 }
 
 type target struct {
 	*Disk
+	host              int // numbered from 0
 	lastResort        bool
 	score             float64
 	writable, forJobs int64 // bytes, when the disks were sorted
@@ -40,15 +43,19 @@ func (p *planner) targetsFor(v *volume) *targets {
 	if t := p.targets[v.tier]; t != nil && t.uses < sortEvery {
 		return t
 	}
-	t := &targets{disks: make([]target, 0, len(p.in.Disks))}
+	t, hosts := &targets{disks: make([]target, 0, len(p.in.Disks))}, make(map[string]int)
 	for i := range p.in.Disks {
 		d := &p.in.Disks[i]
 		if !inService(d) || d.Low || d.Failing != "" {
 			continue
 		}
+		if _, known := hosts[d.Machine()]; !known {
+			hosts[d.Machine()] = t.hosts
+			t.hosts++
+		}
 		s, free := p.in.Ranking[v.tier][d.ID], p.free[d.ID]
 		t.disks = append(t.disks, target{
-			Disk: d, lastResort: d.Watermark != "" || d.Maintenance || d.Slow != "",
+			Disk: d, host: hosts[d.Machine()], lastResort: d.Watermark != "" || d.Maintenance || d.Slow != "",
 			score:    s.GetScore() - (float64(d.Free)-free)*s.GetCostPerByte(),
 			writable: int64(p.writable(d)), forJobs: int64(free) - d.ClientBytes,
 		})
@@ -70,23 +77,37 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 	if len(p.ids) <= pickAmong {
 		return p.ids
 	}
-	t, bytes, others, have := p.targetsFor(v), int64(v.row.SealedEnd), p.known(holders), p.spread(holders)
-	most := one(have.dcs < p.domains.dcs) + one(have.racks < p.domains.racks)
-	var taken [3][2]int // by gain, and by whether the disk is idle
+	t, bytes, others := p.targetsFor(v), int64(v.row.SealedEnd), p.known(holders)
+	goal, _ := p.goal(v)
+	type class struct{ crowding, distance, busy, idle int }
+	var classes []class
+	placed, byHost := placement.Locations(others), slices.Repeat([]int{-1}, t.hosts)
 	for i := range t.disks {
 		d := &t.disks[i]
-		if d.writable < bytes || yields && d.forJobs < bytes {
+		if d.writable < bytes || yields && d.forJobs < bytes || slices.Contains(others, &d.Disk.Disk) {
 			continue
 		}
-		gain, ok := gainOf(d.Disk, others)
-		if !ok || taken[gain][1] == perClass {
+		if byHost[d.host] < 0 {
+			byHost[d.host] = goal.Crowding(d.Location(), placed)
+		}
+		own := class{crowding: byHost[d.host], distance: d.Distance(others)}
+		outdone := func(c class) bool {
+			return c.idle == perClass && c.crowding <= own.crowding && c.distance <= own.distance
+		}
+		if own.crowding == durability.Forbidden || slices.ContainsFunc(classes, outdone) {
 			continue
 		}
-		if n := &taken[gain][one(p.room(d.ID))]; *n < perClass {
-			*n, ids = *n+1, append(ids, d.ID)
+		at := slices.IndexFunc(classes,
+			func(c class) bool { return c.crowding == own.crowding && c.distance == own.distance })
+		if at < 0 {
+			at, classes = len(classes), append(classes, own)
 		}
-		if taken[most][1] == perClass {
-			break
+		taken := &classes[at].busy
+		if p.room(d.ID) {
+			taken = &classes[at].idle
+		}
+		if *taken < perClass {
+			*taken, ids = *taken+1, append(ids, d.ID)
 		}
 	}
 	t.uses += one(len(ids) > 0)

@@ -144,6 +144,8 @@ type TierDebt struct {
 	DebtBytes              uint64 // of the missing copies
 	Stranded               int    // volumes, see Availability
 	Lost                   int    // volumes, see Availability
+	Narrow                 int    // complete volumes that would survive more on other disks
+	NarrowReason           string // what is missing, if some of those cannot move
 }
 
 // Move is a copy that a dry run would make.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -16,7 +17,8 @@ type volume struct {
 	row      *messages.VolumeRow
 	tier     model.Tier
 	fragment uint32
-	all      []*volume // the fragments of row, including this one
+	all      []*volume           // the fragments of row, including this one
+	survives durability.Survival // of the whole volume, with its intact members that can be read
 	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of
 	// target as there are hosts.
 	byTier, target, wanted int
@@ -113,18 +115,12 @@ func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {
 		(!compaction.Emptied(row) || compaction.Pinned(pins, row))
 }
 
-// urgency orders volumes: the more valuable tier first, then those with the fewest spare copies or fragments.
+// urgency orders volumes: those closest to loss first, then the more valuable tier. Tier 3 can be rebuilt, and is last.
 func urgency(a, b *volume) int {
-	return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.spare(), b.spare()), cmp.Compare(a.row.Id, b.row.Id),
+	return cmp.Or(one(a.tier == model.TierRebuildable)-one(b.tier == model.TierRebuildable),
+		a.survives[durability.Disk]-b.survives[durability.Disk], a.survives[durability.Host]-b.survives[durability.Host],
+		cmp.Compare(a.tier, b.tier), cmp.Compare(a.row.Id, b.row.Id),
 		len(a.leaving)+len(a.excused)-len(b.leaving)-len(b.excused), cmp.Compare(a.fragment, b.fragment))
-}
-
-// spare returns how many good members the volume can lose.
-func (v *volume) spare() int {
-	if !v.coded() {
-		return len(v.good) - 1
-	}
-	return v.count(func(f *volume) bool { return len(f.good) > 0 }) - v.row.Scheme().Data()
 }
 
 func disksOf(lists ...[]*messages.VolumeMember) []string {

@@ -39,6 +39,7 @@ const (
 	withinClass                    // the tier's space class has room for a volume
 	beyondClass
 	intoReserve
+	ontoSlowDisks // only for the widest volumes
 )
 
 // within returns a disk as placement should see it for a tier.
@@ -48,6 +49,9 @@ func (p *planner) within(t Class, d placement.Disk) placement.Disk {
 		d.Low = d.Low || d.CrowdedForJobs
 	case withinClass:
 		d.Low = d.Low || d.Crowded[t.Tier]
+	case ontoSlowDisks:
+		d.Slow, d.SlowLink = "", false
+		fallthrough
 	case intoReserve:
 		d.Low, d.Writable = false, max(d.Writable, d.CompactionRoom)
 		fallthrough
@@ -167,5 +171,6 @@ func (p *planner) pickFrom(
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
+		Goal: placement.GoalFor(t.Scheme, disks),
 	}, disks, p.ranking)
 }

@@ -12,15 +12,21 @@ import (
 const CauseSchemeNotAllowed = "its tier or the licence no longer allows its erasure scheme"
 
 func compareClasses(a, b Class) int {
+	if a.Widest != b.Widest {
+		if a.Widest {
+			return 1
+		}
+		return -1
+	}
 	return cmp.Or(cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.Scheme, b.Scheme))
 }
 
-// codedClasses returns the coded classes that have volumes or writes, in order.
-func (p *planner) codedClasses() []Class {
+// classesOnDemand returns the coded and the widest classes that have volumes or writes, in order.
+func (p *planner) classesOnDemand() []Class {
 	classes := slices.Concat(slices.SortedFunc(maps.Keys(p.large), compareClasses),
 		slices.SortedFunc(maps.Keys(p.in.Entries), compareClasses))
 	slices.SortFunc(classes, compareClasses)
-	return slices.DeleteFunc(slices.Compact(classes), func(t Class) bool { return !t.Scheme.Coded() })
+	return slices.DeleteFunc(slices.Compact(classes), func(t Class) bool { return !t.OnDemand() })
 }
 
 // countLarge returns the number of volumes that maxVolumes limits. All schemes of a tier count together.
@@ -28,7 +34,7 @@ func (p *planner) countLarge(t Class) (n int) {
 	if !t.Scheme.Coded() {
 		return len(p.large[t])
 	}
-	for _, other := range p.codedClasses() {
+	for _, other := range p.classesOnDemand() {
 		if other.Tier == t.Tier {
 			n += len(p.large[other])
 		}
@@ -60,7 +66,7 @@ func (p *planner) whyNotCoded(t Class, at place) string {
 	case p.in.Single[t.Tier] || !tier.AllowsScheme(p.in.Tiers, t.Tier, p.in.ReplicationFactor, t.Scheme):
 		return CauseSchemeNotAllowed
 	case at.copies < t.Scheme.Fragments():
-		return "two of its members share a host"
+		return "too many of its members share a host"
 	case at.maintenance > 0:
 		return CauseMaintenance
 	case at.cut > 0:

@@ -12,4 +12,6 @@
 //
 // It imports cluster/model, cluster/placement, cluster/tier and messages. Read plan.go,
 // then follow.go, place.go, large.go, spread.go and coded.go.
+//
+// It takes what members survive from cluster/durability.
 package volumes

@@ -58,8 +58,12 @@ func (p *planner) follow() {
 		}
 		p.routeLarge(Class{Tier: t}, plans[t])
 	}
-	for _, t := range p.codedClasses() {
-		p.routeLarge(t, p.planCoded(t))
+	for _, t := range p.classesOnDemand() {
+		if t.Widest {
+			p.routeLarge(t, p.planWidest(t))
+		} else {
+			p.routeLarge(t, p.planCoded(t))
+		}
 	}
 	slowLink := func(disk string) bool { return p.byID[disk].SlowLink }
 	for i, a := range p.actions {

@@ -23,7 +23,7 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 		r := Route{t, entry}
 		served := p.routeTo(r, p.localPrimary(r, plan, s, byPrimary), byPrimary, plan) ||
 			p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
-		if !served && t.Scheme.Coded() { // any coded volume is better than replicas
+		if !served && t.OnDemand() { // any volume of the class is better than an ordinary one
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
 		}
@@ -71,6 +71,9 @@ func (p *planner) routeTo(r Route, primaries []string, byPrimary map[string][]*o
 
 // whyReplace returns why a volume for large writes should be sealed, or "" if it should stay.
 func (p *planner) whyReplace(t Class, o *open, plan *tierPlan) (cause string) {
+	if plan == nil && t.Widest {
+		return causeNotWider
+	}
 	if plan != nil {
 		cause = p.whyMove(t, o.replicas, plan.best)
 	} else if t.Scheme.Coded() {
@@ -206,7 +209,7 @@ func (p *planner) createInTurn(l Lane, primary, after string, others []*open, be
 		members = p.rotateFollowers(members)
 	}
 	p.actions = append(p.actions, Action{
-		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Replicas: members,
+		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Widest: t.Widest, Replicas: members,
 		Cause: placement.Decision(judged, p.wanted(t)),
 	})
 	return members

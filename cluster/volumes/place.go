@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"tiercel/cluster/placement"
+	"tiercel/cluster/durability"
 )
 
 // clearlyHigher is the margin of the stable score that a disk needs for a volume to move to it: a type of
@@ -14,20 +14,21 @@ const clearlyHigher = 0.10
 
 // Reasons to seal a volume and open its replacement elsewhere.
 const (
-	CauseMaintenance     = "one of its hosts is in maintenance"
-	CauseMoreCopies      = "a new volume can have more copies"
-	CauseFewerCopies     = "it has more copies than its tier asks for"
-	CauseMoreDatacenters = "the copies of a new volume can be in more datacenters"
-	CauseMoreRacks       = "the copies of a new volume can be in more racks"
-	CauseSpare           = "the node of its primary has another open volume, and the load needs no more"
-	CauseCut             = "the network between its primary and a follower is cut"
-	CauseSlow            = "a new volume needs no slow disk or link, or has its primary on another"
-	CauseHigherScore     = "other disks suit the tier better, or have much more free space"
+	CauseMaintenance = "one of its hosts is in maintenance"
+	CauseMoreCopies  = "a new volume can have more copies"
+	CauseFewerCopies = "it has more copies than its tier asks for"
+	CauseWider       = "a new volume can survive the loss of more hosts, racks or datacenters"
+	CauseSpare       = "the node of its primary has another open volume, and the load needs no more"
+	CauseCut         = "the network between its primary and a follower is cut"
+	CauseSlow        = "a new volume needs no slow disk or link, or has its primary on another"
+	CauseHigherScore = "other disks suit the tier better, or have much more free space"
 )
 
 // place rates the set of disks that holds a volume.
 type place struct {
-	copies, dcs, racks int
+	// copies counts the members, except those for which their host has no place.
+	copies   int
+	survives durability.Survival
 	// maintenance is how many of the disks are on hosts in maintenance.
 	maintenance int
 	// slow is how many of the disks are slow or behind a slow link; the primary counts twice.
@@ -41,7 +42,7 @@ type place struct {
 
 // asSafeAs reports whether a place is no worse than another, apart from its scores.
 func (at place) asSafeAs(other place) bool {
-	return at.copies >= other.copies && at.dcs >= other.dcs && at.racks >= other.racks &&
+	return at.copies >= other.copies && at.survives.Keeps(other.survives) &&
 		at.maintenance <= other.maintenance && at.slow <= other.slow && at.cut <= other.cut
 }
 
@@ -61,10 +62,8 @@ func whyMove(old, best place, wanted int) string {
 		return when(best.cut < old.cut, CauseCut)
 	case best.slow != old.slow:
 		return when(best.slow < old.slow, CauseSlow)
-	case best.dcs != old.dcs:
-		return when(best.dcs > old.dcs, CauseMoreDatacenters)
-	case best.racks != old.racks:
-		return when(best.racks > old.racks, CauseMoreRacks)
+	case best.survives != old.survives:
+		return when(best.survives.Compare(old.survives) > 0, CauseWider)
 	}
 	return when(scoresHigher(old.scores, best.scores), CauseHigherScore)
 }
@@ -92,20 +91,23 @@ func scoresHigher(old, best []float64) bool {
 
 // placeOf rates a set of disks for a volume of a tier.
 func (p *planner) placeOf(t Class, members []string) (at place) {
-	var disks []*placement.Disk
+	var placed []durability.Location
+	goal := durability.Goal{Shape: durability.ShapeOf(t.Scheme, len(members))}
 	for i, disk := range members {
 		d := p.byID[disk]
 		if d == nil {
 			continue
 		}
-		disks = append(disks, &d.Disk)
+		if goal.Crowding(d.Location(), placed) != durability.Forbidden {
+			placed = append(placed, d.Location())
+		}
 		if d.IsCutFrom(members[0]) {
 			at.cut++
 		}
 		if d.Maintenance {
 			at.maintenance++
 		}
-		if d.Slow != "" {
+		if d.Slow != "" && !t.Widest {
 			at.slow++
 			if i == 0 {
 				at.slow++
@@ -115,7 +117,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 			at.scores = append(at.scores, p.stableScore(t, d))
 		}
 	}
-	at.copies, at.dcs, at.racks = placement.Spread(disks)
+	at.copies, at.survives = len(placed), durability.Of(goal.Need, placed)
 	slices.SortFunc(at.scores, func(a, b float64) int { return cmp.Compare(b, a) })
 	return at
 }

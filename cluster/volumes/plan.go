@@ -13,7 +13,11 @@ import (
 type Class struct {
 	Tier   model.Tier
 	Scheme model.Scheme
+	Widest bool // see widest.go
 }
+
+// OnDemand reports whether the class has volumes only while it gets writes.
+func (t Class) OnDemand() bool { return t.Scheme.Coded() || t.Widest }
 
 // Route identifies the large or coded writes that one node sends in one class.
 type Route struct {
@@ -34,6 +38,7 @@ type Action struct {
 	Reachable  []string // Seal: members that have a copy and can be fenced
 	Cause      string   // Seal, Create
 	Large      bool     // Create: for large writes
+	Widest     bool     // Create: as in Class
 	Planned    bool     // Seal: the volume works, so its writes in flight finish first
 	Urgent     bool     // Seal: planned, but its writes in flight are faster if they start again elsewhere
 }
@@ -71,6 +76,8 @@ type Usable struct {
 	Headroom bool
 	// Large: it takes only large writes. All coded volumes are large.
 	Large bool
+	// Widest is as in Class. Such volumes are large, too.
+	Widest bool
 	// Routes are those whose writes it takes. An ordinary volume has the routes that cannot get their own.
 	Routes []Route
 }
@@ -186,7 +193,7 @@ type planner struct {
 
 // row judges one open volume.
 func (p *planner) row(row *messages.VolumeRow) {
-	t, into := Class{model.Tier(row.Tier), row.Scheme()}, p.open
+	t, into := Class{model.Tier(row.Tier), row.Scheme(), row.Widest}, p.open
 	if row.Large {
 		into = p.large
 	}
@@ -237,6 +244,7 @@ func (p *planner) seal(u *Usable, cause string) {
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
+		Widest: row.Widest,
 	}
 	for i, m := range row.Members {
 		u.Replicas = append(u.Replicas, m.Disk)

@@ -4,4 +4,6 @@
 // It refuses to shrink the set under failures and to replace a voter for a better
 // score. It is pure; it imports cluster/election for the order of candidates and
 // messages. Read plan.go.
+//
+// It takes what members survive from cluster/durability.
 package voters

@@ -66,12 +66,16 @@ func Plan(in Input) *Change {
 		}
 	}
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
+	if size > len(in.Voters) && growthWeakens(in, byID, stay, size) {
+		size = len(in.Voters)
+	}
 	need := size - len(stay)
 	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
 	if size > 1 && need == 0 && len(shared) == 0 {
-		return moveToSSD(in, byID)
+		return move(in, byID)
 	}
 	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
+	candidates, _ = spread(locations(byID, stay), candidates, size)
 	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
 	if size == 1 && len(candidates) == 0 {
 		candidates = crowded // a second disk still protects the log

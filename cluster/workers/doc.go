@@ -5,4 +5,6 @@
 // cluster/placement, cluster/tier and messages. Read view.go.
 //
 // The codes of its warnings are in cluster/warning.
+//
+// It takes what members survive from cluster/durability.
 package workers

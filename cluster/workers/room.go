@@ -93,14 +93,14 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
 	}
 	var room int64
-	byNode := make(map[string]int64) // a node takes at most one member
+	byNode, most := make(map[string]int64), each*int64(scheme.PerHost())
 	for disk, s := range v.reported() {
 		node := messages.NodeOf(disk)
-		more := min(each-byNode[node], max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
+		more := min(most-byNode[node], max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
 		byNode[node] += more
 		room += more
 	}
-	return room >= each*int64(min(members, len(byNode)))
+	return room >= each*int64(min(members, len(byNode)*scheme.PerHost()))
 }
 
 // MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers

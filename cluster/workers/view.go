@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/network"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -17,6 +18,7 @@ type View struct {
 	Disks    []string              // their content disks, in order
 	DiskRows []*messages.WorkerRow // of Disks, as in messages.DisksOf
 	Cuts     network.Cuts
+	staying  *durability.Topology // nil until it is needed
 
 	// By disk. The id of a node selects its data directory, which need not be one of Disks.
 	Space  map[string]*placement.Space   // the newest reports
@@ -28,7 +30,7 @@ func NewView() *View { return &View{Space: make(map[string]*placement.Space)} }
 
 // SetWorkers replaces the workers and their disks.
 func (v *View) SetWorkers(nodes []string, rows []*messages.WorkerRow) {
-	v.Nodes, v.Rows = nodes, rows
+	v.Nodes, v.Rows, v.staying = nodes, rows, nil
 	v.Disks, v.DiskRows = messages.DisksOf(nodes, rows)
 }
 

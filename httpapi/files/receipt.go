@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"tiercel/cluster/inventory"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
@@ -32,7 +32,9 @@ type Receipt struct {
 	extents       []*messages.Extent // all; empty: not known
 	away          []string           // disks that cannot be read
 	silent        []string           // workers that do not report
-	erasureWanted model.Scheme       // as in api.FileEncoding
+	locations     []*messages.NodeLocation
+	faults        *messages.Faults
+	erasureWanted model.Scheme // as in api.FileEncoding
 }
 
 // CopiesWanted is the number of copies of a tier (docs/design.md "Tiers").
@@ -64,14 +66,19 @@ type replica struct {
 //   - of tier 2: by the primary's, and the log does not know how far the others are;
 //   - of tier 3: the primary has it, not yet fsynced;
 //   - a coded one counts as the number of copies that survives as many losses.
-func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) {
+//
+// A copy on a disk or a worker that is known to be down does not count.
+func (r *Receipt) replicas() (copies []replica, durable uint32) {
+	volumes, locate := r.volumes, durability.Listed(r.locations, r.away, r.silent)
 	for _, v := range volumes {
 		tier := model.Tier(v.Tier)
 		open, coded := v.State == messages.VolumeState_OPEN, v.Scheme().Coded()
-		inSync := func(m *messages.VolumeMember) bool {
-			switch {
+		inSync := func(v *messages.VolumeRow, m *messages.VolumeMember) bool {
+			switch _, up := locate(m.Disk); {
+			case !up:
+				return false
 			case coded:
-				return holdsCommitted(v, m)
+				return durability.Holds(v, m)
 			case open:
 				return m == v.Members[0] || tier == model.TierCritical
 			}
@@ -79,10 +86,10 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 		}
 		synced, durableHere := !open || tier.Synced(), uint32(0)
 		for _, m := range v.Members {
-			copies = addReplica(copies, replica{m.Disk, synced && inSync(m), inSync(m), coded})
+			copies = addReplica(copies, replica{m.Disk, synced && inSync(v, m), inSync(v, m), coded})
 		}
 		if synced || coded {
-			durableHere = uint32(max(0, inventory.Tolerates(v, inSync)+1))
+			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))
 		}
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere
@@ -105,7 +112,7 @@ func addReplica(copies []replica, more replica) []replica {
 // Append appends the receipt in the form of docs/api.md "Files".
 func (r *Receipt) Append(dst []byte) []byte {
 	tier, asked := r.row.Tier, cmp.Or(r.row.TierAsked, r.row.Tier)
-	copies, durable := replicas(r.volumes)
+	copies, durable := r.replicas()
 	dst = append(dst, `{"path":`...)
 	dst = render.AppendJSONString(dst, r.path)
 	dst = append(dst, `,"version":`...)
@@ -196,7 +203,7 @@ func (r *Receipt) Answer(c *request.Call, status int) {
 // ReceiptOf returns the receipt for a file that was just stored.
 func ReceiptOf(path string, reply *messages.PutReply) Receipt {
 	return Receipt{path: path, row: reply.Row, volumes: reply.Volumes, factor: reply.ReplicationFactor,
-		wanted: reply.CopiesWanted, placement: reply.Placement,
+		wanted: reply.CopiesWanted, placement: reply.Placement, faults: reply.Faults, away: reply.Faults.GetDisks(),
 		extents: reply.Row.GetExtents(), erasureWanted: model.Scheme(reply.ErasureWanted),
 		epoch: model.Epoch{Generation: reply.EpochGeneration, Term: reply.EpochTerm}}
 }

@@ -19,24 +19,26 @@ func CurrentReceipt(c *request.Call, ctx context.Context, path string, stat *mes
 	r := Receipt{
 		path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
 		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm},
-		away: stat.Away, silent: stat.Silent,
+		away: slices.Concat(stat.Away, stat.Faults.GetDisks()), silent: stat.Silent, faults: stat.Faults,
+		locations: stat.Locations,
 	}
 	r.extents, _ = c.Env.Gateway.Extents(ctx, c.Tenant(), path, stat.Row)
 	converting := func(v *messages.VolumeRow) bool { return len(v.ConvertBytes) > 0 }
 	if !stat.Unchecked && slices.ContainsFunc(r.volumes, converting) {
 		rules, _ := c.Env.Gateway.EncodingRules(ctx, c.Tenant())
 		if status, err := c.Env.Gateway.Cluster(ctx); err == nil {
-			r.noteWanted(encoding.For(rules, path).GetErasure(), status.Cluster.GetSettings().GetErasureMinBytes())
+			r.noteWanted(encoding.For(rules, path).GetErasure(), status.Cluster.GetSettings())
 		}
 	}
 	return r
 }
 
-// noteWanted sets erasureWanted if a record of at least minBytes is in a volume that awaits conversion to a scheme.
-func (r *Receipt) noteWanted(scheme uint32, minBytes uint64) {
+// noteWanted sets erasureWanted if a record that is large enough for a scheme awaits conversion to it.
+func (r *Receipt) noteWanted(scheme uint32, settings *messages.Settings) {
 	volumes := r.volumesByID()
 	for _, e := range r.extents {
-		if v := volumes[e.Volume]; e.BodyBytes >= minBytes && !v.Scheme().Coded() && v.GetConvertBytes()[scheme] > 0 {
+		large := encoding.LargeEnough(settings, e.BodyBytes, e.ContentBytes(), r.row.SizeBytes)
+		if v := volumes[e.Volume]; large && !v.Scheme().Coded() && v.GetConvertBytes()[scheme] > 0 {
 			r.erasureWanted = model.Scheme(scheme)
 		}
 	}
@@ -63,14 +65,10 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 		return nil
 	}
 	a := &api.FileEncoding{
-		ErasureWanted: r.erasureWanted.String(), SurvivesLosses: model.MaxFragments, Encrypted: r.row.Encryption != nil,
+		ErasureWanted: r.erasureWanted.String(), SurvivesLosses: r.place().Hosts(), Encrypted: r.row.Encryption != nil,
 	}
 	for _, v := range r.volumes {
 		a.Erasure = cmp.Or(a.Erasure, v.Scheme().String())
-		a.SurvivesLosses = min(a.SurvivesLosses, max(-1, inventory.Tolerates(v, func(m *messages.VolumeMember) bool {
-			return holdsCommitted(v, m) && !slices.Contains(r.away, m.Disk) &&
-				!slices.Contains(r.silent, messages.NodeOf(m.Disk))
-		})))
 	}
 	volumes := r.volumesByID()
 	for _, e := range r.extents {
@@ -81,9 +79,6 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	return a
 }
 
-// holdsCommitted reports whether a member is known to have all committed records: it was verified, or each write has
-// waited for it.
-func holdsCommitted(v *messages.VolumeRow, m *messages.VolumeMember) bool {
-	awaited := m == v.Members[0] || model.Tier(v.Tier) == model.TierCritical || v.Scheme().Coded()
-	return !m.Damaged && !m.Absent && (m.Verified || m.Job == 0 && awaited)
+func (r *Receipt) place() inventory.Receipt {
+	return inventory.Receipt{Volumes: r.volumes, Locations: r.locations, Away: r.away, Faults: r.faults}
 }

@@ -218,7 +218,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow
 	w, retiring := &c.compaction, make(map[uint64]backoff)
 	for _, row := range rows {
 		if row.State == messages.VolumeState_RETIRING && row.LiveBytes > 0 &&
-			(len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole)) {
+			(len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole) || c.space.NeedsSalvage(row)) {
 			retiring[row.Id] = w.backoffs[row.Id]
 			if !ctx.Now().Before(retiring[row.Id].until) {
 				due = append(due, row)

@@ -1,11 +1,13 @@
 package compaction
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -43,8 +45,13 @@ type move struct {
 
 func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent) {
 	row := c.rows[n.Extent.Volume]
-	if _, movable := p.backoffs[n.Extent.Volume]; !movable || row == nil || p.failed[row.Id] >= passFailures {
-		return // the next pass finds it again
+	b, movable := p.backoffs[n.Extent.Volume]
+	if !movable || row == nil || n.Extent.Offset < b.from {
+		return // a later pass finds it again
+	}
+	if p.failed[row.Id] >= passFailures {
+		p.skipped[row.Id] = cmp.Or(p.skipped[row.Id], n.Extent.Offset)
+		return
 	}
 	if !p.moved[row.Id] {
 		p.moved[row.Id] = false
@@ -74,9 +81,11 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 		i, known := slices.BinarySearch(c.nodes, messages.NodeOf(m.Disk))
 		switch {
 		case slices.Contains(of.tried, m.Disk):
+		case c.space.Offline[m.Disk] && !c.space.Failed[m.Disk] && c.space.NeedsSalvage(of.row):
+		// It would cost a timeout for each record.
 		case m.Damaged:
 			damaged = append(damaged, m.Disk)
-		case !whole(m) && of.row.State != messages.VolumeState_OPEN:
+		case !durability.Holds(of.row, m) || !whole(m) && !c.space.NeedsSalvage(of.row):
 		case m.Disk != reader && (c.space.Offline[m.Disk] || c.space.Failed[m.Disk]):
 			others = append(others, m.Disk)
 		case messages.NodeOf(m.Disk) == messages.NodeOf(reader):
@@ -109,7 +118,9 @@ func (c *Compactor) moveOf(id uint64, step moveStep) *move {
 // grant, because the previous target may have been sealed while a source was silent.
 func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 	if len(c.sourcesOf(m, "")) == 0 {
-		m.pass.failed[m.row.Id]++
+		if ctx.Now().Sub(m.began) >= slowFailure {
+			m.pass.failed[m.row.Id]++
+		}
 		c.reportUnreadable(ctx, m)
 		c.end(ctx, m)
 		return
@@ -120,11 +131,12 @@ func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 		Items: []*messages.BeginItem{{
 			Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant,
 			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved, LargeFrom: c.entryOf(m),
+			Keeps: c.space.Keeps(m.row).Message(),
 		}},
 	})
 }
 
-// beginAgain has the id of a move whose coded volume was not open yet.
+// beginAgain has the id of a move whose coded or widest volume was not open yet.
 type beginAgain uint64
 
 func (c *Compactor) onBeginAgain(ctx *runtime.Context, id beginAgain) {
@@ -137,7 +149,7 @@ func (c *Compactor) onBeginAgain(ctx *runtime.Context, id beginAgain) {
 // an error once.
 func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	at := m.named
-	if !rules.Damaged(c.rows[at.Extent.Volume]) {
+	if !c.space.NeedsSalvage(c.rows[at.Extent.Volume]) {
 		return
 	}
 	ctx.Send(ctx.Runtime().Local(messages.RepairPath), &messages.FileUnread{
@@ -161,12 +173,14 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 		switch {
 		case m == nil:
 			continue
-		case g.Error.GetCode() == string(model.CodeUnavailable) && m.form.Scheme.Coded() &&
-			ctx.Now().Sub(m.began) < openLimit:
+		case g.Error.GetCode() == string(model.CodeUnavailable) && ctx.Now().Sub(m.began) < openLimit:
 			ctx.After(openPause, beginAgain(m.id))
 			continue
 		case g.Error != nil:
-			c.end(ctx, m) // there is no room now; the next pass tries again
+			if ctx.Now().Sub(m.began) >= openLimit {
+				m.pass.failed[m.row.Id]++
+			}
+			c.end(ctx, m) // there is no place now; the next pass tries again
 			continue
 		case !c.space.Accepts(m.row, m.form, g):
 			m.pass.failed[m.row.Id]++
@@ -181,7 +195,12 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 	g := m.target
 	m.began, m.ordered = ctx.Now(), ctx.Now()
-	source := c.sourcesOf(m, g.Primary)[0]
+	sources := c.sourcesOf(m, g.Primary)
+	if len(sources) == 0 { // the last one has just gone offline
+		c.end(ctx, m)
+		return
+	}
+	source := sources[0]
 	m.tried = append(m.tried, source)
 	c.to(ctx, m, moveCopying)
 	ctx.Request(runtime.DiskActor(ctx.Runtime(), g.Primary), &messages.CopyRecord{

@@ -20,7 +20,7 @@ const (
 	// leaves time for the report of a silent source.
 	sealedLimit = readLimit + time.Second/2
 	waitLimit   = 2 * time.Minute
-	// A move asks again after openPause, for up to openLimit, while a coded volume is being opened for it.
+	// A move asks again after openPause, for up to openLimit, while a volume is being opened for it.
 	openPause = 100 * time.Millisecond
 	openLimit = 3 * time.Second
 	// passRest is the pause of a volume from which a pass moved nothing, because the cause rarely disappears soon.
@@ -29,9 +29,10 @@ const (
 	passRestMax = time.Minute
 	// maxLoggedUnreadable limits how many unreadable files are remembered in order to log each only once.
 	maxLoggedUnreadable = 10_000
-	// passFailures is the number of unreadable extents after which a pass skips a volume, so that its timeouts do not
-	// delay the other volumes.
+	// passFailures is the number of failed moves after which a pass skips the rest of a volume, so that its timeouts do
+	// not delay the other volumes. The next pass continues there. A read that fails within slowFailure does not count.
 	passFailures = 64
+	slowFailure  = time.Second
 )
 
 // pass moves the live records of a fixed set of volumes, a bounded number at a time.
@@ -45,16 +46,18 @@ type pass struct {
 	pageAt   time.Time
 	ended    bool // no further page is needed
 	found    []*messages.NamedExtent
-	moves    int             // in progress
-	bytes    uint64          // of their content
-	moved    map[uint64]bool // for each volume with a move, whether a new place is in the log
-	failed   map[uint64]int  // extents that could not be read or placed, by volume
+	moves    int               // in progress
+	bytes    uint64            // of their content
+	moved    map[uint64]bool   // for each volume with a move, whether a new place is in the log
+	failed   map[uint64]int    // extents that could not be read or placed, by volume
+	skipped  map[uint64]uint64 // the offset from which a volume was skipped
 }
 
 // backoff delays the next pass over a volume.
 type backoff struct {
 	idlePasses int // in a row that moved nothing
 	until      time.Time
+	from       uint64 // the offset at which that pass begins
 }
 
 // work is the state of compaction or of conversion. Neither waits for the passes or the bandwidth of the other.
@@ -77,6 +80,7 @@ func (c *Compactor) begin(ctx *runtime.Context, w *work, due []*messages.VolumeR
 	for _, p := range c.space.Passes(due, c.running(w)) {
 		c.passes = append(c.passes, &pass{
 			Pass: p, work: w, reserved: reserved, moved: make(map[uint64]bool), failed: make(map[uint64]int),
+			skipped: make(map[uint64]uint64),
 		})
 	}
 	c.advance(ctx)
@@ -186,12 +190,16 @@ func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 	for _, id := range p.Volumes {
 		b, movable := p.backoffs[id]
 		switch moved, tried := p.moved[id]; {
-		case !movable || !tried:
+		case !movable:
+			continue
 		case moved:
-			p.backoffs[id] = backoff{}
-		default:
-			p.backoffs[id] = backoff{b.idlePasses + 1, ctx.Now().Add(min(rest<<min(b.idlePasses, 8), passRestMax))}
+			b = backoff{}
+		case tried:
+			b.until = ctx.Now().Add(min(rest<<min(b.idlePasses, 8), passRestMax))
+			b.idlePasses++
 		}
+		b.from = p.skipped[id]
+		p.backoffs[id] = b
 	}
 }
 

@@ -39,6 +39,7 @@ type Config struct {
 
 // Coordinator is the actor.
 type Coordinator struct {
+	voters    [][]uint64 // from logconf.VoterSets
 	cfg       Config
 	proposals map[uint64]*proposal // by the coordinator's number
 	next      uint64

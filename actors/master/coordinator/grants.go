@@ -19,7 +19,7 @@ type grant struct {
 	scheme             model.Scheme
 	replicas           []string
 	replacementPending bool // a volume with more copies will soon replace it
-	headroom           bool // as in rules.Usable
+	headroom, widest   bool // as in rules.Usable
 }
 
 func (g grant) primaryNode() string { return messages.NodeOf(g.replicas[0]) }
@@ -31,6 +31,11 @@ func (c *Coordinator) grant(
 	g := &messages.BeginGrant{Item: item.Item}
 	tier, now := model.Tier(item.Tier), ctx.Now()
 	open, full := c.candidates(item)
+	narrow := false
+	if item.Keeps != nil && len(open) > 0 {
+		open, full = c.safeFor(item, open)
+		narrow = len(open) == 0 && !full
+	}
 	i, ok := c.choose(now, open, item, given[batchOf(session, item)])
 	switch {
 	case ok && tier == model.TierCritical && c.standby.GetStanding() && !c.standby.GetInContact():
@@ -52,6 +57,9 @@ func (c *Coordinator) grant(
 			"a volume for large writes is being opened"))
 	case ok:
 		gr := c.grants[open[i].Volume]
+		if gr.widest || item.Keeps != nil && uint32(gr.scheme) != item.Erasure {
+			_ = c.requestWidest(ctx, item) // for the next records
+		}
 		c.volumes.Granted(ctx, &volumes.Write{
 			Volume: open[i].Volume, Replicas: gr.replicas, Bytes: gr.scheme.MemberBytes(item.Bytes),
 			Lane:     rules.Lane{Class: rules.Class{Tier: tier, Scheme: gr.scheme}, Large: open[i].Large},
@@ -64,6 +72,8 @@ func (c *Coordinator) grant(
 		}
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
 		g.Erasure = uint32(gr.scheme)
+	case narrow:
+		g.Error = messages.FromError(c.requestWidest(ctx, item))
 	case c.opening && !full:
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a worker is still opening its disks"))
@@ -149,7 +159,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 		})
 		c.grants[u.Volume] = grant{
 			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
-			headroom: u.Headroom, scheme: u.Scheme,
+			headroom: u.Headroom, scheme: u.Scheme, widest: u.Widest,
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (c *Coordinator) fitting(item *messages.BeginItem, scheme model.Scheme, onR
 	routed := c.routes[routeOf(item, scheme)]
 	for _, o := range c.usable[model.Tier(item.Tier)] {
 		if (!onRoute || slices.Contains(routed, o.Volume)) && c.grants[o.Volume].scheme == scheme &&
-			!slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
+			!c.grants[o.Volume].widest && !slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
 			fit = append(fit, o)
 		}
 	}

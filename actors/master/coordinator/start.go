@@ -5,6 +5,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -30,6 +31,7 @@ func (c *Coordinator) OnCatalog(ctx *runtime.Context, status *messages.ClusterSt
 	c.SetWorkers(status.WorkerNodes, status.Workers)
 	c.newest = max(c.newest, status.Applied)
 	c.metadata.setLogMembers(status.ConfState)
+	c.voters = logconf.VoterSets(status.ConfState)
 	c.enroll()
 	c.logStateHash(ctx, status)
 	if c.logStart(ctx) {

@@ -145,8 +145,6 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 		ms.onDescribeMaster(ctx, m)
 	case *messages.PromoteWorker:
 		ms.onPromote(ctx, m)
-	case *messages.RemoveNode:
-		ms.onRemove(ctx, m)
 	case *messages.ReleaseBrake:
 		ms.onReleaseBrake(ctx, m)
 	case *messages.InstallLicense:

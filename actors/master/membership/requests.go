@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"slices"
 
 	"tiercel/actors/master/propose"
@@ -119,27 +118,6 @@ func (ms *Membership) role(ctx *runtime.Context, node string, row *messages.Work
 		return "learner"
 	}
 	return "none"
-}
-
-// onRemove permanently removes a node, or one of its disks, from the cluster.
-func (ms *Membership) onRemove(ctx *runtime.Context, m *messages.RemoveNode) {
-	to, header := ctx.Sender(), m.Header
-	if m.Disk == "" && m.Node == string(ctx.Runtime().Node()) {
-		ctx.Reply(&messages.RemoveNodeReply{Header: messages.ReplyHeader(header), Error: messages.FromError(
-			model.Errorf(model.CodeConflict, "remove worker",
-				"%s is the master; promote another worker first", m.Node))})
-		return
-	}
-	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_RemoveWorker{
-		RemoveWorker: &messages.RemoveWorker{
-			Node: cmp.Or(m.Node, messages.NodeOf(m.Disk)), Disk: m.Disk, Forced: m.Forced,
-			Cause: "removed by an operator",
-		},
-	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		ctx.Send(to, &messages.RemoveNodeReply{
-			Header: messages.ReplyHeader(header), Error: messages.FromError(propose.Failure("remove worker", o)),
-		})
-	})
 }
 
 // onReleaseBrake releases the storm brake: an operator knows that the missing workers will not come back.

@@ -58,7 +58,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		for _, member := range row.Members {
 			open[member.Disk]++
 		}
-		if slices.Contains(e.Usable, row.Id) {
+		if slices.Contains(e.Usable, row.Id) && !row.Widest {
 			r.Volumes = append(r.Volumes, row)
 		}
 	}
@@ -70,6 +70,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		}
 		disks = append(disks, d)
 	}
+	rules.AssignGroups(len(disks), func(i int) *rules.Disk { return &disks[i] })
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
 	ranking := rules.RankingOf(rules.Rank(disks, cluster.GetTiers(), weights))
 	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
@@ -77,6 +78,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		if r.Fallback = fallback; fallback == "" {
 			r.Erasure, r.Chosen = m.Erasure, members
 			req.Bytes, req.Copies = scheme.MemberBytes(m.Bytes), scheme.Fragments()
+			req.Goal = rules.GoalFor(scheme, disks)
 		}
 	}
 	r.Volumes = slices.DeleteFunc(r.Volumes, func(v *messages.VolumeRow) bool { return v.Erasure != r.Erasure })
@@ -116,9 +118,10 @@ func explainCoded(
 	}
 	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
+	req.Goal = rules.GoalFor(scheme, fast)
 	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
 		return nil, fmt.Sprintf("%s needs %d hosts, and only %d can take it now; it is converted later",
-			scheme, req.Copies, len(members))
+			scheme.Label(), scheme.Hosts(), len(members)/scheme.PerHost())
 	}
 	return members, ""
 }

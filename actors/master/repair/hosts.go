@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/maintenance"
 	"tiercel/cluster/model"
 	"tiercel/cluster/names"
 	"tiercel/cluster/replication"
+	"tiercel/cluster/whatif"
 	"tiercel/messages"
 )
 
@@ -86,16 +86,18 @@ func (r *Repair) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
 // silentTicks is the age of a worker's newest report from which the safety check counts the worker as down.
 const silentTicks = 3
 
-func (r *Repair) maintenanceInput() maintenance.Input {
-	conf := &raftpb.ConfState{}
-	_ = proto.Unmarshal(r.log.ConfState, conf) // cannot fail: this node has encoded it
-	in := maintenance.Input{
+func (r *Repair) whatIfInput() whatif.Input {
+	in := whatif.Input{
 		Cluster: r.cluster(), Hosts: r.hosts(), Workers: make(map[string]*messages.WorkerRow), VolumesOn: r.view.On,
-		Log: r.log.Progress, Joint: len(conf.VotersOutgoing) > 0, Network: r.network,
+		Log: r.log.GetProgress(), Network: r.network, Disks: r.scores.GetDisks(),
+		Lagging: whatif.Lagging(r.lag(uint32(model.TierImportant))),
 		Responds: func(node string) bool {
 			age := r.scores.GetDisks()[node].GetReportAgeMicros()
 			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()
 		},
+	}
+	if sets := logconf.VoterSets(r.log.GetConfState()); len(sets) > 1 {
+		in.Joint = sets
 	}
 	for i, node := range r.status.WorkerNodes {
 		in.Workers[node] = r.status.Workers[i]
@@ -117,7 +119,7 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 	answer := func(ctx *runtime.Context, err error) {
 		reply := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)}
 		if err == nil {
-			reply.Hosts = append(reply.Hosts, maintenance.Assess(r.maintenanceInput(), host))
+			reply.Hosts = append(reply.Hosts, maintenance.Assess(r.whatIfInput(), host))
 		}
 		ctx.Send(to, reply)
 	}
@@ -132,7 +134,7 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 			r.operatorRequests = append(r.operatorRequests, retry)
 			return
 		}
-		if a := maintenance.Assess(r.maintenanceInput(), host); len(a.Blockers) > 0 && !m.Force {
+		if a := maintenance.Assess(r.whatIfInput(), host); len(a.Blockers) > 0 && !m.Force {
 			answer(ctx, model.Errorf(model.CodeConflict, op, "not started, because it is not safe to stop %s: %s",
 				host.Name, strings.Join(slices.Concat(a.Blockers, a.Warnings), "; ")))
 			return
@@ -151,7 +153,7 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 }
 
 func (r *Repair) onListMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ListMaintenance) {
-	reply, in := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header)}, r.maintenanceInput()
+	reply, in := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header)}, r.whatIfInput()
 	for _, host := range in.Hosts {
 		if in.Cluster.MaintenanceOf(host.ID) != nil {
 			reply.Hosts = append(reply.Hosts, maintenance.Assess(in, host))

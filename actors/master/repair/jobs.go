@@ -139,7 +139,7 @@ func (r *Repair) compaction() []replication.JobView {
 		if row.State == messages.VolumeState_RETIRING && !compaction.Emptied(row) {
 			v.RemainingBytes += uint64(max(0, row.LiveBytes))
 			v.RemainingItems++
-			if compaction.Damaged(row) {
+			if compaction.Damaged(row) || len(r.unread[row.Id]) > 0 {
 				v.Blockers = append(v.Blockers, fmt.Sprintf(
 					"each copy of volume %d is damaged; %d bytes in it must be moved, and the unreadable ones stay: "+
 						"delete the files that cannot be read, or store them again", row.Id, row.LiveBytes))

@@ -302,6 +302,7 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		d.Unswept = !r.swept(id, now)
 		in.Disks[i] = d
 	}
+	placement.AssignGroups(len(in.Disks), func(i int) *placement.Disk { return &in.Disks[i].Disk })
 	in.PerDisk, in.Total = replication.Limits(in.Disks)
 	return in
 }

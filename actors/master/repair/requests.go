@@ -46,6 +46,10 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 		afterLog(r, ctx, m, r.onChangeMaintenance)
 	case *messages.ListMaintenance:
 		afterLog(r, ctx, m, r.onListMaintenance)
+	case *messages.WhatIf:
+		afterLog(r, ctx, m, r.onWhatIf)
+	case *messages.RemoveNode:
+		afterLog(r, ctx, m, r.onRemove)
 	case *messages.NetworkStatus:
 		r.network = m
 	case *messages.DescribeLogReply:
@@ -149,8 +153,9 @@ func (r *Repair) lacksWithout(ctx *runtime.Context, drains ...replication.JobKey
 			}
 		}
 	}
-	return append(shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers))),
-		replication.DrainWarnings(r.input(ctx), drains...)...)
+	after := warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers))
+	return slices.Concat(shortage.New(r.lacks(), after), replication.DrainWarnings(r.input(ctx), drains...),
+		r.spaceWarnings(drains))
 }
 
 // lacks returns the cluster's current shortages.
@@ -268,7 +273,7 @@ func (r *Repair) onDescribeReplication(ctx *runtime.Context, to *actor.PID, m *m
 			Tier: uint32(i + 1), Open: uint64(d.Open), Sealed: uint64(d.Sealed), Retiring: uint64(d.Retiring),
 			Degraded: uint64(d.Degraded), DebtBytes: d.DebtBytes,
 			OldestDebtSeconds: r.debtAge(ctx.Now(), i), Stranded: uint64(d.Stranded), Lost: uint64(d.Lost),
-			Followers: r.lag(uint32(i + 1)),
+			Followers: r.lag(uint32(i + 1)), Narrow: uint64(d.Narrow), NarrowReason: d.NarrowReason,
 		})
 		reply.PendingOperations += uint64(d.Degraded)
 	}

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
@@ -100,15 +101,26 @@ func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.Co
 			"parity", strconv.Itoa(scheme.Parity()), "parity_needed", strconv.Itoa(losses),
 			"hosts_needed", strconv.Itoa(model.MinDataFragments+losses))
 	}
-	hosts := map[string]bool{}
+	var disks durability.Topology
 	for node, w := range c.WorkerByNode { // a set: the order does not matter
 		if w.State != messages.WorkerState_LEFT && !w.Draining {
-			hosts[w.HostID(node)] = true
+			content := w.ContentDisks(node)
+			if len(content) == 0 { // it is about to report some
+				disks.Add(durability.LocationOf(node, w))
+			}
+			for _, d := range content {
+				if d.State < messages.DiskState_DISK_REPLACED && !d.Draining {
+					disks.Add(durability.LocationOf(d.Id, w))
+				}
+			}
 		}
 	}
-	if len(hosts) < scheme.Fragments() {
-		return refusal.New(model.ReasonTooFewHosts, "erasure", scheme.String(), "hosts", strconv.Itoa(len(hosts)),
-			"hosts_needed", strconv.Itoa(scheme.Fragments()))
+	if disks.Hosts() < scheme.Hosts() {
+		return refusal.New(model.ReasonTooFewHosts, "erasure", scheme.Label(), "hosts", strconv.Itoa(disks.Hosts()),
+			"hosts_needed", strconv.Itoa(scheme.Hosts()))
+	}
+	if places := disks.Places(durability.ShapeOf(scheme, 0)); places < scheme.Fragments() {
+		return refusal.New("too_few_disks", "erasure", scheme.Label(), "places", strconv.Itoa(places))
 	}
 	if d := c.Grant().DenyCopies(t); d != nil {
 		return c.Unlicensed(d)

@@ -112,7 +112,7 @@ func (f Forecast) write(path string, row *messages.FileRow) table.Work {
 		}
 	}
 	for _, e := range row.Extents {
-		if f.c.codable(storage.RecordAt(e)) { // the review
+		if f.c.codable(table.PrefixFile, storage.RecordAt(e), len(row.Extents)) { // the review
 			w = w.Plus(f.keys("", 1))
 		}
 	}

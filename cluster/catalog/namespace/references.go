@@ -96,7 +96,7 @@ func (c *State) Account(key, before, after string) {
 		}
 		if !c.Has(r.Key("")) {
 			c.AddLive(r, -1)
-		} else if c.codable(r.Record) { // the other references may agree now
+		} else if c.codable(key, r.Record, len(was)) { // the other references may agree now
 			c.queue(r.Record)
 		}
 	}

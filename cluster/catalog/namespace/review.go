@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -20,6 +21,8 @@ const (
 	reviewsPerEntry = 256
 	// maxPolled limits the rows that are read to decide on one record. Further references have no say.
 	maxPolled = 1024
+	// maxSized limits those of them that are decoded for their size.
+	maxSized = 16
 
 	fieldFileManifest = 7
 	recordReviews     = table.PrefixReview + table.PrefixReference
@@ -62,20 +65,21 @@ func (c *State) queueAdded(key string, was, is []storage.LiveRecord) {
 	}
 	for _, r := range is {
 		if !hasRecord(was, r) {
-			c.queueFor(key, r.Record)
+			c.queueFor(key, r.Record, len(is))
 		}
 	}
 }
 
-// codable reports whether a record is coded, or may be large enough for that.
-func (c *State) codable(r storage.Record) bool {
+// codable reports whether a record is coded, or may be large enough for that. Its row has this key, and so many records.
+func (c *State) codable(key string, r storage.Record, records int) bool {
+	piece := records > 1 || strings.HasPrefix(key, table.PrefixManifest)
 	return c.ClusterRow.GetErasureUsed() && c.Halted == nil &&
-		(c.schemeOf(r).Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes())
+		(piece || c.schemeOf(r).Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes())
 }
 
 // queueFor queues a record of a row, unless that is a file row whose rule the record follows.
-func (c *State) queueFor(key string, r storage.Record) {
-	if !c.codable(r) {
+func (c *State) queueFor(key string, r storage.Record, records int) {
+	if !c.codable(key, r, records) {
 		return
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
@@ -109,7 +113,7 @@ func (c *State) QueueRow(key, value string) {
 		if c.marked(r.Record) { // it may have become too small
 			c.queue(r.Record)
 		} else {
-			c.queueFor(key, r.Record)
+			c.queueFor(key, r.Record, len(records))
 		}
 	}
 	c.queueManifest(c.manifestIn(value, records))
@@ -172,7 +176,7 @@ func (c *State) reviewChunk(key, next string) {
 	}
 	c.Set(key, table.Hex(n+1, 8))
 	for _, e := range extents {
-		if r := storage.RecordAt(e); c.marked(r) || c.schemeFor(e, v.scheme) != c.schemeOf(r) {
+		if r := storage.RecordAt(e); c.marked(r) || c.schemeFor(e, v) != c.schemeOf(r) {
 			c.queue(r)
 		}
 	}
@@ -184,7 +188,7 @@ func (c *State) reviewRecord(r storage.Record) {
 	switch owners := c.poll(&v, r.Key("")); {
 	case v.cast:
 		if e := c.describe(r, owners[0]).Extent; e != nil {
-			c.SetWanted(r, c.schemeFor(e, v.scheme))
+			c.SetWanted(r, c.schemeFor(e, v))
 		}
 	case len(owners) > 0:
 		c.SetWanted(r, c.schemeOf(r))
@@ -196,6 +200,9 @@ type vote struct {
 	rows   int
 	cast   bool // some row has a final path
 	scheme model.Scheme
+	// fileBytes is the size of the largest file among the sized ones.
+	fileBytes uint64
+	sized     int
 }
 
 // poll adds the rows whose keys follow a prefix to a vote, and returns those keys. A manifest stands for its owners.
@@ -214,6 +221,10 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 		} else if asked, known := c.askedBy(key); known {
 			if v.cast && asked != v.scheme {
 				asked = model.Replicated
+			}
+			if asked.Coded() && v.fileBytes <= model.MaxExtentBytes && v.sized < maxSized {
+				v.sized++
+				v.fileBytes = max(v.fileBytes, c.FileAt(key).GetSizeBytes())
 			}
 			v.cast, v.scheme = true, asked
 		}
@@ -240,9 +251,10 @@ func (c *State) allowed(r storage.Record, asked model.Scheme) model.Scheme {
 }
 
 // schemeFor returns the scheme of a record whose rules ask for one. A small record keeps it, but does not get it.
-func (c *State) schemeFor(e *messages.Extent, asked model.Scheme) model.Scheme {
-	r := storage.RecordAt(e)
-	if asked != c.schemeOf(r) && e.BodyBytes < max(1, c.ClusterRow.GetSettings().GetErasureMinBytes()) {
+func (c *State) schemeFor(e *messages.Extent, v vote) model.Scheme {
+	r, asked := storage.RecordAt(e), v.scheme
+	if asked != c.schemeOf(r) &&
+		!encoding.LargeEnough(c.ClusterRow.GetSettings(), e.BodyBytes, e.ContentBytes(), v.fileBytes) {
 		return model.Replicated
 	}
 	return c.allowed(r, asked)

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/health"
 	"tiercel/messages"
 )
@@ -26,9 +27,12 @@ func (c *State) ReadState(disk string) messages.WorkerState {
 
 // present reports whether a disk works, and its worker responds.
 func (c *State) present(disk string) bool {
-	d, w := c.disk(disk)
-	return d != nil && d.State == messages.DiskState_DISK_HEALTHY &&
-		(w.State == messages.WorkerState_HEALTHY || w.State == messages.WorkerState_DEGRADED)
+	return durability.Works(disk, c.WorkerByNode[messages.NodeOf(disk)])
+}
+
+// Locate is the durability.Locator of the log.
+func (c *State) Locate(disk string) (durability.Location, bool) {
+	return durability.LocationOf(disk, c.WorkerByNode[messages.NodeOf(disk)]), c.present(disk)
 }
 
 // checkDisk refuses a disk that is unknown or was removed, alone or with its worker.
@@ -150,7 +154,7 @@ func (c *State) removeDisk(e core.Entry, remove *messages.RemoveWorker) *message
 		return &messages.CommandResult{Version: e.Index}
 	}
 	leaves := func(m *messages.VolumeMember) bool { return m.Disk == d.Id }
-	if refused := c.checkNoLoss("disk", d.Id, leaves); refused != nil {
+	if refused := c.checkNoLoss("disk", d.Id, leaves, remove.Down); refused != nil {
 		// A mistyped name must not destroy data that a drain would save.
 		if d.State == messages.DiskState_DISK_HEALTHY && w.State <= messages.WorkerState_DEGRADED && remove.Forced {
 			return refusal.New("disk_works", "disk", d.Id)

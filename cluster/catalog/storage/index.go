@@ -16,23 +16,18 @@ type volumeIndex struct {
 	unreadable map[uint64]bool
 	byDisk     inventory.ByDisk
 	totals     inventory.Totals
-	// states has the disks that totals and unreadable count as not healthy. refreshStates brings it up to date.
-	states map[string]messages.WorkerState
+	// states has the disks as totals and unreadable count them. refreshStates brings it up to date.
+	states map[string]inventory.Disk
 }
 
 func newVolumeIndex() volumeIndex {
 	return volumeIndex{
 		open: make(map[uint64]bool), unreadable: make(map[uint64]bool), byDisk: make(inventory.ByDisk),
-		states: make(map[string]messages.WorkerState),
+		states: make(map[string]inventory.Disk),
 	}
 }
 
-func (x *volumeIndex) state(disk string) messages.WorkerState {
-	if s, ok := x.states[disk]; ok {
-		return s
-	}
-	return messages.WorkerState_HEALTHY
-}
+func (x *volumeIndex) state(disk string) inventory.Disk { return x.states[disk] }
 
 // add enters a new volume.
 func (x *volumeIndex) add(v *Volume) {
@@ -121,15 +116,15 @@ func (c *State) VolumeTotals(nodes []string) *messages.VolumeTotals {
 // refreshStates updates the volumes of the disks whose state has changed since the last call.
 func (c *State) refreshStates() {
 	x := &c.volumeIndex
+	var changed []uint64
 	for disk, ids := range x.byDisk { // sums: the order does not matter
-		if state := c.ReadState(disk); state != x.state(disk) {
-			if x.states[disk] = state; state == messages.WorkerState_HEALTHY {
-				delete(x.states, disk)
-			}
-			for _, id := range ids {
-				x.update(c.VolumeByID[id])
-			}
+		if state := inventory.DiskOf(disk, c.WorkerByNode[messages.NodeOf(disk)]); state != x.states[disk] {
+			x.states[disk], changed = state, append(changed, ids...)
 		}
+	}
+	slices.Sort(changed)
+	for _, id := range slices.Compact(changed) {
+		x.update(c.VolumeByID[id])
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -140,12 +141,7 @@ func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.
 	if row.LiveBytes == 0 && row.State == messages.VolumeState_RETIRING {
 		return true // its content is not used any more
 	}
-	hosts := make(map[string]bool)
-	for _, m := range c.presentVerified(stay) {
-		_, w := c.disk(m.Disk)
-		hosts[w.HostID(m.Disk)] = true
-	}
-	have := len(hosts)
+	have := 1 + durability.OfVolume(&messages.VolumeRow{Members: c.presentVerified(stay)}, c.Locate)[durability.Host]
 	if !slices.ContainsFunc(removed, func(m *messages.VolumeMember) bool { return m.Verified }) {
 		return have >= 1
 	}

@@ -116,7 +116,8 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		State:      messages.VolumeState_OPEN,
 		Generation: 1,
 		Decision:   create.Decision,
-		Large:      create.Large || scheme.Coded(),
+		Large:      create.Large || scheme.Coded() || create.Widest,
+		Widest:     create.Widest,
 		Erasure:    create.Erasure,
 		CreatedAt:  e.Index,
 	}

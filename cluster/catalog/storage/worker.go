@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
@@ -205,7 +206,7 @@ func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messa
 	case remove.Disk != "":
 		return c.removeDisk(e, remove)
 	}
-	if refused := c.checkNoLoss("worker", node, onNode(node)); refused != nil && !remove.Forced {
+	if refused := c.checkNoLoss("worker", node, onNode(node), remove.Down); refused != nil && !remove.Forced {
 		return refused
 	}
 	c.leave(e, node, remove.Cause)
@@ -216,18 +217,21 @@ func onNode(node string) func(*messages.VolumeMember) bool {
 	return func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == node }
 }
 
-// checkNoLoss refuses the removal of a worker or disk whose members may have the only copy of content in use. A copy on
-// a failed or missing disk is no substitute. One on a decommissioned worker substitutes only for another such copy.
-func (c *State) checkNoLoss(kind, name string, leaves func(*messages.VolumeMember) bool) *messages.CommandResult {
-	worst := max(messages.WorkerState_UNREACHABLE, c.WorkerByNode[messages.NodeOf(name)].GetState())
-	remains := func(m *messages.VolumeMember) bool {
-		d, w := c.disk(m.Disk)
-		return m.Verified && !leaves(m) && d.GetState() == messages.DiskState_DISK_HEALTHY && w.GetState() <= worst
+// checkNoLoss refuses the removal of a worker or disk whose members may have the only copy of content in use. As in a
+// what-if, only copies on working disks are a substitute. down is as in RemoveWorker.
+func (c *State) checkNoLoss(
+	kind, name string, leaves func(*messages.VolumeMember) bool, down []string,
+) *messages.CommandResult {
+	reports := durability.Listed(nil, down)
+	remains := func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
+		_, up := reports(m.Disk)
+		return up && !leaves(m) && durability.Holds(row, m)
 	}
 	alone, live, ahead := 0, int64(0), 0
 	for _, id := range c.VolumeIDs {
 		row := c.VolumeByID[id].Row
-		if row.LiveBytes != 0 && slices.ContainsFunc(row.Members, leaves) && row.Tolerates(remains) < 0 {
+		if row.LiveBytes != 0 && slices.ContainsFunc(row.Members, leaves) &&
+			durability.OfMembers(row, c.Locate, remains) == durability.Unavailable {
 			alone++
 			live += row.LiveBytes
 		}

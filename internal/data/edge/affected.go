@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/affected"
 	"tiercel/cluster/model"
+	"tiercel/cluster/whatif"
 	"tiercel/messages"
 )
 
@@ -40,4 +41,24 @@ func (c *Client) Affected(
 		more = more || room && pages < affectedPages
 	}
 	return &messages.FindAffectedReply{Files: g.Files, Next: g.Next, Unchecked: unchecked}, nil
+}
+
+// WhatIf returns what would happen if parts of the cluster were lost now. lose is as in whatif.Parse, and an unknown
+// name is invalid_argument. It reads a bounded number of rows; the reply is Partial if that was too few.
+func (c *Client) WhatIf(ctx context.Context, lose []string) (*messages.WhatIfReply, error) {
+	r, err := consult[*messages.WhatIfReply](ctx, c, "what-if", messages.WithHeader(&messages.WhatIf{Lose: lose}))
+	if err != nil {
+		return nil, err
+	}
+	var files whatif.Files
+	after, more := "", len(r.Volumes) > 0
+	for pages := 0; more && pages < whatif.MaxPages; pages++ {
+		page, err := messages.Ask(ctx, c, "", &messages.HeldFilesQuery{Volumes: r.Volumes, After: after})
+		if err != nil {
+			return nil, err
+		}
+		files.Add(page.GetFiles())
+		after, more = page.GetNext(), page.GetNext() != ""
+	}
+	return files.Complete(r, more), nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
@@ -72,9 +73,18 @@ func (c *Client) RewriteRecord(
 	if err != nil || encoding.GetKey() == e.Encoding.GetKey() && uint64(len(body)) >= e.BodyBytes {
 		return false, err // nil: the content is incompressible
 	}
+	from, err := c.describeVolume(ctx, e.Volume)
+	if err != nil {
+		return false, err
+	}
+	keeps := durability.OfFile(from.Volumes, durability.Listed(from.Locations, from.Away))
 	_, err = c.mutate(ctx, "rewrite", &messages.RewriteRecord{
 		Header: &messages.Header{}, From: e, Part: f.First + uint64(i), Body: body, Encoding: encoding,
-		File: &messages.FileAttributes{Tenant: f.Tenant, Path: f.Path, Tier: f.Tier, Erasure: f.Rule.GetErasure()},
+		Coded: len(from.Volumes) > 0 && from.Volumes[0].Scheme().Coded(),
+		File: &messages.FileAttributes{
+			Tenant: f.Tenant, Path: f.Path, Tier: f.Tier, Erasure: f.Rule.GetErasure(),
+			Conditions: &messages.Conditions{Keeps: keeps.Message()},
+		},
 	})
 	return err == nil, err
 }

@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
 	"tiercel/messages"
@@ -51,7 +52,9 @@ func (c *Client) checkMoves(ctx context.Context, set *messages.SetLifecycle) err
 // MoveByRule changes the tier of a file that is due. The catalog checks rule and version again at the commit. grant
 // blocks until up to that many bytes may be read, and returns how many.
 func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func(bytes uint64) (uint64, error)) error {
-	s, err := c.statChecked(ctx, m.Tenant, m.Path)
+	s, err := c.stat(ctx, &messages.Stat{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: m.Tenant, Path: m.Path, WithVolumes: true,
+	})
 	if err != nil || s.Row.Tier == m.Tier {
 		return err
 	}
@@ -63,6 +66,7 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	content.source.NoPin = true // a slow job must not keep volumes from being dropped
 	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
 	req.ByRule, req.MemoryOwner, req.Body = true, model.SystemTenant, &pacedReader{content, s.Row.SizeBytes, grant}
+	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, s.Away, s.Faults.GetDisks()))
 	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))
 	return err
 }

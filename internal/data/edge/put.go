@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/internal/data/credit"
@@ -82,6 +83,9 @@ func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes 
 		f.Conditions = &messages.Conditions{
 			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source,
 			SourceVersion: req.SourceVersion, SameContent: req.SameContent, ByRule: req.ByRule,
+		}
+		if req.ByRule {
+			f.Conditions.Keeps = durability.Survival(req.Keeps).Message()
 		}
 		if req.IfMatch && !req.MustExist && len(req.Versions) == 0 {
 			f.Conditions.Versions = []uint64{0} // a version no file has: never matches

@@ -228,7 +228,8 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 		body = uint64(codec.Bound(int(body)))
 	}
 	scheme, members := model.Replicated, len(v.Members)
-	if s := model.Scheme(rule.GetErasure()); body >= e.cluster.GetSettings().GetErasureMinBytes() &&
+	large := encoding.LargeEnough(e.cluster.GetSettings(), body, x.ContentBytes(), e.stat.Row.SizeBytes)
+	if s := model.Scheme(rule.GetErasure()); large &&
 		tier.AllowsScheme(e.cluster.GetTiers(), model.Tier(v.Tier), int(e.cluster.GetReplicationFactor()), s) {
 		scheme, members = s, s.Fragments()
 	} else if v.Scheme().Coded() {

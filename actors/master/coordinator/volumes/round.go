@@ -200,6 +200,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 			disks[i].State = max(disks[i].State, k.DiskRows[i].ReadState(disk))
 		}
 	}
+	placement.AssignGroups(len(disks), func(i int) *placement.Disk { return &disks[i].Disk })
 	k.expireUses(ctx, r)
 	entries := k.entries(ctx)
 	k.firstPlan = cmp.Or(k.firstPlan, ctx.Now())
@@ -251,6 +252,7 @@ type creation struct {
 	since    time.Time
 	replicas []string
 	large    bool
+	widest   bool
 	scheme   model.Scheme
 	volume   uint64 // its id; 0: it is not created yet
 	round    uint64 // number of the round in which it was created
@@ -270,7 +272,7 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 				continue
 			}
 			if v.large == large {
-				class := rules.Class{Tier: tier, Scheme: v.scheme}
+				class := rules.Class{Tier: tier, Scheme: v.scheme, Widest: v.widest}
 				out[class] = append(out[class], v.replicas)
 			}
 		}

@@ -83,7 +83,7 @@ func (k *Keeper) KeepRoute(ctx *runtime.Context, r rules.Route) (added bool) {
 // entries ends the idle routes, and returns the others as in rules.Input.
 func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
 	maps.DeleteFunc(k.routes, func(r rules.Route, at time.Time) bool {
-		return r.Scheme.Coded() && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
+		return r.OnDemand() && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
 	})
 	out := make(map[rules.Class][]string)
 	byEntry := func(a, b rules.Route) int { return cmp.Compare(a.Entry, b.Entry) }
@@ -93,18 +93,18 @@ func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
 	return out
 }
 
-// sealIdle seals the coded volumes that have had no route for a while. A new master begins without routes.
+// sealIdle seals the coded and the widest volumes that have had no route for a while. A new master has no routes.
 func (k *Keeper) sealIdle(ctx *runtime.Context, r *round, usable []rules.Usable) {
 	idleSince := make(map[uint64]time.Time)
 	for _, u := range usable {
-		if u.Scheme.Coded() && len(u.Routes) == 0 {
+		if (u.Scheme.Coded() || u.Widest) && len(u.Routes) == 0 {
 			idleSince[u.Volume] = cmp.Or(k.idleSince[u.Volume], ctx.Now())
 		}
 	}
 	k.idleSince = idleSince
 	for _, row := range r.rows {
 		if since, idle := idleSince[row.Id]; idle && ctx.Now().Sub(since) >= codedIdle.Get(ctx) {
-			k.sealOpen(ctx, r, row, "it is coded and gets no writes")
+			k.sealOpen(ctx, r, row, "it gets no writes")
 		}
 	}
 }

@@ -1,0 +1,74 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/master/propose"
+	"tiercel/actors/runtime"
+	"tiercel/cluster/durability"
+	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
+	"tiercel/cluster/whatif"
+	"tiercel/messages"
+)
+
+func (r *Repair) onWhatIf(ctx *runtime.Context, to *actor.PID, m *messages.WhatIf) {
+	loss, err := whatif.Parse(m.Lose, r.status.WorkerNodes, r.status.Workers)
+	reply := &messages.WhatIfReply{Error: messages.FromError(err)}
+	if err == nil {
+		reply = r.whatIf(loss)
+	}
+	reply.Header = messages.ReplyHeader(m.Header)
+	ctx.SendBulk(to, reply)
+}
+
+func (r *Repair) whatIf(loss whatif.Loss) *messages.WhatIfReply {
+	return whatif.Without(r.whatIfInput(), loss).Answer(r.rows)
+}
+
+// spaceWarnings warns of drains whose copies do not fit on the other disks.
+func (r *Repair) spaceWarnings(drains []replication.JobKey) []string {
+	disks := slices.DeleteFunc(slices.Clone(r.disks), func(disk string) bool {
+		return !slices.ContainsFunc(drains, func(k replication.JobKey) bool { return k.Covers(disk) })
+	})
+	if len(disks) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(r.whatIf(whatif.Loss{Disks: disks}).Reasons,
+		func(why string) bool { return !strings.HasPrefix(why, whatif.TooLittleSpace) })
+}
+
+// onRemove permanently removes a node, or one of its disks, from the cluster. The catalog checks that no content is
+// lost, because a write may commit first. The command tells it of the faults that are not in the log yet.
+func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.RemoveNode) {
+	const op = "remove worker"
+	answer := func(ctx *runtime.Context, err error) {
+		ctx.Send(to, &messages.RemoveNodeReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
+	}
+	if m.Disk == "" && m.Node == string(ctx.Runtime().Node()) {
+		answer(ctx, model.Errorf(model.CodeConflict, op, "%s is the master; promote another worker first", m.Node))
+		return
+	}
+	now := whatif.Without(r.whatIfInput(), whatif.Loss{})
+	if m.Disk == "" && !m.Forced {
+		why := whatif.Without(now.Input, whatif.Loss{Nodes: []string{m.Node}}).WhyNoQuorum()
+		if why != now.WhyNoQuorum() {
+			answer(ctx, model.Errorf(model.CodeConflict, op, "without %s, %s; start the other voters first", m.Node, why))
+			return
+		}
+	}
+	remove := &messages.RemoveWorker{
+		Node: cmp.Or(m.Node, messages.NodeOf(m.Disk)), Disk: m.Disk, Forced: m.Forced, Cause: "removed by an operator",
+	}
+	for i, disk := range r.disks {
+		if _, up := now.Locate(disk); !up && durability.Works(disk, r.diskRows[i]) {
+			remove.Down = append(remove.Down, disk)
+		}
+	}
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_RemoveWorker{RemoveWorker: remove}},
+		func(ctx *runtime.Context, o *messages.CommitOutcome) { answer(ctx, propose.Failure(op, o)) })
+}

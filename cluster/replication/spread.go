@@ -1,0 +1,111 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
+	"tiercel/messages"
+)
+
+// A volume is narrow if it has all its members, but would survive more on other disks: it was written before a rack was
+// added, or while one was down or full. Its members then move one at a time, and no move lowers what it survives. A
+// move adds a member, and removeSurplus gives up the crowded one.
+
+// respread plans the next move of each narrow volume, and counts them. A volume that cannot move is no work for a job,
+// which would never end. The status warns of it instead.
+func (p *planner) respread(tiers *[3]TierDebt) {
+	var moves, fruitless [3]int
+	for _, v := range p.volumes {
+		goal, narrow := p.goal(v)
+		if !narrow || v.fragment != 0 || !v.isStable() || !p.holders.Fits(v.shape()) ||
+			v.row.LiveBytes <= 0 && !compaction.Pinned(p.in.Pins, v.row) {
+			continue
+		}
+		t := tierIndex(v.row)
+		tiers[t].Narrow++
+		r := reason{JobKey{Kind: messages.JobKind_ADAPT, Tier: uint32(v.tier)},
+			fmt.Sprintf("volumes of the %s tier can survive more losses on other disks", v.tier.Name())}
+		switch {
+		case p.suppressed(r.key):
+			tiers[t].NarrowReason = narrowReason(v, goal, "the job that moves them was cancelled")
+		case moves[t] >= maxChoices: // a later plan continues
+			p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
+		case fruitless[t] >= maxFruitless:
+		case p.widen(v, goal, r):
+			moves[t]++
+		default:
+			fruitless[t]++
+			if tiers[t].NarrowReason == "" {
+				tiers[t].NarrowReason = narrowReason(v, goal, p.lacking(v, goal))
+			}
+		}
+	}
+}
+
+// widen plans a move of one member of a narrow volume. It reports whether there is one, even if that must wait.
+func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
+	for _, v := range whole.all {
+		for _, m := range v.good {
+			rest := without(disksOf(v.good), m.Disk)
+			holders := v.withOthers(rest)
+			others := p.locations(holders)
+			among := slices.DeleteFunc(slices.Clone(p.shortlist(v, holders, true)),
+				func(to string) bool { return !p.improves(v, goal, m.Disk, to, others) })
+			if len(among) == 0 {
+				continue
+			}
+			to, decision, blocked := p.choose(v, messages.JobKind_REBALANCE, rest, among) // that kind yields space
+			if blocked != "" {
+				continue
+			}
+			p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
+			if !p.brakeHolds(r.key) && p.runs(r.key) && to != "" {
+				p.addOn(v, to, r, decision)
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// improves reports whether a move brings a volume closer to its goal. Replicas need no move that gains nothing itself.
+func (p *planner) improves(v *volume, goal durability.Goal, from, to string, others []durability.Location) bool {
+	at := p.disks[to].Location()
+	return goal.Gain(p.disks[from].Location(), at, others) > 0 &&
+		(v.coded() || durability.Of(1, append(slices.Clip(others), at)).Exceeds(v.survives))
+}
+
+// widens reports whether an unfinished member will replace a crowded one.
+func (p *planner) widens(v *volume, m *messages.VolumeMember) bool {
+	goal, narrow := p.goal(v)
+	return narrow && slices.ContainsFunc(v.good, func(from *messages.VolumeMember) bool {
+		return p.improves(v, goal, from.Disk, m.Disk, p.locations(v.withOthers(without(disksOf(v.good), from.Disk))))
+	})
+}
+
+// lacking names a host that a narrow volume needs.
+func (p *planner) lacking(whole *volume, goal durability.Goal) string {
+	for _, v := range whole.all {
+		for _, m := range v.good {
+			others := p.locations(v.withOthers(without(disksOf(v.good), m.Disk)))
+			for _, to := range p.ids {
+				if canHold(p.disks[to]) && p.improves(v, goal, m.Disk, to, others) {
+					return fmt.Sprintf("the disks that they need, such as %s, are too full or take no new data; "+
+						"add space in their rack", to)
+				}
+			}
+		}
+	}
+	return "each move towards that would lower what they survive now; add hosts to the smallest rack"
+}
+
+func narrowReason(v *volume, goal durability.Goal, obstacle string) string {
+	l := durability.Datacenter
+	for goal.Survives[l] == v.survives[l] {
+		l--
+	}
+	return fmt.Sprintf("volumes of tier %d survive the loss of %d instead of %d %ss: %s",
+		v.tier, v.survives[l], goal.Survives[l], l, obstacle)
+}

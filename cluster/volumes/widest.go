@@ -1,0 +1,32 @@
+package volumes
+
+import "tiercel/cluster/durability"
+
+// Open volumes avoid full and slow disks, even at the cost of a copy or a rack. A record that is moved there from a
+// wider volume would survive less, but it must move if a full disk is to be freed. So such moves get a widest volume,
+// which uses those disks, too, and takes no writes of clients.
+
+const causeNotWider = "the other volumes of its tier survive as much"
+
+// planWidest returns where the volume of a widest class goes, or nil if it would survive no more than the others. It
+// uses full and slow disks only as far as that gains something.
+func (p *planner) planWidest(t Class) *tierPlan {
+	usual := Class{Tier: t.Tier, Scheme: t.Scheme}
+	members, _, _ := p.best(usual)
+	at := p.placeOf(usual, members)
+	if p.whyNotCoded(usual, at) != "" {
+		at.survives = durability.Unavailable
+	}
+	var plan *tierPlan
+	least := withinClass
+	for r := withinClass; r <= ontoSlowDisks; r++ {
+		p.reach[t] = r
+		members, _ = p.pick(t, "", true)
+		wider := p.placeOf(t, members)
+		if len(members) >= p.minCopies(t) && wider.survives.Compare(at.survives) > 0 {
+			at, least, plan = wider, r, &tierPlan{best: wider, leaders: members[:1]}
+		}
+	}
+	p.reach[t] = least
+	return plan
+}

@@ -1,0 +1,154 @@
+package whatif
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"tiercel/cluster/durability"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+const (
+	// maxVolumes limits the unreadable volumes of each tier whose files are counted.
+	maxVolumes = 1024
+	// assumedBytesPerSecond is the rate at which one host receives repaired copies: a hard disk, or 1 Gbit/s.
+	assumedBytesPerSecond = 100 << 20
+)
+
+// Answer reads all volumes once, and returns the reply without its files; see Files.
+func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.WhatIfReply {
+	r := &messages.WhatIfReply{Total: &messages.LossEffect{Writable: true}}
+	var unreadable [len(model.Tiers)][]uint64
+	var repairs [len(model.Tiers)]repair
+	for i := range model.Tiers {
+		r.Tiers, repairs[i] = append(r.Tiers, &messages.LossEffect{}), newRepair()
+	}
+	var remain []*disk
+	for _, row := range volumes { // sums, and lists that are sorted below
+		if row.LiveBytes <= 0 || !model.Tier(row.Tier).Valid() {
+			continue
+		}
+		remain = remain[:0]
+		i, have := row.Tier-1, row.Distinct(func(m *messages.VolumeMember) bool {
+			d := s.disks[m.Disk]
+			if d == nil || !s.Holds(row, m) {
+				return false
+			}
+			remain = append(remain, d)
+			return true
+		})
+		wanted := tier.WantedOf(row, s.Cluster.Tiers, int(s.Cluster.ReplicationFactor))
+		switch {
+		case have < row.Scheme().Data():
+			unreadable[i] = append(unreadable[i], row.Id)
+			r.Tiers[i].UnreadableBytes += uint64(max(0, row.ContentBytes))
+		case have < wanted:
+			repairs[i].add(row, wanted, wanted-have, remain)
+		}
+	}
+	all := newRepair()
+	for i, t := range model.Tiers {
+		slices.Sort(unreadable[i])
+		r.Volumes = append(r.Volumes, unreadable[i][:min(len(unreadable[i]), maxVolumes)]...)
+		r.Partial = r.Partial || len(unreadable[i]) > maxVolumes
+		why := s.whyUnwritable(t)
+		if why != "" && !slices.Contains(r.Reasons, why) {
+			r.Reasons = append(r.Reasons, why)
+		}
+		r.Tiers[i].Writable, r.Total.Writable = why == "", r.Total.Writable && why == ""
+		r.Total.UnreadableBytes += r.Tiers[i].UnreadableBytes
+		s.forecast(repairs[i], r.Tiers[i])
+		all.merge(repairs[i])
+	}
+	if why := s.forecast(all, r.Total); why != "" {
+		r.Reasons = append(r.Reasons, why)
+	}
+	return r
+}
+
+func (s *Scenario) whyUnwritable(t model.Tier) string {
+	why := cmp.Or(s.WhyNoQuorum(), s.WhyTooFewHosts(t))
+	if why == "" && t == model.TierCritical && s.LacksStandby() {
+		return "tier 1 would take no writes until another node is the standby"
+	}
+	return why
+}
+
+// repair sums up the members that readable volumes lack.
+type repair struct {
+	bytes  uint64
+	shapes map[durability.Shape]bool
+	// A host can take at most perHost-barred[host] of the bytes, because of the members that it has already.
+	perHost uint64
+	barred  map[string]uint64
+}
+
+func newRepair() repair {
+	return repair{shapes: make(map[durability.Shape]bool), barred: make(map[string]uint64)}
+}
+
+func (r *repair) add(row *messages.VolumeRow, wanted, missing int, remain []*disk) {
+	shape, length := durability.ShapeOf(row.Scheme(), wanted), max(row.SealedEnd, row.CommittedEnd)
+	most := min(missing, shape.PerHost)
+	r.bytes += uint64(missing) * length
+	r.perHost += uint64(most) * length
+	r.shapes[shape] = true
+	for i, d := range remain {
+		free := shape.PerHost // on its host, without this member and the later ones
+		for _, earlier := range remain[:i] {
+			if earlier.Host == d.Host {
+				free--
+			}
+		}
+		if free > 0 && free <= most {
+			r.barred[d.Host] += length
+		}
+	}
+}
+
+func (r *repair) merge(other repair) {
+	r.bytes += other.bytes
+	r.perHost += other.perHost
+	maps.Copy(r.shapes, other.shapes)
+	for host, bytes := range other.barred { // sums: the order does not matter
+		r.barred[host] += bytes
+	}
+}
+
+// TooLittleSpace begins the reason of a repair that has enough hosts, but not enough space.
+const TooLittleSpace = "the remaining hosts have too little space"
+
+// forecast sets the figures of a repair, and returns why it would not fit, or "".
+func (s *Scenario) forecast(r repair, e *messages.LossEffect) string {
+	var targets durability.Topology
+	takes := make(map[string]uint64) // by host
+	for id, d := range s.disks {     // a set and sums: the order does not matter
+		if d.takesData {
+			targets.Add(d.Location)
+			takes[d.Host] = min(takes[d.Host]+s.Disks[id].GetReport().GetWritableBytes(), r.perHost-r.barred[d.Host])
+		}
+	}
+	var room, receivers uint64
+	for _, bytes := range takes { // sums: the order does not matter
+		room, receivers = room+bytes, receivers+min(bytes, 1)
+	}
+	settings := s.Cluster.GetSettings()
+	each := min(assumedBytesPerSecond, cmp.Or(settings.GetNodeBackgroundBytesPerSecond(), math.MaxUint64))
+	rate := min(each*max(receivers, 1), cmp.Or(settings.GetBackgroundBytesPerSecond(), math.MaxUint64))
+	e.RepairBytes, e.RepairSeconds = r.bytes, float64(r.bytes)/float64(rate)
+	for shape := range r.shapes { // any of them: the order does not matter
+		if !targets.Fits(shape) {
+			return "too few hosts or disks would remain to restore all copies"
+		}
+	}
+	if room < r.bytes {
+		return fmt.Sprintf("%s to restore all copies: %d MiB are missing", TooLittleSpace, (r.bytes-room)>>20+1)
+	}
+	e.RepairFits = true
+	return ""
+}

@@ -1,0 +1,176 @@
+package whatif
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/durability"
+	"tiercel/cluster/license"
+	"tiercel/cluster/model"
+	"tiercel/cluster/names"
+	"tiercel/cluster/placement"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// Input is the master's view of the cluster.
+type Input struct {
+	Cluster   *messages.ClusterRow
+	Hosts     names.Hosts
+	Workers   map[string]*messages.WorkerRow
+	Disks     map[string]*messages.DiskView // a disk without a report is assumed to work and have room
+	Responds  func(node string) bool        // whether it has reported in the last few seconds
+	VolumesOn func(disk string) []*messages.VolumeRow
+	Log       []*messages.LogProgress // of all voters and learners
+	Joint     [][]uint64              // during a change of voters, the new and the old ones; else nil
+	Network   *messages.NetworkStatus // may be nil
+	Lagging   []string                // from Lagging
+}
+
+// Runs reports whether a node is up now.
+func (in *Input) Runs(node string) bool {
+	return in.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && in.Responds(node)
+}
+
+// Lagging returns the followers of tier 2 that are a second or more behind. Their copies of open volumes do not count.
+func Lagging(followers []*messages.FollowerLag) (disks []string) {
+	for _, f := range followers {
+		if f.LagMs >= 1000 {
+			disks = append(disks, f.Disk)
+		}
+	}
+	return disks
+}
+
+// Scenario is a cluster after a loss. Whatever is down already counts as lost, too. So do hosts in maintenance, even if
+// they run, because they may stop at any moment.
+type Scenario struct {
+	Input
+	// Cuts names the pairs of remaining hosts that cannot reach each other. One host of each is isolated: it counts
+	// neither for the quorum nor for writes.
+	Cuts     []string
+	isolated map[string]bool  // nodes
+	voting   map[uint64]bool  // the Raft ids of the nodes that remain and are not isolated
+	disks    map[string]*disk // those that remain
+}
+
+type disk struct {
+	durability.Location
+	takesData bool // it is neither draining nor isolated
+}
+
+// Without returns the cluster after a loss.
+func Without(in Input, loss Loss) *Scenario {
+	s := &Scenario{
+		Input: in, isolated: make(map[string]bool), voting: make(map[uint64]bool), disks: make(map[string]*disk),
+	}
+	stays := func(node string) bool { return !slices.Contains(loss.Nodes, node) }
+	for _, p := range in.Network.GetPairs() {
+		from, _ := in.Hosts.Find(p.From.GetHost())
+		to, _ := in.Hosts.Find(p.To.GetHost())
+		if p.Kind == messages.PeerProblem_CUT && slices.ContainsFunc(from.Nodes, stays) &&
+			slices.ContainsFunc(to.Nodes, stays) {
+			s.Cuts = append(s.Cuts, from.Name+" and "+to.Name)
+			for _, node := range to.Nodes {
+				s.isolated[node] = true
+			}
+		}
+	}
+	for node, w := range in.Workers { // sets: the order does not matter
+		if !stays(node) || !in.Runs(node) || in.Cluster.InMaintenance(node, w) {
+			continue
+		}
+		s.voting[w.RaftId] = !s.isolated[node]
+		for _, d := range w.ContentDisks(node) {
+			if durability.Works(d.Id, w) && in.Disks[d.Id].GetReport().GetFailing() == "" &&
+				!slices.Contains(loss.Disks, d.Id) {
+				s.disks[d.Id] = &disk{durability.LocationOf(d.Id, w), !w.Draining && !d.Draining && !s.isolated[node]}
+			}
+		}
+	}
+	return s
+}
+
+// Locate is the durability.Locator of the scenario.
+func (s *Scenario) Locate(id string) (durability.Location, bool) {
+	if d := s.disks[id]; d != nil {
+		return d.Location, true
+	}
+	return durability.Location{}, false
+}
+
+// Holds is durability.Holds without the followers that lag.
+func (s *Scenario) Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
+	lags := row.State == messages.VolumeState_OPEN && model.Tier(row.Tier) != model.TierCritical &&
+		!row.Scheme().Coded() && m != row.Members[0] && slices.Contains(s.Lagging, m.Disk)
+	return !lags && durability.Holds(row, m)
+}
+
+// Votes reports whether a member of the log remains, and is in contact with the master.
+func (s *Scenario) Votes(p *messages.LogProgress) bool { return s.voting[p.RaftId] && p.RecentlyActive }
+
+// WhyNoQuorum says that the cluster would have no master, or returns "".
+func (s *Scenario) WhyNoQuorum() string {
+	sets := s.Joint
+	if sets == nil {
+		sets = [][]uint64{s.voters()}
+	}
+	for _, set := range sets {
+		remain := 0
+		for _, p := range s.Log {
+			if slices.Contains(set, p.RaftId) && s.Votes(p) {
+				remain++
+			}
+		}
+		if need := durability.Quorum(len(set)).Need; remain < need {
+			return fmt.Sprintf("the cluster would lose its quorum: %d of %d voters would remain, and it needs %d",
+				remain, len(set), need)
+		}
+	}
+	return ""
+}
+
+func (s *Scenario) voters() (ids []uint64) {
+	for _, p := range s.Log {
+		if !p.Learner {
+			ids = append(ids, p.RaftId)
+		}
+	}
+	return ids
+}
+
+// LacksStandby reports whether a sole voter would lose its standby, without which tier 1 takes no writes.
+func (s *Scenario) LacksStandby() bool {
+	return len(s.voters()) == 1 && len(s.Log) > 1 &&
+		!slices.ContainsFunc(s.Log, func(p *messages.LogProgress) bool { return p.Learner && s.Votes(p) })
+}
+
+// WritableHosts returns how many hosts would have room for new content of a tier.
+func (s *Scenario) WritableHosts(t model.Tier) int {
+	var writable durability.Topology
+	for id, d := range s.disks { // a set: the order does not matter
+		// While a worker is down, disk.full_used_share does not apply.
+		if r := s.Disks[id].GetReport(); d.takesData && (r == nil || placement.Room(r, 0, t) > 0) {
+			writable.Add(d.Location)
+		}
+	}
+	return writable.Hosts()
+}
+
+// WhyTooFewHosts says that the writes of a tier would fail for lack of hosts, or returns "".
+func (s *Scenario) WhyTooFewHosts(t model.Tier) string {
+	workers := 0
+	for _, w := range s.Workers { // a sum: the order does not matter
+		if w.State < messages.WorkerState_DECOMMISSIONED {
+			workers++
+		}
+	}
+	if !license.Of(s.Cluster.License).Replicates(t) {
+		workers = 1
+	}
+	if least, hosts := tier.MinCopies(s.Cluster.Tiers, t, workers), s.WritableHosts(t); hosts < least {
+		return fmt.Sprintf("writes to tier %d would fail: they need %d hosts (min_copies), and %d would remain",
+			t, least, hosts)
+	}
+	return ""
+}

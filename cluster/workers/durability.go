@@ -1,0 +1,53 @@
+package workers
+
+import (
+	"time"
+
+	"tiercel/cluster/durability"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Staying is durability.Staying for the disks of the view.
+func (v *View) Staying() *durability.Topology {
+	if v.staying == nil {
+		v.staying = new(durability.Staying(v.Disks, v.DiskRows))
+	}
+	return v.staying
+}
+
+// Survival returns what an open volume on these disks survives.
+func (v *View) Survival(scheme model.Scheme, disks []string) durability.Survival {
+	members := make([]durability.Location, len(disks))
+	for i, disk := range disks {
+		members[i] = durability.LocationOf(disk, v.DiskRow(disk))
+	}
+	return durability.Of(scheme.Data(), members)
+}
+
+// maxFaults limits each list of Faults, which is a part of every announcement of the master.
+const maxFaults = 64
+
+// Faults returns the nodes that have not reported since a time, and the disks of the others that do not work. voters is
+// as in durability.OfLog.
+func (v *View) Faults(voters [][]uint64, since time.Time) *messages.Faults {
+	var nodes, disks []string
+	silent := func(node string) bool { return v.Space[node] == nil || !v.Space[node].At.After(since) }
+	for i, node := range v.Nodes {
+		if v.Rows[i].State != messages.WorkerState_LEFT && silent(node) {
+			nodes = append(nodes, node)
+		}
+	}
+	for i, disk := range v.Disks {
+		row := v.DiskRows[i]
+		broken := v.Failing(disk) || row.Disks[0].State != messages.DiskState_DISK_HEALTHY
+		if broken && row.State != messages.WorkerState_LEFT && !silent(messages.NodeOf(disk)) {
+			disks = append(disks, disk)
+		}
+	}
+	return &messages.Faults{
+		Nodes: nodes[:min(len(nodes), maxFaults)], Disks: disks[:min(len(disks), maxFaults)],
+		Incomplete: max(len(nodes), len(disks)) > maxFaults,
+		Log:        durability.OfLog(voters, v.Nodes, v.Rows, nodes).Message(),
+	}
+}
