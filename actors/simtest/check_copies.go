@@ -132,7 +132,12 @@ func (s *story) whole() (bool, string) {
 		}
 		wanted := min(len(able), byTier)
 		if row.Scheme().Coded() {
-			wanted = row.Scheme().Fragments() // with fewer hosts, compaction must empty it
+			// With fewer hosts, compaction must empty it, unless replicas would survive less than its fragments.
+			wanted = row.Scheme().Fragments()
+			copies := tier.Wanted(c.Cluster().Tiers, model.Tier(row.Tier), int(c.Cluster().ReplicationFactor))
+			if len(able) < wanted && len(able)-row.Scheme().Data() >= copies {
+				wanted, kept = len(able), wanted-len(able)
+			}
 		}
 		switch {
 		case row.Scheme().Coded() && row.Distinct((*messages.VolumeMember).GetVerified) < wanted:

@@ -156,8 +156,11 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
 		row, _ := c.Volume(at.volume)
 		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]
+		// A small record must be coded if it is a piece of a large file, and may stay coded otherwise.
+		size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()
+		piece := named.Extent.BodyBytes > 0 && size >= erasureMinBytes && size > named.Extent.ContentBytes()
 		if other, shared := wanted[at]; shared && other != scheme || scheme.Parity() < leastParity ||
-			named.Extent.BodyBytes < erasureMinBytes {
+			named.Extent.BodyBytes < erasureMinBytes && !piece && row.Scheme() != scheme {
 			scheme = model.Replicated
 		}
 		wanted[at], unfinished[at] = scheme, unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)

@@ -47,6 +47,7 @@ func markFile(n *siteNode, mark string) ([]messages.Headed, error) {
 		&messages.Stat{Tenant: clientTenant, Path: path, VersionId: r.Result.Version},
 		&messages.ReadManifest{Tenant: clientTenant, Path: path, Version: r.Result.Version},
 		&messages.DescribeVolumes{Volumes: []uint64{r.Volumes[len(r.Volumes)-1].Id}},
+		messages.NewQuery("", &messages.HeldFilesQuery{Volumes: []uint64{r.Volumes[len(r.Volumes)-1].Id}}),
 		&messages.List{Tenant: clientTenant, Prefix: dir},
 		&messages.List{Tenant: clientTenant, Prefix: dir, Of: messages.List_VERSIONS},
 		&messages.List{Tenant: clientTenant, Prefix: dir, Of: messages.List_MOMENT, AtUnixUs: math.MaxInt64},

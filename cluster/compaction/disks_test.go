@@ -41,14 +41,14 @@ func TestSpace_ABrokenDiskCausesNoEvictionAndNoWaiting(t *testing.T) {
 	}
 }
 
-func TestRetirements_SalvageOfAFailedDiskDoesNotWaitForUnreadableFiles(t *testing.T) {
+func TestRetirements_SalvageDoesNotWaitForUnreadableFiles(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 0), bad(2, 100, "!")}
 	for id := range uint64(compaction.MaxSalvage) {
 		row := bad(10+id, 100, "!")
 		row.State, rows = retiring, append(rows, row)
 	}
 	s := onFullDisk(messages.DiskState_DISK_HEALTHY, false, rows...)
-	assert.Empty(t, s.Retirements(s.Movable()))
+	assert.Len(t, s.Retirements(s.Movable()), 1)
 	s = onFullDisk(messages.DiskState_DISK_FAILED, true, rows...)
 	assert.Len(t, s.Retirements(s.Movable()), 1)
 }

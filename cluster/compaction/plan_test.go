@@ -122,7 +122,7 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			choices := compaction.Plan(c.rows, c.settings, roomy)
+			choices := (&compaction.Space{Settings: c.settings}).Retirements(c.rows)
 			var got []uint64
 			for _, chosen := range choices {
 				got = append(got, chosen.Volume)
@@ -133,13 +133,12 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 	}
 }
 
-func TestPlan_EmptiesABoundedNumberOfDamagedVolumes(t *testing.T) {
+func TestPlan_RetiresABoundedNumberOfDamagedVolumesInOneRound(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), with(bad(2, 9, "!"), away)}
 	for id := range uint64(2 * compaction.MaxSalvage) {
 		rows = append(rows, bad(id+10, 9, "!"))
 	}
-	choices := compaction.Plan(rows, nil, roomy)
-	assert.Len(t, choices, compaction.MaxSalvage-1)
+	assert.Len(t, (&compaction.Space{}).Retirements(rows), compaction.MaxSalvage)
 }
 
 func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {

@@ -35,9 +35,9 @@ func (s *Space) fallBack(row *messages.VolumeRow) (Target, bool) {
 	return t, ok && (!s.hosts.allows(formOf(row)) || s.hosts.online.Best(replicas).Survives.Keeps(s.Keeps(row)))
 }
 
-// Keeps returns what the records of a volume must survive after a move: as much as now. Most records of a damaged member
-// are intact, so it counts. A member that is silent or in maintenance may be back in a moment, so it counts, too, unless
-// the move is Urgent. Anything is better for a volume that needs salvage.
+// Keeps returns what the records of a volume must survive after a move: as much as now. Most records of a damaged
+// member are intact, so it counts. A member that is silent or in maintenance may be back in a moment, so it counts,
+// too, unless the move is Urgent. Anything is better for a volume that needs salvage.
 func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 	if s.NeedsSalvage(row) {
 		return durability.Unavailable
@@ -124,6 +124,6 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	return append(p.choices, Plan(others, s.Settings, s.Pressure)...)
 }
 
-// NeedsSalvage is like Damaged, but does not wait for the members on disks that are down. Repair has no whole source for
-// such a volume, so its readable records are moved one by one.
+// NeedsSalvage is like Damaged, but does not wait for the members on disks that are down. Repair has no whole source
+// for such a volume, so its readable records are moved one by one.
 func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool { return damagedWithout(row, s.hosts.down) }

@@ -16,11 +16,11 @@ func TestTotals_SayHowManyMoreHostsContentCanLose(t *testing.T) {
 	}
 	var totals Totals
 	for down, want := range []int32{2, 1, 0, -1, -1} {
-		share := ShareOf(row, func(node string) messages.WorkerState {
+		share := ShareOf(row, func(node string) Disk {
 			if int(node[0]-'0') < down {
-				return messages.WorkerState_UNREACHABLE
+				return DiskOf(node, &messages.WorkerRow{State: messages.WorkerState_UNREACHABLE})
 			}
-			return messages.WorkerState_HEALTHY
+			return DiskOf(node, &messages.WorkerRow{State: messages.WorkerState_HEALTHY})
 		})
 		totals.Add(share, 1)
 		assert.Equal(t,

@@ -230,7 +230,8 @@ func (a *assessment) checkVolumes() {
 // toleratesWithout returns how many more hosts a volume could lose: now, and once its members have caught up.
 func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
 	undamaged := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return !m.Damaged }
-	return durability.OfMembers(row, a.Locate, a.Holds)[durability.Host],
+	settled := func(row *messages.VolumeRow, m *messages.VolumeMember) bool { return m.Verified && a.Holds(row, m) }
+	return durability.OfMembers(row, a.Locate, settled)[durability.Host],
 		durability.OfMembers(row, a.Locate, undamaged)[durability.Host]
 }
 

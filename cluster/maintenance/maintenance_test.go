@@ -57,7 +57,12 @@ func holdsFragments(members ...string) func(*Input) {
 
 func TestAssess_SaysWhatAStopWouldCost(t *testing.T) {
 	standby := func(hosts int) func(*Input) {
-		return func(in *Input) { in.Hosts, in.Log, in.Log[0].Learner = in.Hosts[:hosts], in.Log[:2], true }
+		return func(in *Input) {
+			for _, h := range in.Hosts[hosts:] {
+				delete(in.Workers, h.ID)
+			}
+			in.Hosts, in.Log, in.Log[0].Learner = in.Hosts[:hosts], in.Log[:2], true
+		}
 	}
 	for name, c := range map[string]struct {
 		change                    func(*Input)

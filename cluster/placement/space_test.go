@@ -9,10 +9,10 @@ import (
 	"tiercel/messages"
 )
 
-func TestWorkerOf_DisksAndDatacentersAreAlikeToPlacementWhereTheyAreNotLicensed(t *testing.T) {
+func TestWorkerOf_ALicenceLimitsPlacementByTypeButNotByFailureDomain(t *testing.T) {
 	row := &messages.WorkerRow{DiskType: "nvme", Dc: "east", Rack: "r", Host: "h", State: messages.WorkerState_HEALTHY}
 	for level, want := range map[string][2]string{
-		"": {"", ""}, "standard": {"", ""}, "professional": {"nvme", ""}, "enterprise": {"nvme", "east"},
+		"": {"", "east"}, "standard": {"", "east"}, "professional": {"nvme", "east"}, "enterprise": {"nvme", "east"},
 	} {
 		w := placement.DiskOf("w", row, nil, &messages.ClusterRow{License: &messages.LicenseRow{Level: level}})
 		assert.Equal(t, want, [2]string{w.DiskType, w.DC}, level)

@@ -188,9 +188,11 @@ func (p *planner) movableOn(h *holders, disk string) []*messages.VolumeRow {
 }
 
 // isStable reports whether a volume needs no other change.
-func (v *volume) isStable() bool {
-	return v.row.State == messages.VolumeState_SEALED && !v.changing() &&
-		len(v.row.Members) == v.wanted*len(v.all) &&
+func (v *volume) isStable() bool { return v.row.State == messages.VolumeState_SEALED && v.isComplete() }
+
+// isComplete reports whether a volume has exactly its members, all of them good.
+func (v *volume) isComplete() bool {
+	return !v.changing() && len(v.row.Members) == v.wanted*len(v.all) &&
 		v.count(func(f *volume) bool { return len(f.good) == f.wanted }) == len(v.all)
 }
 

@@ -13,14 +13,17 @@ func planWithoutRest(all replication.Input) replication.Output {
 	rest := replication.NewRest(&messages.ClusterRow{
 		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
 	})
+	var ids []string
+	var disks []*messages.WorkerRow
 	for _, w := range all.Disks {
 		own := &messages.DiskRow{Id: w.ID}
 		if w.DiskFailed {
 			own.State = messages.DiskState_DISK_FAILED
 		}
-		row := &messages.WorkerRow{State: w.State, Draining: w.Draining, Host: w.Host}
-		rest.Learn([]string{w.ID}, []*messages.WorkerRow{row.ForDisk(own)})
+		row := &messages.WorkerRow{State: w.State, Draining: w.Draining, Host: w.Host, Rack: w.Rack, Dc: w.DC}
+		ids, disks = append(ids, w.ID), append(disks, row.ForDisk(own))
 	}
+	rest.Learn(ids, disks)
 	due := all
 	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), rest.AtRest)
 	for _, row := range all.Rows {

@@ -19,7 +19,7 @@ func (p *planner) respread(tiers *[3]TierDebt) {
 	var moves, fruitless [3]int
 	for _, v := range p.volumes {
 		goal, narrow := p.goal(v)
-		if !narrow || v.fragment != 0 || !v.isStable() || !p.holders.Fits(v.shape()) ||
+		if !narrow || v.fragment != 0 || !v.isComplete() || !p.holders.Fits(v.shape()) ||
 			v.row.LiveBytes <= 0 && !compaction.Pinned(p.in.Pins, v.row) {
 			continue
 		}
@@ -73,7 +73,7 @@ func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 // improves reports whether a move brings a volume closer to its goal. Replicas need no move that gains nothing itself.
 func (p *planner) improves(v *volume, goal durability.Goal, from, to string, others []durability.Location) bool {
 	at := p.disks[to].Location()
-	return goal.Gain(p.disks[from].Location(), at, others) > 0 &&
+	return at.Host != p.disks[from].Machine() && goal.Gain(p.disks[from].Location(), at, others) > 0 &&
 		(v.coded() || durability.Of(1, append(slices.Clip(others), at)).Exceeds(v.survives))
 }
 

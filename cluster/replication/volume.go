@@ -118,7 +118,8 @@ func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {
 // urgency orders volumes: those closest to loss first, then the more valuable tier. Tier 3 can be rebuilt, and is last.
 func urgency(a, b *volume) int {
 	return cmp.Or(one(a.tier == model.TierRebuildable)-one(b.tier == model.TierRebuildable),
-		a.survives[durability.Disk]-b.survives[durability.Disk], a.survives[durability.Host]-b.survives[durability.Host],
+		a.survives[durability.Disk]-b.survives[durability.Disk],
+		a.survives[durability.Host]-b.survives[durability.Host],
 		cmp.Compare(a.tier, b.tier), cmp.Compare(a.row.Id, b.row.Id),
 		len(a.leaving)+len(a.excused)-len(b.leaving)-len(b.excused), cmp.Compare(a.fragment, b.fragment))
 }

@@ -48,8 +48,8 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 	find := func(wanted func(old, next election.Candidate) bool, leastGain int) bool {
 		for _, c := range fit(in, byID) {
 			for _, id := range except(in.Voters, in.Self) {
-				if wanted(byID[id], c) &&
-					goal.Gain(locationOf(byID[id]), locationOf(c), locations(byID, except(in.Voters, id))) >= leastGain {
+				others := locations(byID, except(in.Voters, id))
+				if wanted(byID[id], c) && goal.Gain(locationOf(byID[id]), locationOf(c), others) >= leastGain {
 					from, to = id, c.RaftID
 					return true
 				}
@@ -62,7 +62,8 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 	}
 	onHDD := func(id uint64) bool { return byID[id].DiskType == "hdd" }
 	faster := func(old, next election.Candidate) bool {
-		return old.DiskType == "hdd" && next.DC == old.DC && hasGoodSSD(next, slices.Contains(in.Learners, next.RaftID)) &&
+		return old.DiskType == "hdd" && next.DC == old.DC &&
+			hasGoodSSD(next, slices.Contains(in.Learners, next.RaftID)) &&
 			(next.Rack != "" || old.Rack == "") // a worker without a label may be in any rack
 	}
 	if slices.ContainsFunc(in.Voters, onHDD) && find(faster, 0) {

@@ -48,7 +48,8 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 		}
 		switch {
 		case len(dcs) == 0:
-			return loss, invalid("there is no %s %.100q; 'tiercel workers' and 'tiercel disks' list the names", kind, name)
+			return loss, invalid("there is no %s %.100q; 'tiercel workers' and 'tiercel disks' list the names",
+				kind, name)
 		case len(dcs) > 1 && kind == "rack":
 			return loss, invalid("several datacenters have a rack %q; use rack:DC/%[1]s", name)
 		}

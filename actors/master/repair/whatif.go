@@ -57,7 +57,8 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 	if m.Disk == "" && !m.Forced {
 		why := whatif.Without(now.Input, whatif.Loss{Nodes: []string{m.Node}}).WhyNoQuorum()
 		if why != now.WhyNoQuorum() {
-			answer(ctx, model.Errorf(model.CodeConflict, op, "without %s, %s; start the other voters first", m.Node, why))
+			answer(ctx, model.Errorf(model.CodeConflict, op,
+				"without %s, %s; start the other voters first", m.Node, why))
 			return
 		}
 	}

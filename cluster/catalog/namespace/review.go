@@ -70,7 +70,8 @@ func (c *State) queueAdded(key string, was, is []storage.LiveRecord) {
 	}
 }
 
-// codable reports whether a record is coded, or may be large enough for that. Its row has this key, and so many records.
+// codable reports whether a record is coded, or may be large enough for that. Its row has this key, and so many
+// records.
 func (c *State) codable(key string, r storage.Record, records int) bool {
 	piece := records > 1 || strings.HasPrefix(key, table.PrefixManifest)
 	return c.ClusterRow.GetErasureUsed() && c.Halted == nil &&
