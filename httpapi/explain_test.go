@@ -44,7 +44,7 @@ func TestExplain_SaysWhereAFileIsAndWhy(t *testing.T) {
 			`when the file was stored or moved to the tier","volume_ids":[101],"members":["n-1"],` +
 			`"volumes":[{"volume_id":101,"state":"open",`,
 		"/models/m":  `"current":{"version":2,"size_bytes":3,"tier":1,"tier_reason":"the path begins with /models/"`,
-		"/tmp/moved": `"tier":1,"tier_reason":"it comes from the file's original path or an earlier table`,
+		"/tmp/moved": `"tier":1,"tier_reason":"it comes from the file's original path, an earlier table`,
 	} {
 		r := w.do("GET", explainURL+"?path="+path, nil)
 		require.Equal(t, 200, r.status, "%s", r.body)

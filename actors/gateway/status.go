@@ -67,8 +67,6 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if out := append(affected.Warnings(s.VolumeTotals), unscanned(s)...); len(out) > 0 {
 		s.Warnings, degraded = append(s.Warnings, out...), true
 	}
-	// The warnings of the licence say what to do.
-	degraded = degraded || license.EndCostsCopies(s.GetCluster().GetLicense(), license.CountWorkers(s.Workers))
 	degraded = warnOfWorkers(s) || degraded
 	if s.Ready {
 		s.Network = g.master.Network

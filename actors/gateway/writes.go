@@ -111,7 +111,7 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 		Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN,
 		Erasure: uint32(o.scheme),
 	}
-	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
+	if !license.Replicates(g.master.GetCluster(), model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
 	for i, node := range o.replicas {

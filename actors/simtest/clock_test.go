@@ -64,9 +64,9 @@ func TestStory_ALicenceThatEndedByWrongClocksGoesOnWhenTheyAreRight(t *testing.T
 		p.host = p.story.master()
 		if nodes > 1 {
 			r := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-			assert.Equal(t, "degraded", r.State, "new critical files get fewer copies than there could be")
+			assert.Equal(t, "healthy", r.State, "an expiry costs no copies")
 		}
-		require.Nil(t, p.put("/models/a", "with one copy", nil).Error)
+		require.Nil(t, p.put("/models/a", "while expired", nil).Error)
 		for _, h := range p.story.hosts {
 			h.node.SetWallClock(0)
 		}
@@ -77,7 +77,7 @@ func TestStory_ALicenceThatEndedByWrongClocksGoesOnWhenTheyAreRight(t *testing.T
 				return p.copiesOf(model.TierCritical) == 3
 			}, 5*time.Minute), "%v", p.catalogRows())
 		}
-		assert.Equal(t, "with one copy", p.value("/models/a"))
+		assert.Equal(t, "while expired", p.value("/models/a"))
 		assert.Empty(t, p.story.bad)
 	}
 }

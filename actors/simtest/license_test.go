@@ -140,7 +140,7 @@ func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *
 	}, time.Minute), "a master is elected, and logs that the licence has ended: %s", p.story.state())
 	p.host = p.story.master()
 
-	assert.Equal(t, "license_denied", p.asked("/new", model.TierCritical).GetError().GetCode())
+	require.Nil(t, p.asked("/new", model.TierCritical).Error)
 	require.Nil(t, p.put("/models/new", "by its path", nil).Error)
 	p.readBack()
 	gone := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
@@ -167,7 +167,15 @@ func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *
 	p.readBack()
 	assert.Len(t, p.workersOf(p.host), 6, "nobody was thrown out")
 
-	// Before its end it could not be taken back by the clock; a new one brings all back.
+	late := p.asked("/late", model.TierCritical)
+	require.Nil(t, late.Error)
+	assert.Len(t, late.Volumes[0].Members, 3)
+	for _, row := range p.catalogRows() {
+		assert.Zero(t, row.LicensedCopies, "volumes from after the expiry have all their copies: %v", row)
+	}
+
+	seventh := p.story.addHost()
+	require.False(t, p.story.world.RunUntil(p.in(seventh), 5*time.Second), "no node joins")
 	require.Nil(t, p.install(license.Enterprise, time.Hour).Error)
-	require.Nil(t, p.asked("/new", model.TierCritical).Error)
+	require.True(t, p.story.world.RunUntil(p.in(seventh), time.Minute), "%s", p.story.state())
 }

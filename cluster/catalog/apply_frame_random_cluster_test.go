@@ -219,6 +219,9 @@ func (s *randomSite) operator() {
 		s.send(&messages.CheckStateHash{AtIndex: s.index, Hash: s.c.StateHash()})
 		s.send(&messages.RaiseVersion{Version: nextVersion})
 	case 11: // a short time without a licence
+		if s.oneIn(2) {
+			s.send(setLicense("free", 1, 1<<40).GetSetLicense())
+		}
 		s.send(&messages.NoteLicenseTime{AtUnixMs: 1 << 41})
 		s.register(s.node())
 		s.send(&messages.CreateVolume{Tier: 1, Members: []string{s.node()}})

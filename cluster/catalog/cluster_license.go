@@ -5,6 +5,7 @@ import (
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -65,7 +66,6 @@ func (c *Catalog) noteLicenseTime(e core.Entry, note *messages.NoteLicenseTime) 
 			c.state.RecordEvent(e, messages.EventRow_LICENSE_EXPIRED, &core.Event{Subject: next.Id})
 		}
 		if old.Expired && !next.Expired {
-			c.state.LiftCopies()
 			c.state.Relabel()
 			c.state.RecordEvent(e, messages.EventRow_LICENSE_REVIVED, &core.Event{Subject: next.Id})
 		}
@@ -84,7 +84,7 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 	}
 	more := func(now, before uint32) bool { return now > 1 && (set.CopiesAsked || now != before) }
 	if more(t.Copies, old.Copies) || more(t.MinCopies, old.MinCopies) {
-		if d := c.state.Grant().DenyCopies(model.Tier(t.Tier)); d != nil {
+		if d := c.state.Grant().DenyCopies(model.Tier(t.Tier)); d != nil && !c.withinKeptCopies(t) {
 			return c.state.Unlicensed(d)
 		}
 	}
@@ -93,4 +93,12 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 		return c.state.Unlicensed(c.state.Grant().Deny(license.DiskPlacement))
 	}
 	return nil
+}
+
+// withinKeptCopies reports whether a tier's new row needs no more copies than the tier keeps after an expiry. An
+// operator who cannot replace a lost host must be able to lower copies and min_copies.
+func (c *Catalog) withinKeptCopies(next *messages.TierRow) bool {
+	cluster, t := c.state.ClusterRow, model.Tier(next.Tier)
+	return c.state.Grant().Kept().DenyCopies(t) == nil &&
+		int(max(next.Copies, next.MinCopies)) <= tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor))
 }

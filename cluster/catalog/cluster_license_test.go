@@ -285,7 +285,7 @@ func TestLicense_ExpiryBlocksNoDeleteNoRepairNoDrainAndNoWorkerThatIsThere(t *te
 	r := busy(t)
 	r.mustDo(noteTime(1000))
 	require.True(t, r.c.Cluster().License.Expired)
-	r.refuses(model.CodeLicenseDenied, r.asked("/new", 1, 1))
+	r.mustDo(r.asked("/new", 1, 1))
 	r.refuses(model.CodeLicenseDenied, r.joins(6))
 	r.mustDo(r.asked("/by its path", 1, 0))
 	goesOn(t, r)
@@ -311,7 +311,29 @@ func TestLicense_VolumesMadeWithOneCopyGetTheRestWhenALicenceHasIt(t *testing.T)
 	r.mustDo(noteTime(1000))
 	assert.Zero(t, r.volume(1).LicensedCopies, "expiry takes nothing away")
 	r.mustDo(createVolume(model.TierCritical, "w-1"))
-	assert.EqualValues(t, 1, r.volume(4).LicensedCopies)
+	assert.Zero(t, r.volume(4).LicensedCopies, "nor from new volumes")
+	r.mustDo(setLicense("free", 1100, 2000))
+	r.mustDo(createVolume(model.TierCritical, "w-1"))
+	assert.EqualValues(t, 1, r.volume(5).LicensedCopies)
+}
+
+func TestLicense_AfterExpiryCopiesMayBeLoweredAndNotRaised(t *testing.T) {
+	r := busy(t)
+	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 4, MinCopies: 4}))
+	r.mustDo(noteTime(1000))
+	r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3", "w-4"))
+	r.refuses(model.CodeLicenseDenied, setTier(&messages.TierRow{Tier: 1, Copies: 5}))
+	r.refuses(model.CodeLicenseDenied, setTier(&messages.TierRow{Tier: 3, Copies: 2}))
+	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 3, MinCopies: 2}))
+}
+
+func TestLicense_AnExplicitMinCopiesOutlastsADowngrade(t *testing.T) {
+	r := busy(t)
+	r.mustDo(setTier(&messages.TierRow{Tier: 1, MinCopies: 2}))
+	r.mustDo(setLicense("free", 200, 1000))
+	r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3"))
+	assert.Zero(t, r.volume(5).LicensedCopies)
+	r.refuses(model.CodeLicenseDenied, createVolume(model.TierImportant, "w-1", "w-2"))
 }
 
 func TestLicense_AClockThatWasMovedBackRevivesNothing(t *testing.T) {
@@ -331,7 +353,7 @@ func TestLicense_ARetryOfAWriteFromBeforeIsAnsweredAsThen(t *testing.T) {
 	cmd := r.asked("/a", 1, 1)
 	cmd.IdempotencyKey = "k"
 	first := r.mustDo(cmd)
-	r.mustDo(noteTime(1000))
+	r.mustDo(setLicense("free", 200, 1000))
 	assert.Equal(t, first.Version, r.mustDo(cmd).Version)
 }
 

@@ -168,11 +168,11 @@ func TestMarkEncrypted_AlsoMarksParts(t *testing.T) {
 	assert.Empty(t, r.c.Verify())
 }
 
-func TestReplaceRecord_KeepsTheCopiesAfterALicenceHasExpired(t *testing.T) {
+func TestReplaceRecord_KeepsTheCopiesAfterADowngrade(t *testing.T) {
 	r := busy(t)
 	mirrored := r.mustDo(createVolume(model.TierCritical, "w-2", "w-3", "w-4")).Id
 	r.mustDo(r.putInto(mirrored, "/mirrored", 10))
-	r.mustDo(noteTime(1000))
+	r.mustDo(setLicense("free", 200, 1000))
 	single := r.mustDo(createVolume(model.TierCritical, "w-1")).Id
 	r.mustDo(r.putInto(single, "/single", 10))
 	r.refusesFor("fewer_copies", replaceRecord(r.liveRecords(mirrored)[0].Extent, withKey(11, r.extent(single, 10))))

@@ -95,7 +95,7 @@ func (h *hosts) allows(f form) bool {
 // obstacle says why no volume of a form can be opened now, or returns "".
 func (h *hosts) obstacle(f form) string {
 	switch {
-	case !license.Of(h.cluster.GetLicense()).Replicates(f.tier):
+	case !license.Replicates(h.cluster, f.tier):
 		return "the licence does not cover the replication of that tier"
 	case !h.allows(f):
 		return "that scheme survives fewer lost hosts than the tier promises"

@@ -172,15 +172,6 @@ func hourly(from int64, count int) (out []int64) {
 	return out
 }
 
-func TestEndCostsCopies_OnlyWhereALicenceEndedThatHadThem(t *testing.T) {
-	ended := &messages.LicenseRow{Level: string(Enterprise), Expired: true}
-	assert.True(t, EndCostsCopies(ended, 2))
-	assert.False(t, EndCostsCopies(ended, 1), "one worker has no room for another copy")
-	assert.False(t, EndCostsCopies(&messages.LicenseRow{Level: string(Enterprise)}, 5))
-	assert.False(t, EndCostsCopies(&messages.LicenseRow{Level: string(Free), Expired: true}, 5))
-	assert.False(t, EndCostsCopies(nil, 5))
-}
-
 func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	day := 24 * time.Hour
 	row, _, _ := Install(nil, set(facts("l-1", 0, 100*day.Milliseconds()), 1), 1)
@@ -201,13 +192,11 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	assert.Equal(t, "free", after.Level)
 	assert.Equal(t, StateExpired, after.State)
 	assert.EqualValues(t, 1, after.MaxWorkers)
-	require.Len(t, after.Warnings, 4, "%v", after.Warnings)
+	require.Len(t, after.Warnings, 2, "%v", after.Warnings)
 	assert.Contains(t, after.Warnings[0].Text,
-		"expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
+		"expired on 1970-04-11T00:00:00Z: "+AfterExpiry)
 	assert.Contains(t, after.Warnings[1].Text,
 		"the cluster has 5 data workers and the licence level free allows 1: they stay")
-	assert.Contains(t, after.Warnings[2].Text, "new volumes of tier 1 have one copy")
-	assert.Contains(t, after.Warnings[3].Text, "new volumes of tier 2 have one copy")
 
 	early := at(100*day-5*time.Minute, 1)
 	assert.Contains(t, early.Warnings[0].Text,

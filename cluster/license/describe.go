@@ -2,7 +2,6 @@ package license
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +12,10 @@ import (
 
 // WarnBefore is how long before a licence expires the warnings start.
 const WarnBefore = 30 * 24 * time.Hour
+
+// AfterExpiry tells an operator what an expiry changes.
+const AfterExpiry = "no node can join, rebalancing stops, and new uses of licensed features are refused. " +
+	"The present nodes keep their copies, repair and failover"
 
 // The states of a licence.
 const (
@@ -50,9 +53,13 @@ func Describe(row *messages.LicenseRow, workers int, now time.Time) *messages.Li
 
 // DescribeIn is Describe for a cluster whose workers are known by their rows.
 func DescribeIn(
-	row *messages.LicenseRow, nodes []string, workers []*messages.WorkerRow, now time.Time,
+	cluster *messages.ClusterRow, nodes []string, workers []*messages.WorkerRow, now time.Time,
 ) *messages.LicenseInfo {
+	row := cluster.GetLicense()
 	info := Describe(row, CountWorkers(workers), now)
+	if info.Workers > 1 {
+		info.Warnings = append(info.Warnings, copyWarnings(cluster)...)
+	}
 	info.Warnings = append(info.Warnings, Of(row).labelWarnings(nodes, workers)...)
 	return info
 }
@@ -80,9 +87,8 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 		switch {
 		case row.Expired:
 			out = append(out, warning.LicenseExpired.Newf(
-				"the licence %s (%s) expired on %s: the cluster works at the level free. Reads, deletes, repair, "+
-					"drain and the existing workers keep working; install a new one with `tiercel license "+
-					"install`", row.Id, row.Level, ends.Format(time.RFC3339)))
+				"the licence %s (%s) expired on %s: %s; install a new one with `tiercel license install`",
+				row.Id, row.Level, ends.Format(time.RFC3339), AfterExpiry))
 		case left <= 0:
 			out = append(out, warning.ClockWrong.Newf(
 				"by the clock of this node the licence %s ended on %s, but most clocks of the cluster disagree: "+
@@ -90,8 +96,8 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 				row.Id, ends.Format(time.RFC3339)))
 		case left <= WarnBefore:
 			out = append(out, warning.LicenseExpiring.Newf(
-				"the licence %s (%s) expires on %s, in %s: from then on the cluster works at the level free",
-				row.Id, row.Level, ends.Format(time.RFC3339), span(left)))
+				"the licence %s (%s) expires on %s, in %s: from then on %s",
+				row.Id, row.Level, ends.Format(time.RFC3339), span(left), AfterExpiry))
 		}
 	}
 	if most := g.MaxWorkers(); most > 0 && uint64(workers) > most {
@@ -99,25 +105,19 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 			"the cluster has %d data workers and the licence level %s allows %d: they stay, and no new worker can join",
 			workers, g.level, most))
 	}
-	for _, t := range model.Tiers[:2] { // tier 3 has one copy anyway
-		if d := g.DenyCopies(t); d != nil && workers > 1 {
-			out = append(out, warning.LicenseLimits.Newf(
-				"new volumes of tier %d have one copy, and requests cannot name this tier: %s. "+
-					"Open volumes keep their copies", t, Sentence(d.facts)))
-		}
-	}
 	return out
 }
 
-// EndCostsCopies reports whether new files get fewer copies because the licence has expired.
-func EndCostsCopies(row *messages.LicenseRow, workers int) bool {
-	if !row.GetExpired() || workers < 2 {
-		return false
+// copyWarnings returns a warning for each tier that the licence limits to one copy.
+func copyWarnings(cluster *messages.ClusterRow) (out []*messages.Warning) {
+	for _, t := range model.Tiers[:2] { // tier 3 has one copy anyway
+		if !Replicates(cluster, t) {
+			out = append(out, warning.LicenseLimits.Newf(
+				"new volumes of tier %d have one copy, and requests cannot name this tier: %s. "+
+					"Open volumes keep their copies", t, Sentence(Of(cluster.GetLicense()).DenyCopies(t).facts)))
+		}
 	}
-	now, before := Of(row), Grant{level: Level(row.Level)}
-	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
-		return before.Replicates(t) && !now.Replicates(t)
-	})
+	return out
 }
 
 // span formats a duration for people.

@@ -10,10 +10,12 @@
 //     that time.
 //   - A command's time comes from the majority of the cluster's clocks. A leap ahead is undone, with any expiry that it
 //     caused, if the clocks go back within a day.
-//   - Once its expiry is logged, a licence has the level free.
+//   - Once its expiry is logged, a licence has the level free for new nodes, rules and settings. Copies, placement and
+//     failover keep the level of the licence.
+//   - No licence overrides an explicit min_copies.
 //   - The licence is never checked for reads, deletes, repair, drain, export, or a registered worker.
 //
-// Read first: table.go (levels and features), rule.go (what a row allows, and when).
+// Read first: table.go (levels and features), rule.go (what a row allows, and when), copies.go (replicated tiers).
 //
-// The codes of its warnings are in cluster/warning.
+// The codes of its warnings are in cluster/warning. It reads min_copies and the tier of a path with cluster/tier.
 package license

@@ -55,7 +55,8 @@ func TestDescribeIn_WarnsOfLabelsThatWaitAndSaysWhatToDo(t *testing.T) {
 		labelled("esat", ""), labelled("esat", "east"), labelled("esat", "east"),
 		{Dc: "esat", DcAsked: "west", State: messages.WorkerState_LEFT},
 	}
-	info := DescribeIn(row, nodes, rows, time.UnixMilli(0))
+	cluster := &messages.ClusterRow{License: row}
+	info := DescribeIn(cluster, nodes, rows, time.UnixMilli(0))
 	require.Len(t, info.Warnings, 1)
 	assert.Equal(t, "started with --dc east and kept in datacenter esat: n-2 and n-3. "+
 		"cross-datacenter replication is not part of the licence level professional, so a new label applies only "+
@@ -66,7 +67,7 @@ func TestDescribeIn_WarnsOfLabelsThatWaitAndSaysWhatToDo(t *testing.T) {
 	for i := range 20 {
 		nodes, rows = append(nodes, fmt.Sprintf("m-%02d", i)), append(rows, labelled("esat", "west"))
 	}
-	info = DescribeIn(row, nodes, rows, time.UnixMilli(0))
+	info = DescribeIn(cluster, nodes, rows, time.UnixMilli(0))
 	assert.Contains(t, info.Warnings[len(info.Warnings)-1].Text, ": m-00, m-01, m-02, m-03, m-04 and 15 more. ")
-	assert.Empty(t, DescribeIn(row, nodes[:1], rows[:1], time.UnixMilli(0)).Warnings)
+	assert.Empty(t, DescribeIn(cluster, nodes[:1], rows[:1], time.UnixMilli(0)).Warnings)
 }

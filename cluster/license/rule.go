@@ -14,7 +14,8 @@ import (
 // NoteEvery is how often the master logs the time while there is a licence that can expire.
 const NoteEvery = time.Hour
 
-// Grant is what a cluster may do by its licence.
+// Grant is what a cluster may do by its licence. Has and the denials judge new nodes, rules and settings by the level
+// in force. Rules that protect data use Kept or Replicates, which an expiry does not change.
 type Grant struct {
 	level Level
 	row   *messages.LicenseRow // last installed licence, or nil
@@ -23,8 +24,17 @@ type Grant struct {
 // Of returns the grant of a licence row. The level is Free if the row is nil, expired or of an unknown level.
 func Of(row *messages.LicenseRow) Grant {
 	g := Grant{level: Free, row: row}
-	if row != nil && !row.Expired && Level(row.Level).Known() {
-		g.level = Level(row.Level)
+	if row.GetExpired() {
+		return g
+	}
+	return g.Kept()
+}
+
+// Kept returns the grant at the level of the installed licence, even if that has expired. It decides the copies,
+// placement and votes of the registered nodes.
+func (g Grant) Kept() Grant {
+	if level := Level(g.row.GetLevel()); level.Known() {
+		g.level = level
 	}
 	return g
 }
@@ -32,7 +42,7 @@ func Of(row *messages.LicenseRow) Grant {
 // Level is the level in force.
 func (g Grant) Level() Level { return g.level }
 
-// Has reports whether a feature is there at all; Replicates says for which tiers.
+// Has reports whether the level has a feature, for any tier.
 func (g Grant) Has(f Feature) bool { return at(g.level, f).has }
 
 // MaxWorkers is how many data workers may register; 0: any number.
@@ -44,27 +54,10 @@ func (g Grant) MaxWorkers() uint64 {
 	return most
 }
 
-// Replicates reports whether new content of a tier may have more than one copy.
-func (g Grant) Replicates(t model.Tier) bool {
+// replicates reports whether the level has replication for a tier.
+func (g Grant) replicates(t model.Tier) bool {
 	return strings.Contains(at(g.level, Tiered).tiers, strconv.Itoa(int(t))) &&
 		(t != model.TierCritical || g.Has(Synchronous))
-}
-
-// SingleCopyTiers returns the tiers of which new volumes get one copy, for want of a licence.
-func (g Grant) SingleCopyTiers() map[model.Tier]bool {
-	out := make(map[model.Tier]bool)
-	for _, t := range model.Tiers {
-		out[t] = !g.Replicates(t)
-	}
-	return out
-}
-
-// Copies returns wanted, capped at 1 if the licence does not replicate the tier.
-func (g Grant) Copies(t model.Tier, wanted int) int {
-	if !g.Replicates(t) {
-		return min(wanted, 1)
-	}
-	return wanted
 }
 
 // Denial says that something is not licensed. The log stores its facts; Sentence turns them into a message.
@@ -107,18 +100,18 @@ func (g Grant) Deny(f Feature) *Denial {
 }
 
 // DenyTier returns a denial if a client may not request a tier explicitly, else nil. Tier 3 has one copy and is always
-// allowed.
+// allowed. An expiry takes no tier away.
 func (g Grant) DenyTier(t model.Tier) *Denial {
-	if t == model.TierRebuildable {
+	if t == model.TierRebuildable || g.Kept().replicates(t) {
 		return nil
 	}
 	return g.DenyCopies(t)
 }
 
-// DenyCopies returns a denial if a tier is limited to one copy, else nil.
+// DenyCopies returns a denial if the level has no replication for a tier, else nil.
 func (g Grant) DenyCopies(t model.Tier) *Denial {
 	switch {
-	case g.Replicates(t):
+	case g.replicates(t):
 		return nil
 	case t == model.TierCritical:
 		return g.Deny(Synchronous)

@@ -63,7 +63,7 @@ func TestTable_EveryRowAtEveryLevelIsWhatTheRulesAllow(t *testing.T) {
 			case Tiered:
 				for _, tier := range model.Tiers {
 					in := cell == "all" || strings.Contains(cell, strconv.Itoa(int(tier)))
-					assert.Equal(t, in, g.Replicates(tier), "%s, tier %d: %s", level, tier, cell)
+					assert.Equal(t, in, g.replicates(tier), "%s, tier %d: %s", level, tier, cell)
 				}
 			default:
 				assert.Equal(t, cell == "yes", g.Has(f), "%s at %s: %s", f, level, cell)
@@ -133,9 +133,9 @@ func TestGrant_ATierOfOneCopyAsksForNothing(t *testing.T) {
 	assert.Nil(t, granted(Enterprise).DenyDC("b", []string{"a"}))
 	assert.Nil(t, granted(Free).DenyDC("a", []string{"", "a", "a"}))
 	assert.Nil(t, granted(Free).DenyDC("", []string{"a"}), "a node without a label is nowhere else")
-	assert.Equal(t, 1, granted(Standard).Copies(model.TierCritical, 3))
-	assert.Equal(t, 2, granted(Standard).Copies(model.TierImportant, 2))
-	assert.Equal(t, 3, granted(Professional).Copies(model.TierCritical, 3))
+	assert.Equal(t, 1, Copies(clusterAt(Standard), model.TierCritical, 3))
+	assert.Equal(t, 2, Copies(clusterAt(Standard), model.TierImportant, 2))
+	assert.Equal(t, 3, Copies(clusterAt(Professional), model.TierCritical, 3))
 }
 
 func TestGrant_ALimitOfItsOwnNarrowsTheLevelAndNeverWidensIt(t *testing.T) {
@@ -153,7 +153,7 @@ func TestGrant_SingleCopyTiersAreThoseThatGetOneCopy(t *testing.T) {
 	for level, want := range map[string][3]bool{
 		"": {true, true, true}, "standard": {true, false, false}, "professional": {}, "enterprise": {},
 	} {
-		s := Of(&messages.LicenseRow{Level: level}).SingleCopyTiers()
+		s := SingleCopyTiers(clusterAt(Level(level)))
 		assert.Equal(t, want, [3]bool{s[1], s[2], s[3]}, level)
 	}
 }

@@ -203,7 +203,7 @@ func (a *assessment) checkWrites() {
 	for _, t := range model.Tiers {
 		least := tier.MinCopies(a.Cluster.Tiers, t, present)
 		switch wanted := tier.Wanted(a.Cluster.Tiers, t, int(a.Cluster.ReplicationFactor)); {
-		case !license.Of(a.Cluster.License).Replicates(t):
+		case !license.Replicates(a.Cluster, t):
 		case a.writable < least:
 			addf(&a.out.Blockers, "writes to tier %d would fail: they need %d hosts (min_copies), and %d would remain",
 				t, least, a.writable)

@@ -26,7 +26,7 @@ func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) <
 // DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type and the
 // datacenter if the licence does not cover placement by them.
 func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
-	grant := license.Of(cluster.GetLicense())
+	grant := license.Of(cluster.GetLicense()).Kept()
 	d := Disk{
 		ID: disk, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),

@@ -17,5 +17,7 @@ func TestWorkerOf_DisksAndDatacentersAreAlikeToPlacementWhereTheyAreNotLicensed(
 		w := placement.DiskOf("w", row, nil, &messages.ClusterRow{License: &messages.LicenseRow{Level: level}})
 		assert.Equal(t, want, [2]string{w.DiskType, w.DC}, level)
 		assert.Equal(t, "h", w.Host, "%s: two copies are never on one host", level)
+		expired := &messages.ClusterRow{License: &messages.LicenseRow{Level: level, Expired: true}}
+		assert.Equal(t, w, placement.DiskOf("w", row, nil, expired), "%s: an expiry changes no placement", level)
 	}
 }

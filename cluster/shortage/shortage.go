@@ -19,9 +19,9 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 		return nil
 	}
 	hosts, stay := present(nodes, rows)
-	grant := license.Of(cluster.License)
+	grant := license.Of(cluster.License).Kept()
 	for _, t := range model.Tiers {
-		if grant.Replicates(t) {
+		if license.Replicates(cluster, t) {
 			out = append(out, copies(cluster, t, hosts, stay)...)
 		}
 	}
@@ -35,9 +35,8 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 // Waits reports whether writes of any tier wait because there are too few workers.
 func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) bool {
 	hosts, stay := present(nodes, rows)
-	grant := license.Of(cluster.GetLicense())
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
-		return cluster != nil && stay > 0 && grant.Replicates(t) && hosts < tier.MinCopies(cluster.Tiers, t, stay)
+		return stay > 0 && license.Replicates(cluster, t) && hosts < tier.MinCopies(cluster.Tiers, t, stay)
 	})
 }
 

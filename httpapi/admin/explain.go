@@ -191,7 +191,7 @@ func whereIs(
 	case uint32(byTable) == row.Tier:
 		a.TierReason = reason
 	default:
-		a.TierReason = "it comes from the file's original path or an earlier table; " +
+		a.TierReason = "it comes from the file's original path, an earlier table or its S3 storage class; " +
 			"moves and table changes keep the tier"
 	}
 	for _, v := range stat.Volumes {

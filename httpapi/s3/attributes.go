@@ -36,7 +36,8 @@ const (
 // attributes are what a request says about the object that it writes.
 type attributes struct {
 	path        string
-	tier        model.Tier // unset: the path decides
+	tier        model.Tier // as in model.PutRequest
+	placed      model.Tier
 	contentType string
 	meta        model.Meta
 	lock        model.Lock
@@ -50,7 +51,7 @@ func (r *request) attributes() (a *attributes, err error) {
 	if a.path, err = pathOf(r.bucket, r.key); err != nil {
 		return nil, err
 	}
-	if a.tier, err = storageclass.Tier(r.field(fieldStorageClass)); err != nil {
+	if err = r.addClass(a); err != nil {
 		return nil, err
 	}
 	for _, f := range r.amz {
@@ -78,8 +79,20 @@ func (a *attributes) request() (*model.PutRequest, error) {
 	meta, err := a.meta.Encode()
 	return &model.PutRequest{
 		Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta, Lock: a.lock, Public: a.public,
-		Encryption: a.encryption,
+		Placed: a.placed, Encryption: a.encryption,
 	}, err
+}
+
+// namedTier returns the tier that the request's storage class gives the object, or TierUnset if it names no class.
+func (a *attributes) namedTier() model.Tier { return cmp.Or(a.tier, a.placed) }
+
+func (r *request) addClass(a *attributes) error {
+	class, err := storageclass.Tier(r.field(fieldStorageClass))
+	if err != nil || class == model.TierUnset {
+		return err
+	}
+	a.tier, a.placed, err = r.Store.PlaceClass(r.ctx, a.path, class)
+	return err
 }
 
 func (r *request) addRedirect(a *attributes) error {

@@ -104,7 +104,7 @@ func (c *copying) copy() (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	inPlace := c.source.path == a.path && uint32(a.tier) == row.TierAsked && sameSum
+	inPlace := c.source.path == a.path && a.keepsTier(row) && sameSum
 	if inPlace {
 		if inPlace, err = c.keepsEncryption(row); err != nil {
 			return nil, err
@@ -127,6 +127,14 @@ func (c *copying) copy() (*messages.FileRow, error) {
 		}
 	}
 	return c.copyContent(row, algorithm, req)
+}
+
+// keepsTier reports whether a copy of a row onto itself can keep the row's tier, and the tier that was asked for.
+func (a *attributes) keepsTier(row *messages.FileRow) bool {
+	if row.TierAsked != 0 {
+		return uint32(a.tier) == row.TierAsked
+	}
+	return a.namedTier() == model.TierUnset || uint32(a.namedTier()) == row.Tier
 }
 
 // keepsEncryption reports whether a copy of a row onto itself needs no new encryption, by its request or by its rule.

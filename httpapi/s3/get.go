@@ -126,7 +126,7 @@ func (r *request) describe(row *messages.FileRow) {
 	r.setHeader("Accept-Ranges", "bytes")
 	r.setHeader("Content-Security-Policy", "sandbox")
 	r.setHeader("X-Content-Type-Options", "nosniff")
-	r.setHeader(fieldStorageClass, storageclass.Of(row.TierAsked))
+	r.setHeader(fieldStorageClass, storageclass.Of(row.Tier))
 	for _, p := range slices.Backward(r.query) { // the first of several counts
 		if name, overrides := strings.CutPrefix(p.Name, "response-"); overrides && p.Value != "" {
 			if i := slices.Index(model.HeaderNames[:], name); i >= 0 {
@@ -204,7 +204,7 @@ func (r *request) getAttributes() error {
 		}
 	}
 	if slices.Contains(wanted, "StorageClass") {
-		out.StorageClass = storageclass.Of(row.TierAsked)
+		out.StorageClass = storageclass.Of(row.Tier)
 	}
 	if slices.Contains(wanted, "ObjectSize") {
 		out.ObjectSize = &row.SizeBytes

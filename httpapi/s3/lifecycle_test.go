@@ -102,6 +102,7 @@ func TestLifecycle_AnythingElseIsRejectedByName(t *testing.T) {
 		{"NotImplemented", "NoncurrentVersionTransition", "<NoncurrentVersionTransition/>"},
 		{"NotImplemented", "more than one Transition", toTier3 + toTier3},
 		{"NotImplemented", "more than one Transition", toTier3 + "</Rule><Rule>" + enabled + toTier3},
+		{"InvalidArgument", "STANDARD", strings.Replace(toTier3, "REDUCED_REDUNDANCY", "STANDARD", 1)},
 		{"InvalidArgument", "GLACIER", strings.Replace(toTier3, "REDUCED_REDUNDANCY", "GLACIER", 1)},
 		{"InvalidArgument", "Days of Expiration", "<Expiration><Days>0</Days></Expiration>"},
 		{"InvalidArgument", "Days of Expiration", "<Expiration><Days>213503982334602</Days></Expiration>"},

@@ -196,7 +196,7 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 		return e
 	}
 	stored := storedSum(row)
-	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, storageclass.Of(row.TierAsked)
+	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, storageclass.Of(row.Tier)
 	e.ChecksumAlgorithm, e.ChecksumType = stored.algorithm.Upper(), stored.kind()
 	return e
 }

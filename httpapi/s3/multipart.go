@@ -125,7 +125,7 @@ func (r *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	tier := a.tier
+	tier := a.namedTier()
 	if tier == model.TierUnset {
 		status, err := r.Store.Cluster(r.ctx)
 		if err != nil {
@@ -260,7 +260,7 @@ func (r *request) describeUpload(id string, upload *messages.MultipartRow) uploa
 	row := upload.File
 	algorithm, kind := announced(row)
 	return uploadEntry{
-		upload.Key, id, timestamp(modified(row)), storageclass.Of(row.TierAsked), *r.owner(), *r.owner(),
+		upload.Key, id, timestamp(modified(row)), storageclass.Of(row.Tier), *r.owner(), *r.owner(),
 		algorithm.Upper(), kind,
 	}
 }

@@ -57,6 +57,26 @@ func TestACopyOntoItselfMayRepeatItsStorageClass(t *testing.T) {
 	require.Equal(t, "blue", s.store.rows["default/pail/a"].Meta["team"])
 }
 
+func TestTheStorageClassFollowsTheRealTierAndStandardLeavesTier3(t *testing.T) {
+	s := newSite(t)
+	shows := func(class string) {
+		t.Helper()
+		head := s.answers("", s.request("reader", "HEAD /pail/a", ""))
+		require.Equal(t, class, string(head.Header.Peek(fieldStorageClass)))
+		for _, line := range []string{"?prefix=a", "?prefix=a&list-type=2", "?prefix=a&versions", "/a?attributes"} {
+			got := s.want("", "reader", "GET /pail"+line, "", "X-Amz-Object-Attributes: StorageClass")
+			require.Contains(t, got, "<StorageClass>"+class+"<", line)
+		}
+	}
+	s.want("", "writer", "PUT /pail/a", "content")
+	for i, class := range []string{"STANDARD", "STANDARD_IA", "REDUCED_REDUNDANCY"} {
+		s.store.rows["default/pail/a"].Tier = uint32(i + 1)
+		shows(class)
+	}
+	s.want("", "writer", "PUT /pail/a", "", "X-Amz-Copy-Source: pail/a", fieldStorageClass+": STANDARD")
+	shows("STANDARD")
+}
+
 func TestOnlyAnEmptyNotificationConfigurationIsAccepted(t *testing.T) {
 	s := newSite(t)
 	const line, root = "PUT /pail?notification", "NotificationConfiguration"

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"sync"
 
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/internal/data/multipart/multiparttest"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
@@ -55,6 +57,7 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 	s.writes++
 	row := &messages.FileRow{
 		Version: s.writes, Meta: map[string]string{}, ModifiedUnixMs: int64(s.writes) * 1000, SizeBytes: uint64(size),
+		Tier:      uint32(cmp.Or(req.Tier, req.Placed, defaultTiers.For(req.Path))),
 		TierAsked: uint32(req.Tier), ContentType: req.ContentType, Public: req.Public,
 		Digests: messages.DigestsOf(req.Digests), Encryption: messages.StoredEncryption(req.Encryption),
 	}
@@ -237,6 +240,13 @@ func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) 
 	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{}}, nil
 }
 
-func (*rowStore) TierOf([]*messages.TierRow, string) (model.Tier, string) {
-	return model.TierCritical, ""
+var defaultTiers = tier.NewTable(tier.DefaultRows())
+
+func (*rowStore) TierOf(_ []*messages.TierRow, path string) (model.Tier, string) {
+	return defaultTiers.Why(path)
+}
+
+func (*rowStore) PlaceClass(_ context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+	asked, placed = license.PlaceClass(nil, path, class)
+	return asked, placed, nil
 }

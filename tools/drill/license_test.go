@@ -128,7 +128,7 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.install("--level", "free")
 	assert.True(t, procs.Until(procs.Timeout, func() bool { return len(l.diskTerms()) == 1 }),
 		"all disks are alike to placement where they are not licensed")
-	l.goesOn("downgrade", 6)
+	l.goesOn("downgrade", 6, false)
 	l.installEnding()
 	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return strings.Contains(l.must("license", "show"), "state        expired")
@@ -136,7 +136,9 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]), "expired on")
 	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]),
 		"the cluster has 6 data workers and the licence level free allows 1: they stay")
-	l.goesOn("expiry", 6)
+	l.goesOn("expiry", 6, true)
+	l.copies("/models/expired", 3, false)
+	l.tries(false, "synchronous replication (tier 1)", "professional", "tier", "set", "1", "--copies", "4")
 	l.repairs("/models/professional")
 }
 
@@ -192,9 +194,9 @@ func (l *ladder) staysIn(n *procs.Node) {
 }
 
 // goesOn does what no licence is ever in the way of.
-func (l *ladder) goesOn(when string, workers int) {
+func (l *ladder) goesOn(when string, workers int, hasTier1 bool) {
 	l.t.Helper()
-	l.tries(false,
+	l.tries(hasTier1,
 		"synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, "/"+when+"/asked-1")
 	l.must("put", "-q", l.local, "/models/"+when)
 	assert.Equal(l.t, "content", l.must("get", "-q", "/models/professional", "-"))

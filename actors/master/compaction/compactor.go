@@ -169,7 +169,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		}
 	}
 	c.window = c.windowBytes()
-	movable := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
+	movable := rules.Keeping(c.space.Movable(), license.SingleCopyTiers(c.cluster))
 	converting := c.planConversion(ctx, s.Reviewing)
 	c.planVolumes(ctx, slices.DeleteFunc(slices.Clone(movable), func(row *messages.VolumeRow) bool {
 		return converting[row.Id] && row.State == messages.VolumeState_SEALED

@@ -117,7 +117,7 @@ func (c *Coordinator) awaitDisks(now time.Time, t model.Tier, volume uint64) boo
 	for _, since := range c.diskless { // any of them: the order does not matter
 		if now.Sub(since) < disksTimeout {
 			wanted := tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))
-			return len(c.grants[volume].replicas) < license.Of(c.Cluster.GetLicense()).Copies(t, wanted)
+			return len(c.grants[volume].replicas) < license.Copies(c.Cluster, t, wanted)
 		}
 	}
 	return false

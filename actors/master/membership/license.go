@@ -12,17 +12,18 @@ import (
 )
 
 // licensedFailover reports whether more nodes may become voters: the cluster was created with failover, and the licence
-// has it. Present voters stay voters in any case.
+// has it, expired or not. Present voters stay voters in any case.
 func (ms *Membership) licensedFailover() bool {
-	return ms.cluster.GetFailover() && license.Of(ms.cluster.GetLicense()).Has(license.Failover)
+	return ms.cluster.GetFailover() && license.Of(ms.cluster.GetLicense()).Kept().Has(license.Failover)
 }
 
 // denyPromotion refuses to promote a node if that needs a feature that is not licensed. A voter needs none.
 func (ms *Membership) denyPromotion(row *messages.WorkerRow) error {
-	if slices.Contains(ms.conf.Voters, row.GetRaftId()) {
+	grant := license.Of(ms.cluster.GetLicense())
+	if slices.Contains(ms.conf.Voters, row.GetRaftId()) || grant.Kept().Has(license.Failover) {
 		return nil
 	}
-	return license.Of(ms.cluster.GetLicense()).Deny(license.Failover).Err("promote")
+	return grant.Deny(license.Failover).Err("promote")
 }
 
 // noteLicenseTime logs the time, now and then and when the licence has ended, because the catalog has no clock of its
@@ -46,8 +47,7 @@ func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 			}
 			switch ended := clock.UnixMilli() >= row.ExpiresUnixMs; {
 			case ended && !row.Expired:
-				ctx.Log().Warn("the licence has expired; the cluster works at the level free", "license", row.Id,
-					"level", row.Level)
+				ctx.Log().Warn("the licence has expired: "+license.AfterExpiry, "license", row.Id, "level", row.Level)
 			case !ended && row.Expired:
 				ctx.Log().Warn("the licence is valid again: it had expired only because clocks were wrong",
 					"license", row.Id, "level", row.Level)

@@ -142,3 +142,19 @@ func TestLicense_AVoterMayBePromotedByAnyLevelAndNobodyElseWithoutFailover(t *te
 	assert.NoError(t, c.denyPromotion(r.Row("w-1")), "it votes already")
 	assert.Error(t, c.denyPromotion(r.Row("w-2")))
 }
+
+func TestLicense_AfterExpiryRegisteredNodesStillBecomeVoters(t *testing.T) {
+	r := newRig(t, 4)
+	r.Conf.Voters = []uint64{1}
+	r.level(license.Professional)
+	r.Status.Cluster.Failover, r.Status.Cluster.License.Expired = true, true
+	var asked *messages.ChangeVoters
+	r.Voters = func(m *messages.ChangeVoters) { asked = m }
+	r.begin()
+	r.World.Run(3 * time.Second)
+	assert.Len(t, asked.GetLearners(), 4)
+
+	c := New(r.cfg)
+	c.cluster = r.Status.Cluster
+	assert.NoError(t, c.denyPromotion(r.Row("w-2")))
+}

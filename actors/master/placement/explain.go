@@ -51,7 +51,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	weights := rules.WeightsOf(cluster.GetSettings())
 	r.WeightFree, r.WeightDisk, r.WeightLoad, r.WeightLatency =
 		weights.Free, weights.Disk, weights.Load, weights.Latency
-	r.Copies = uint32(license.Of(cluster.GetLicense()).Copies(t,
+	r.Copies = uint32(license.Copies(cluster, t,
 		tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))))
 	open := make(map[string]int)
 	for _, row := range status.Volumes {
@@ -108,7 +108,7 @@ func explainCoded(
 		return nil, fmt.Sprintf("records below %d bytes stay replicated", least)
 	case !tier.AllowsScheme(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()), scheme):
 		return nil, fmt.Sprintf("tier %d does not allow %s", t, scheme)
-	case !license.Of(cluster.GetLicense()).Replicates(t):
+	case !license.Replicates(cluster, t):
 		return nil, fmt.Sprintf("the licence allows only one copy in tier %d", t)
 	}
 	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {

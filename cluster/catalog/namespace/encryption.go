@@ -155,7 +155,7 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	}
 	old, target := c.describe(from, owner).Extent, c.VolumeByID[m.To.Volume].Row
 	was, is := old.GetEncoding().Model(), m.To.Encoding.Model()
-	// This ignores the licence, whose expiry must take no copy from existing content.
+	// This ignores the licence, because a downgrade must take no copy from existing content.
 	wanted := tier.Wanted(c.ClusterRow.Tiers, model.Tier(target.Tier), int(c.ClusterRow.ReplicationFactor))
 	switch {
 	case !table.SameRow(old, m.From):

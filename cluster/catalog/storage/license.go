@@ -4,16 +4,17 @@ import (
 	"maps"
 	"slices"
 
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
 // LiftCopies allows more copies of volumes that were created with one copy because the licence had no replication. It
-// never takes copies away: volumes with several copies keep them, and are repaired, even if the licence ends.
+// never takes copies away: volumes with several copies keep them, and are repaired, even after a downgrade.
 func (c *State) LiftCopies() {
-	g := c.Grant()
 	for _, id := range c.VolumeIDs {
-		if v := c.VolumeByID[id]; v.Row.LicensedCopies > 0 && g.Replicates(model.Tier(v.Row.Tier)) {
+		v := c.VolumeByID[id]
+		if v.Row.LicensedCopies > 0 && license.Replicates(c.ClusterRow, model.Tier(v.Row.Tier)) {
 			v.Row.LicensedCopies = 0
 			c.VolumeChanged(v)
 		}

@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -164,7 +165,7 @@ func (c *State) volumeOfCopy(e core.Entry, adopt *messages.AdoptVolume) *Volume 
 	row.Id, row.Tier, row.Generation = adopt.Volume, adopt.Tier, adopt.Generation
 	row.State, row.Erasure = messages.VolumeState_SEALED, adopt.Erasure
 	row.Recovered, row.Decision, row.CreatedAt, row.SealedUnixMs = true, adopt.Cause, e.Index, e.Cmd.ProposedUnixMs
-	if !c.Grant().Replicates(model.Tier(adopt.Tier)) {
+	if !license.Replicates(c.ClusterRow, model.Tier(adopt.Tier)) {
 		row.LicensedCopies = 1
 	}
 	v := &Volume{Row: row}

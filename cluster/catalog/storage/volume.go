@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/inventory"
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/cluster/tier"
@@ -105,7 +106,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		model.Tier(create.Tier), int(c.Cluster().GetReplicationFactor()), scheme)) {
 		return refusal.BadField("erasure")
 	}
-	single := !c.Grant().Replicates(model.Tier(create.Tier))
+	single := !license.Replicates(c.ClusterRow, model.Tier(create.Tier))
 	if single && len(create.Members) > 1 {
 		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
 	}

@@ -155,7 +155,7 @@ func (r *Rule) check() (err error) {
 		days("Days of Expiration", e.Days, 1)
 	}
 	if t := r.Transition; t != nil {
-		if tier, _ := storageclass.Tier(t.StorageClass); tier == model.TierUnset { // also of an unknown class
+		if tier, _ := storageclass.Tier(t.StorageClass); tier != model.TierImportant && tier != model.TierRebuildable {
 			return badRule("a Transition to %q is not supported; use STANDARD_IA or REDUCED_REDUNDANCY", t.StorageClass)
 		}
 		days("Days of Transition", t.Days, 0)

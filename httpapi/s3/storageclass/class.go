@@ -1,19 +1,18 @@
 package storageclass
 
 import (
-	"cmp"
 	"net/http"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 )
 
-// storageClasses has the storage class of each tier that a client can ask for.
+// storageClasses has the storage class of each tier.
 var storageClasses = map[model.Tier]string{
-	model.TierUnset: "STANDARD", model.TierImportant: "STANDARD_IA", model.TierRebuildable: "REDUCED_REDUNDANCY",
+	model.TierCritical: "STANDARD", model.TierImportant: "STANDARD_IA", model.TierRebuildable: "REDUCED_REDUNDANCY",
 }
 
-// Tier returns the tier for a storage class; unset: the path decides.
+// Tier returns the tier for a storage class, or TierUnset for an empty one.
 func Tier(class string) (model.Tier, error) {
 	if class == "" {
 		return model.TierUnset, nil
@@ -27,7 +26,7 @@ func Tier(class string) (model.Tier, error) {
 		"the storage class %q does not exist here; there are STANDARD, STANDARD_IA and REDUCED_REDUNDANCY", class)
 }
 
-// Of returns the storage class for the tier that a client has asked for.
-func Of(asked uint32) string {
-	return cmp.Or(storageClasses[model.Tier(asked)], storageClasses[model.TierUnset])
+// Of returns the storage class of a tier.
+func Of(tier uint32) string {
+	return storageClasses[model.Tier(tier)]
 }

@@ -41,6 +41,22 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 
+// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. It reads the cluster's
+// row only if the cached licence lacks that tier.
+func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+	cluster := &messages.ClusterRow{License: c.licensed.Load()}
+	if license.Of(cluster.License).DenyTier(class) != nil {
+		now, err := c.Cluster(ctx)
+		if err != nil {
+			return 0, 0, err
+		}
+		cluster = now.Cluster
+		c.licensed.Store(cluster.GetLicense())
+	}
+	asked, placed = license.PlaceClass(cluster, path, class)
+	return asked, placed, nil
+}
+
 // License returns what the cluster's licence allows.
 func (c *Client) License(ctx context.Context) (*messages.LicenseInfo, error) {
 	r, err := c.Cluster(ctx)
@@ -72,5 +88,5 @@ func (c *Client) describeLicense(r *messages.ClusterStatusReply) *messages.Licen
 	if r.GetCluster() == nil {
 		return nil
 	}
-	return license.DescribeIn(r.Cluster.License, r.WorkerNodes, r.Workers, c.cfg.Env.Now())
+	return license.DescribeIn(r.Cluster, r.WorkerNodes, r.Workers, c.cfg.Env.Now())
 }

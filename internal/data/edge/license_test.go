@@ -73,10 +73,20 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 
 	short := installThatEnds(t, n)
 	require.Eventually(t, func() bool {
-		_, req := byName(model.TierCritical)
-		_, err := n.Put(t.Context(), req)
-		return model.CodeOf(err) == model.CodeLicenseDenied
-	}, short+time.Minute, 50*time.Millisecond, "what the client remembers grants nothing: apply judges")
+		info, err := n.License(t.Context())
+		return err == nil && info.State == license.StateExpired
+	}, short+time.Minute, 50*time.Millisecond)
+	_, req = byName(model.TierCritical)
+	_, err = n.Put(t.Context(), req)
+	require.NoError(t, err, "an expiry takes no tier away")
+
+	text, err = signed.Develop(license.Free, time.Now())
+	require.NoError(t, err)
+	_, _, err = n.InstallLicense(t.Context(), text, false)
+	require.NoError(t, err)
+	_, req = byName(model.TierCritical)
+	_, err = n.Put(t.Context(), req)
+	require.Equal(t, model.CodeLicenseDenied, model.CodeOf(err), "the cached licence grants nothing: apply judges")
 	copied, err := n.Copy(t.Context(), "default", "/models/a", "/models/b", false)
 	require.NoError(t, err, "to copy a file is not to ask for its tier")
 	assert.Zero(t, copied.Row.TierAsked)

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -16,7 +17,7 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 		Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Path: req.CopyOf.Path,
 		VersionId: req.CopyOf.VersionID, WithVolumes: true, TierOf: req.Path,
 	})
-	tier := req.Tier
+	tier := cmp.Or(req.Tier, req.Placed)
 	if tier == model.TierUnset {
 		tier = model.Tier(s.GetTierOf())
 	}

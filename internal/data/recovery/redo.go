@@ -249,6 +249,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType,
 		Meta: f.Row.Meta, MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
 		Lock: f.Row.Lock.Request(), Digests: f.Row.Digests.Request(), ReplayOf: f.Row.WriteID(),
+		Placed: model.Tier(f.Row.Tier),
 		Public: f.Row.Public && (now == nil || now.Public), // its owner may have made the path private since
 	}
 	count := &r.done.Created
@@ -280,7 +281,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	case archive.Aside:
 		was := release.UserPath(f.Path)
 		req.Path = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0)
-		req.Meta, req.Public = archive.LostMeta(was, 0), false
+		req.Meta, req.Public, req.Placed = archive.LostMeta(was, 0), false, model.TierUnset
 		count = &r.done.Aside
 		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
 			return err // an earlier call has stored it

@@ -31,8 +31,8 @@ without one accepts only development licences, which anyone can issue, so you ca
 try every level:
 
 ` + license.Markdown() + `
-When a licence ends the cluster works at the level free. Existing data stays: reads,
-deletes, repair, drain and all workers continue.`,
+When a licence expires, the present nodes keep their copies, repair and failover. No
+node can join, rebalancing stops, and new uses of licensed features are refused.`,
 		Example: `  tiercel license issue --level professional > license.txt
   tiercel license verify license.txt
   tiercel license install license.txt
