@@ -168,7 +168,7 @@ func (a *assessment) checkWrites() {
 		switch why, hosts := after.WhyTooFewHosts(t), after.WritableHosts(t); {
 		case why != "":
 			a.out.Blockers = append(a.out.Blockers, why)
-		case hosts < wanted && license.Of(a.Cluster.License).Replicates(t):
+		case hosts < wanted && license.Replicates(a.Cluster, t):
 			addf(&a.out.Warnings, "new files of tier %d get %d of %d copies until the maintenance ends",
 				t, hosts, wanted)
 		}

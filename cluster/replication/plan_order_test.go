@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-func TestPlan_TheMostValuableAndTheBarestComeFirst(t *testing.T) {
+func TestPlan_TheClosestToLossComeFirstAndThenTheMostValuable(t *testing.T) {
 	given := input(workers(worker("a", in(unreachable)), worker("b"), worker("c"), worker("d"), worker("e")),
 		volume(1, "a", tierOf(3)), volume(2, "a b"), volume(3, "a b c", tierOf(1)), volume(4, "a b", tierOf(1)))
 	given.Jobs = jobsOf(running(90, repair, "a"))
@@ -18,7 +18,7 @@ func TestPlan_TheMostValuableAndTheBarestComeFirst(t *testing.T) {
 	out := replication.Plan(ranked(given))
 	require.Len(t, out.Steps, 2)
 	assert.EqualValues(t, 4, out.Steps[0].Volume)
-	assert.EqualValues(t, 3, out.Steps[1].Volume)
+	assert.EqualValues(t, 2, out.Steps[1].Volume)
 	given.Total = 0
 	assert.Len(t, replication.Plan(ranked(given)).Steps, 3, "volume 1 has no source")
 }

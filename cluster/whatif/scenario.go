@@ -165,7 +165,7 @@ func (s *Scenario) WhyTooFewHosts(t model.Tier) string {
 			workers++
 		}
 	}
-	if !license.Of(s.Cluster.License).Replicates(t) {
+	if !license.Replicates(s.Cluster, t) {
 		workers = 1
 	}
 	if least, hosts := tier.MinCopies(s.Cluster.Tiers, t, workers), s.WritableHosts(t); hosts < least {
