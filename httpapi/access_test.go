@@ -89,7 +89,7 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/backup": "A", "GET /api/v1/storage/cluster/replication/files": "A",
 	"GET /api/v1/storage/cluster/backups": "RWA", "DELETE /api/v1/storage/cluster/backups/{id}": "A",
 	"GET /api/v1/storage/license": "RWA", "PUT /api/v1/storage/license": "A",
-	"POST /api/v1/storage/cluster/rewrite": "A",
+	"POST /api/v1/storage/cluster/rewrite": "A", "GET /api/v1/storage/cluster/what-if": "RWA",
 
 	"POST /api/v1/storage/cluster/sealing-key": "A",
 

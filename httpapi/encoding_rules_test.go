@@ -32,9 +32,12 @@ func TestEncoding_ARuleIsTriedSetAndRemoved(t *testing.T) {
 	send := func(method, query, body string) string {
 		return string(w.do(method, storageURL+"/encoding"+query, strings.NewReader(body)).body)
 	}
-	const rule = `{"prefix":"/m/","erasure":"4+2","compress":true,"encrypt":true,"key_name":"k"}`
+	const rule = `{"prefix":"/m/","erasure":"4+2","per_host":2,"compress":true,"encrypt":true,"key_name":"k"}`
 	assert.Contains(t, send("PUT", "?dry_run=true", rule), `"saved_bytes":-15`)
-	for _, bad := range []string{`"erasure":"4"`, `"erasure":4`, `"erasure":"4+9"`, `"encrypt":1`, `"encrypted":true`} {
+	for _, bad := range []string{
+		`"erasure":"4"`, `"erasure":4`, `"erasure":"4+9"`, `"encrypt":1`, `"encrypted":true`, `"per_host":2`,
+		`"erasure":"4+2","per_host":3`, `"erasure":"4+2","per_host":0`,
+	} {
 		assert.Contains(t, send("PUT", "", `{"prefix":"/m/",`+bad+`}`), "invalid_argument")
 	}
 	assert.Empty(t, w.gw.encodings)

@@ -24,7 +24,11 @@ func (m *troubledMaster) Status(context.Context, ...string) (*messages.ClusterSt
 			Maintenance: []*messages.MaintenanceRow{{Host: "a"}}, Brake: &messages.StormBrake{Engaged: true},
 		},
 		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
-		Totals: []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
+		Totals:   []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
+		Survives: []*messages.Survival{{Disks: 3, Hosts: 2, Racks: 1}},
+		VolumeTotals: &messages.VolumeTotals{ByScheme: []*messages.ContentByScheme{ // they differ only in per_host
+			{Erasure: 0x402, Tolerates: 1, ContentBytes: 24}, {Erasure: 0x412, Tolerates: 1, ContentBytes: 25},
+		}},
 		Space: &messages.SpaceReport{
 			DeadBytes: 16, ByKind: []*messages.SpaceReport_Pin{{Kind: messages.PinKind_PIN_BACKUP, Bytes: 17}},
 		},
@@ -61,7 +65,7 @@ func (*troubledMaster) Ask(_ context.Context, request messages.Headed) (messages
 		}, nil
 	}
 	return &messages.DescribeReplicationReply{Tiers: []*messages.TierReplication{
-		{Tier: 1, DebtBytes: 11, OldestDebtSeconds: 12, Sealed: 13, Lost: 14, Stranded: 15},
+		{Tier: 1, DebtBytes: 11, OldestDebtSeconds: 12, Sealed: 13, Lost: 14, Stranded: 15, Narrow: 26},
 	}}, nil
 }
 
@@ -86,7 +90,8 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`oldest_check_seconds{disk="a.1",host="h",path="/mnt",worker="a"} 23`,
 		`pairs{problem="cut"} 20`, `pairs{problem="slow"} 21`, `pairs{problem="saturated"} 22`,
 		`dead_bytes 16`, `pinned_bytes{kind="backup"} 17`, `lifecycle_files_total{reason="evicted"} 18`,
-		`lifecycle_bytes_total{reason="evicted"} 19`,
+		`lifecycle_bytes_total{reason="evicted"} 19`, `losses{level="host",tier="1"} 2`,
+		`{scheme="4+2",survives="1"} 24`, `{scheme="4+2 (2 per host)",survives="1"} 25`, `narrow_volumes{tier="1"} 26`,
 	} {
 		assert.Contains(t, text, line+"\n")
 	}

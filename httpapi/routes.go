@@ -125,6 +125,7 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/jobs/{id}/resume", request.NeedManage, admin.ResumeJob, nil},
 		{"POST", "/cluster/jobs/{id}/cancel", request.NeedManage, admin.CancelJob, nil},
 		{"GET", "/cluster/replication", request.NeedWatch, admin.ShowReplication, nil},
+		{"GET", "/cluster/what-if?*", request.NeedWatch, admin.WhatIf, nil},
 		// This lists files of all tenants.
 		{"GET", "/cluster/replication/files?state&tenant&limit&cursor", request.NeedManage, admin.ListAffected, nil},
 		{"GET", "/cluster/placement/explain?path&size&tier&from", request.NeedRead, admin.ExplainPlacement, nil},

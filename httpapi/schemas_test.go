@@ -39,7 +39,7 @@ var (
 		api.AuditPage{}, api.AuditRecord{}, api.AuditRules{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{},
-		api.PlacedVolume{},
+		api.PlacedVolume{}, api.Survival{}, api.WhatIf{}, api.LossEffect{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.Grant{},
 		api.Credential{}, api.TokenList{}, api.S3KeyList{}, api.Principal{}, api.PrincipalList{}, api.Resumed{},

@@ -106,6 +106,12 @@ func (c *Client) Replication(ctx context.Context) (api.Replication, error) {
 	return get[api.Replication](ctx, c, "replication", "/cluster/replication", nil)
 }
 
+// WhatIf returns the effect of losing parts of the cluster, each named like "rack:a". The kinds are dc, rack, host and
+// disk. An unknown name is invalid_argument.
+func (c *Client) WhatIf(ctx context.Context, lose ...string) (api.WhatIf, error) {
+	return get[api.WhatIf](ctx, c, "what-if", "/cluster/what-if", url.Values{"lose": lose})
+}
+
 // Affected returns a page of the files that cannot be read. tenant and state filter them unless empty. cursor is empty
 // for the first page.
 func (c *Client) Affected(ctx context.Context, tenant, state, cursor string) (api.AffectedFileList, error) {

@@ -10,6 +10,7 @@ var (
 	Maintenance         = declare("maintenance", Info, "tiercel maintenance end HOST")
 	StormBrake          = declare("storm_brake", Critical, "tiercel workers release-brake")
 	TooFewHosts         = declare("too_few_hosts", Warning, "tiercel tier show")
+	NarrowSpread        = declare("narrow_spread", Warning, "tiercel disks")
 	NoFailover          = declare("no_failover", Warning, "tiercel server --join ADDRESS")
 	ContentLost         = declare("content_lost", Critical, "tiercel replication files --state lost")
 	ContentStranded     = declare("content_stranded", Critical, "tiercel replication files --state stranded")

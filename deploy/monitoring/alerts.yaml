@@ -183,6 +183,17 @@ groups:
           summary: Data of tier 1 has lacked copies for ten minutes.
           description: Run 'tiercel replication', and 'tiercel jobs' to see what blocks the repair.
 
+      # It compares with the past, because many clusters have one rack or datacenter by design.
+      - alert: TiercelSinglePointOfFailure
+        expr: |
+          max by (job, level) (last_over_time(tiercel_cluster_survivable_losses{tier="1"}[2m])) < 1
+          and max by (job, level) (max_over_time(tiercel_cluster_survivable_losses{tier="1"}[7d])) >= 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Tier 1 or the log no longer survives the loss of one {{ $labels.level }}.
+          description: Run 'tiercel status' to see what is down or missing, and 'tiercel jobs' for the repair.
+
       - alert: TiercelContentUnreachable
         expr: max by (job, tier) (last_over_time(tiercel_cluster_troubled_volumes{problem="stranded"}[2m])) > 0
         for: 5m

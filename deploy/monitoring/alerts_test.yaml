@@ -139,6 +139,26 @@ tests:
           - {labels: '{alertname="TiercelCriticalDataLacksCopies"}', value: 1}
       - {expr: *firing, eval_time: 13m, exp_samples: []}
 
+  - name: only a level that has lost its last redundancy is a single point of failure
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_survivable_losses{level="rack",tier="1",job="tiercel",instance="a"}
+        values: 1x4 stale
+      - series: tiercel_cluster_survivable_losses{level="rack",tier="1",job="tiercel",instance="b"}
+        values: _x5 0x40 1x10
+      - series: tiercel_cluster_survivable_losses{level="host",tier="1",job="tiercel",instance="b"}
+        values: 2x4 1x50
+      - series: tiercel_cluster_survivable_losses{level="datacenter",tier="1",job="tiercel",instance="b"}
+        values: 0x55
+    promql_expr_test:
+      - {expr: *firing, eval_time: 33m, exp_samples: []}
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="TiercelSinglePointOfFailure"}', value: 1}
+      - {expr: *firing, eval_time: 50m, exp_samples: []}
+
   - name: the debt of a former master, and that of tier 2, is no alert
     interval: 1m
     input_series:

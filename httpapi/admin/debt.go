@@ -15,7 +15,8 @@ import (
 // debtTimeout is how long the status waits for the master's replication figures.
 const debtTimeout = time.Second
 
-// learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time.
+// learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time. It also
+// adds what the cluster survives, which depends on them.
 func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
 		return
@@ -23,8 +24,10 @@ func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusR
 	ctx := c.Within(debtTimeout)
 	reply, err := request.Ask[*messages.DescribeReplicationReply](ctx, c.Env.Gateway, &messages.DescribeReplication{})
 	if err != nil {
+		AddSurvival(a, r, nil)
 		return
 	}
+	AddSurvival(a, r, reply)
 	d := &api.StatusReplication{
 		DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(reply.PendingOperations),
 	}

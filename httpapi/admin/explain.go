@@ -120,7 +120,8 @@ func hideSums(a *api.Explanation) {
 
 func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 	a := &api.Explanation{
-		Copies: int(r.Copies), Erasure: model.Scheme(r.Erasure).String(), Fallback: r.Fallback,
+		Copies: int(r.Copies), Erasure: model.Scheme(r.Erasure).String(), PerHost: files.PerHost(r.Erasure),
+		Fallback: r.Fallback,
 		Weights: api.PlacementTerms{
 			FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency,
 		},
@@ -154,6 +155,7 @@ func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 	p := api.PlacedVolume{
 		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier), Erasure: v.Scheme().String(),
 		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
+		PerHost: files.PerHost(v.Erasure),
 	}
 	for i, m := range v.Members {
 		a := api.VolumeMember{

@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/files"
 	"tiercel/httpapi/links"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
@@ -193,7 +194,7 @@ func EncodingOf(r *messages.ClusterStatusReply) (a api.StatusEncoding) {
 	for _, s := range r.VolumeTotals.GetByScheme() {
 		a.Schemes = append(a.Schemes, api.SchemeUse{
 			Erasure: model.Scheme(s.Erasure).String(), SurvivesLosses: int(s.Tolerates), ContentBytes: s.ContentBytes,
-			DiskBytes: s.DiskBytes,
+			DiskBytes: s.DiskBytes, PerHost: files.PerHost(s.Erasure),
 		})
 	}
 	for _, job := range r.Jobs {

@@ -18,6 +18,7 @@ type Explanation struct {
 
 	Rule     *EncodingRule `json:"rule,omitempty"`     // of the path
 	Erasure  string        `json:"erasure,omitempty"`  // that a write would get now; empty: replicas
+	PerHost  int           `json:"per_host,omitempty"` // as in EncodingRule
 	Fallback string        `json:"fallback,omitempty"` // why it would get replicas although the rule has a scheme
 }
 
@@ -52,8 +53,9 @@ type PlacedVolume struct {
 	Tier     int            `json:"tier"`
 	EndBytes *int64         `json:"end_bytes"` // of all content in it; null for the token of one tenant
 	Members  []VolumeMember `json:"members"`
-	Decision string         `json:"decision" names:""` // why these members, as it was logged
-	Erasure  string         `json:"erasure,omitempty"` // empty: the members are full copies
+	Decision string         `json:"decision" names:""`  // why these members, as it was logged
+	Erasure  string         `json:"erasure,omitempty"`  // empty: the members are full copies
+	PerHost  int            `json:"per_host,omitempty"` // as in EncodingRule
 }
 
 // VolumeMember is a disk with a copy of a volume.

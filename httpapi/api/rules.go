@@ -41,8 +41,9 @@ type FileCount struct {
 
 // EncodingRule says how the files with a prefix are stored. The rule with the longest prefix applies as a whole.
 type EncodingRule struct {
-	Prefix   string `json:"prefix"`            // begins with "/", and need not end with it
-	Erasure  string `json:"erasure,omitempty"` // such as "4+2"; empty: replicas
+	Prefix   string `json:"prefix"`             // begins with "/", and need not end with it
+	Erasure  string `json:"erasure,omitempty"`  // such as "4+2"; empty: replicas
+	PerHost  int    `json:"per_host,omitempty"` // the most fragments on one host; absent: 1
 	Compress bool   `json:"compress,omitempty"`
 	Encrypt  bool   `json:"encrypt,omitempty"`
 	KeyName  string `json:"key_name,omitempty"` // with Encrypt; empty: the default key
@@ -69,7 +70,8 @@ type EncodingEstimate struct {
 
 // FileEncoding says how a file is stored now.
 type FileEncoding struct {
-	Erasure string `json:"erasure,omitempty"` // of its coded records; empty: it has none
+	Erasure string `json:"erasure,omitempty"`  // of its coded records; empty: it has none
+	PerHost int    `json:"per_host,omitempty"` // as in EncodingRule
 	// ErasureWanted is set while some records are replicated in place of this scheme. They are converted later.
 	ErasureWanted string `json:"erasure_wanted,omitempty"`
 	Compressed    bool   `json:"compressed,omitempty"`
@@ -89,8 +91,9 @@ type StatusEncoding struct {
 
 // SchemeUse is the content with one scheme that survives the same number of lost hosts now.
 type SchemeUse struct {
-	Erasure        string `json:"erasure,omitempty"` // empty: replicas
-	SurvivesLosses int    `json:"survives_losses"`   // -1: it cannot be read now
+	Erasure        string `json:"erasure,omitempty"`  // empty: replicas
+	PerHost        int    `json:"per_host,omitempty"` // as in EncodingRule
+	SurvivesLosses int    `json:"survives_losses"`    // -1: it cannot be read now
 	ContentBytes   int64  `json:"content_bytes"`
 	DiskBytes      int64  `json:"disk_bytes"` // of all copies or fragments, without deleted content
 }

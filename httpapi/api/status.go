@@ -26,6 +26,10 @@ type ClusterStatus struct {
 
 	Disks      *StatusDisks `json:"disks,omitempty"`      // absent: there is no master
 	Encryption *KeyAccount  `json:"encryption,omitempty"` // absent: not known
+
+	// Survives is for tier 1 and the log together. It and SurvivesByTier are absent if there is no master.
+	Survives       *Survival           `json:"survives,omitempty"`
+	SurvivesByTier map[string]Survival `json:"survives_by_tier,omitempty"` // by "1", "2", "3"; each with the log
 }
 
 // StatusMaster is the node that leads the cluster.

@@ -89,6 +89,8 @@ type losses interface {
 	Affected(
 		ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32,
 	) (*messages.FindAffectedReply, error)
+	// WhatIf returns the effect of losing the parts of the cluster that are named as KIND:NAME.
+	WhatIf(ctx context.Context, lose []string) (*messages.WhatIfReply, error)
 }
 
 // lifecycles is the part of the Gateway that deals with lifecycle rules.

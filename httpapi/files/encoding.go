@@ -40,19 +40,32 @@ func ListEncoding(c *request.Call) error {
 func RuleOf(r *messages.EncodingRule) api.EncodingRule {
 	return api.EncodingRule{
 		Prefix: r.Prefix, Erasure: model.Scheme(r.Erasure).String(), Compress: r.Compress, Encrypt: r.Encrypt,
-		KeyName: r.KeyName,
+		KeyName: r.KeyName, PerHost: PerHost(r.Erasure),
 	}
+}
+
+// PerHost returns the field per_host for a stored scheme. It is 0, and so absent, unless fragments may share a host.
+func PerHost(erasure uint32) int {
+	if n := model.Scheme(erasure).PerHost(); n > 1 {
+		return n
+	}
+	return 0
 }
 
 // SetEncoding answers PUT /encoding?dry_run= with the tenant's rules after the change, or with an estimate.
 func SetEncoding(c *request.Call) error {
-	f := c.ReadObject("prefix", "erasure", "compress", "encrypt", "key_name")
+	f := c.ReadObject("prefix", "erasure", "per_host", "compress", "encrypt", "key_name")
 	prefix, dryRun := readRulePrefix(c, f)
 	set := &messages.SetEncoding{Tenant: c.Tenant(), Rule: &messages.EncodingRule{
 		Prefix: prefix, Compress: f.Flag("compress"), Encrypt: f.Flag("encrypt"), KeyName: f.Text("key_name"),
 	}}
 	if text := f.Text("erasure"); text != "" {
 		scheme, err := model.ParseScheme(text)
+		set.Rule.Erasure = uint32(scheme)
+		f.Check(err)
+	}
+	if f.Has("per_host") {
+		scheme, err := model.Scheme(set.Rule.Erasure).WithPerHost(int(min(f.Count("per_host"), model.MaxFragments)))
 		set.Rule.Erasure = uint32(scheme)
 		f.Check(err)
 	}

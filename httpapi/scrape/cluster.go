@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/admin"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/links"
@@ -36,6 +37,7 @@ func readFigures(s *request.Env, ctx context.Context) *figures {
 		return nil
 	}
 	f.copies, _ = request.Ask[*messages.DescribeReplicationReply](ctx, s.Gateway, &messages.DescribeReplication{})
+	admin.AddSurvival(f.status, reply, f.copies)
 	f.archive, _ = request.Ask[*messages.DescribeArchiveReply](ctx, s.Gateway, &messages.DescribeArchive{})
 	f.links = links.Warn(s, f.status)
 	f.disks = readDisks(s, ctx, s.LearnNames(reply))
@@ -96,9 +98,19 @@ var clusterFamilies = []metrics.Family[*figures]{
 	metrics.One("tiercel_cluster_logical_bytes", "Content of all files, counted once.",
 		func(f *figures) int64 { return f.files().LogicalBytes }),
 	byScheme("tiercel_cluster_content_bytes", "Live content, by the lost hosts that it survives now; -1: unreadable.",
-		func(s api.SchemeUse) int64 { return s.ContentBytes }),
+		(*messages.ContentByScheme).GetContentBytes),
 	byScheme("tiercel_cluster_content_disk_bytes", "Space that all copies or fragments of that content take.",
-		func(s api.SchemeUse) int64 { return s.DiskBytes }),
+		(*messages.ContentByScheme).GetDiskBytes),
+	metrics.Many("tiercel_cluster_survivable_losses", "level tier",
+		"Losses that a tier and the log survive: disk, host, rack, datacenter; -1: unavailable.",
+		func(f *figures, emit metrics.Emit) {
+			for tier, s := range f.status.SurvivesByTier {
+				emit(float64(s.Disks), "disk", tier)
+				emit(float64(s.Hosts), "host", tier)
+				emit(float64(s.Racks), "rack", tier)
+				emit(float64(s.Datacenters), "datacenter", tier)
+			}
+		}),
 	metrics.One("tiercel_cluster_unconverted_bytes", "Bytes that do not have the erasure scheme of their rule yet.",
 		func(f *figures) int64 { return admin.EncodingOf(f.reply).UnconvertedBytes }),
 	metrics.Many("tiercel_cluster_dead_bytes", "", "Deleted content that is still on disk, all copies counted.",
@@ -138,6 +150,8 @@ var clusterFamilies = []metrics.Family[*figures]{
 			emit(float64(t.Stranded), "stranded")
 			emit(float64(t.Lost), "lost")
 		}),
+	byTier("tiercel_cluster_narrow_volumes", "", "Volumes that would survive more losses on other disks.",
+		func(t *messages.TierReplication, emit metrics.Emit) { emit(float64(t.Narrow)) }),
 	metrics.Many("tiercel_cluster_jobs", "kind state", "Jobs that are running or paused.", countJobs),
 	metrics.One("tiercel_cluster_storm_brake_engaged", "1 while the storm brake holds mass repair back.",
 		func(f *figures) float64 { return metrics.Bool(f.reply.Cluster.GetBrake().GetEngaged()) }),
@@ -239,10 +253,10 @@ func byLink(name, help string, read func(api.Link) float64) metrics.Family[*figu
 	})
 }
 
-func byScheme(name, help string, value func(api.SchemeUse) int64) metrics.Family[*figures] {
+func byScheme(name, help string, value func(*messages.ContentByScheme) int64) metrics.Family[*figures] {
 	return metrics.Many(name, "scheme survives", help, func(f *figures, emit metrics.Emit) {
-		for _, s := range admin.EncodingOf(f.reply).Schemes {
-			emit(float64(value(s)), cmp.Or(s.Erasure, "replicas"), strconv.Itoa(s.SurvivesLosses))
+		for _, s := range f.reply.VolumeTotals.GetByScheme() {
+			emit(float64(value(s)), cmp.Or(model.Scheme(s.Erasure).Label(), "replicas"), strconv.Itoa(int(s.Tolerates)))
 		}
 	})
 }

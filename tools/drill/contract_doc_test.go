@@ -54,6 +54,7 @@ var maps = []string{
 	"$.body.**.claims",
 	"$.body.error.details.*", "$.body.candidates[*].terms.*", "$.body.capacity.by_disk_type.*", "$.body.features.*",
 	"$.body.replication.debt_bytes.*", "$.body.points[*].debt_bytes.*",
+	"$.body.survives_by_tier.*", "$.body.by_tier.*",
 	"$.body.openapi", "$.body.info", "$.body.tags", "$.body.servers", "$.body.paths", "$.body.components",
 	"$.body.security",
 }
@@ -127,6 +128,12 @@ func (o *operation) request(base string, everything bool, live *strings.Replacer
 		case p.Example == nil && p.Required:
 			return nil, fmt.Errorf("the parameter %s of %s needs an example in openapi.json", p.Name, o.OperationID)
 		case p.Example == nil, !p.Required && !everything:
+			continue
+		}
+		if list, repeated := p.Example.([]any); repeated && p.In == "query" {
+			for _, item := range list {
+				query.Add(p.Name, live.Replace(fmt.Sprint(item)))
+			}
 			continue
 		}
 		value := live.Replace(fmt.Sprint(plainNumber(p.Example)))

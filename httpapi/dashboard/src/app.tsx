@@ -11,6 +11,7 @@ import { Files } from "./files/browse";
 import { messageOf, until, visible } from "./format";
 import { Models } from "./models/list";
 import { Access } from "./pages/access";
+import { Durability } from "./pages/durability";
 import { Jobs } from "./pages/jobs";
 import { Licence } from "./pages/licence";
 import { Lifecycle } from "./pages/lifecycle";
@@ -30,6 +31,7 @@ import { ask, Badge, Empty, Icon, Notice, Overlays, Page, useWorkerNames, type I
 const pages: { name: IconName; title: string; View: FunctionComponent; forTenants?: true }[] = [
   { name: "overview", title: "Overview", View: Overview },
   { name: "workers", title: "Workers", View: Workers },
+  { name: "durability", title: "Durability", View: Durability },
   { name: "timeline", title: "Timeline", View: Timeline },
   { name: "jobs", title: "Jobs", View: Jobs },
   { name: "files", title: "Files", View: Files, forTenants: true },

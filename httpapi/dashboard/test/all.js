@@ -7,6 +7,7 @@ import "./signin.js";
 import "./files.js";
 import "./previews.js";
 import "./models.js";
+import "./durability.js";
 import "./manage.js";
 import "./rare.js";
 import "./failures.js";

@@ -40,8 +40,11 @@ export function errorOf(body: string, status = 0): ApiError {
   return new ApiError("no_answer", `A proxy has answered in place of the node, with status ${status}.${advice}`);
 }
 
+/** An array repeats its parameter. */
 export function queryText(query: object = {}): string {
-  const pairs = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
+  const pairs = Object.entries(query)
+    .flatMap(([key, value]) => [value].flat().map((one) => [key, one]))
+    .filter(([, value]) => value !== undefined && value !== "");
   return pairs.length ? `?${new URLSearchParams(pairs)}` : "";
 }
 

@@ -16,7 +16,7 @@ export const hasBadDisk = (w: Worker) =>
 
 const nameOf = (d: Disk) => `${workerName(d.worker)}:${d.path}`;
 
-function stateOf({ state, worker }: Disk) {
+export function stateOf({ state, worker }: Disk) {
   if (worker.state === "unreachable" || worker.state === "decommissioned") return "offline";
   return state === "healthy" && (worker.silent_since || worker.role === "unknown") ? "unknown" : state;
 }

@@ -2,8 +2,12 @@ import type { Schema } from "../api/types";
 import { bytes, plural, words } from "../format";
 import { Card, Noted, Table } from "../ui";
 
-export const storedAs = (erasure?: string, compressed?: boolean, encrypted?: boolean) =>
-  [erasure ? `Erasure ${erasure}` : "Replicas", compressed && "compressed", encrypted && "encrypted"]
+type Coded = { erasure?: string; per_host?: number };
+
+export const schemeOf = ({ erasure, per_host }: Coded) => (per_host ? `${erasure} (${per_host} per host)` : erasure);
+
+export const storedAs = (of: Coded, compressed?: boolean, encrypted?: boolean) =>
+  [of.erasure ? `Erasure ${schemeOf(of)}` : "Replicas", compressed && "compressed", encrypted && "encrypted"]
     .filter(Boolean)
     .join(", ");
 
@@ -13,7 +17,7 @@ export const encodingFacts = (e?: Schema<"FileEncoding">) =>
   e && {
     "Stored as": (
       <Noted note={e.erasure_wanted && `awaits conversion to ${e.erasure_wanted}`}>
-        {storedAs(e.erasure, e.compressed, e.encrypted)}
+        {storedAs(e, e.compressed, e.encrypted)}
       </Noted>
     ),
     "Survives now": survives(e.survives_losses),
@@ -31,7 +35,7 @@ export function Schemes({ of: { schemes, unconverted_bytes } }: { of: Schema<"St
         rows={schemes}
         empty="There is no content yet."
         columns={[
-          ["Scheme", (s) => storedAs(s.erasure)],
+          ["Scheme", (s) => storedAs(s)],
           ["Survives now", (s) => survives(s.survives_losses)],
           ["Content", (s) => bytes(s.content_bytes), "number"],
           ["On disk", (s) => bytes(s.disk_bytes), "number"],

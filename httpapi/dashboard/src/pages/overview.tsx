@@ -103,16 +103,18 @@ function Warnings({ status: { warnings, storm_brake: brake } }: { status: Status
   );
 }
 
-function Figures({ status: { files, capacity } }: { status: Status }) {
+function Figures({ status: { files, capacity, encoding } }: { status: Status }) {
   const fullAt = capacity?.forecast_full_at;
-  const factor = files?.logical_bytes ? files.raw_bytes / files.logical_bytes : 0;
+  // The sizes of the files are no basis: copies and releases share their content, which is stored once.
+  const sum = (key: "disk_bytes" | "content_bytes") => encoding?.schemes.reduce((n, s) => n + s[key], 0) ?? 0;
+  const factor = sum("content_bytes") && sum("disk_bytes") / sum("content_bytes");
   return (
     <div class="stats">
       <Stat label="Size of all files" value={bytes(files?.logical_bytes)}>
         {files && `in ${plural(files.count, "file")}`}
       </Stat>
       <Stat label="Size on disk" value={bytes(files?.raw_bytes)}>
-        {factor > 0 && `${factor.toFixed(2)} times the size of the files`}
+        {factor > 0 && `live content takes ${factor.toFixed(2)} times its size`}
       </Stat>
       <Stat label="Free disk space" value={bytes(capacity?.free_bytes)}>
         {capacity && `of ${bytes(capacity.total_bytes)} in total`}

@@ -21,7 +21,7 @@ import {
   WorkerLink,
   type Column,
 } from "../ui";
-import { encodingFacts, storedAs } from "./encoding";
+import { encodingFacts, schemeOf, storedAs } from "./encoding";
 
 type Explanation = Schema<"Explanation">;
 
@@ -82,7 +82,7 @@ function Explained() {
               of={{
                 Tier: <Noted note={e.tier_reason}>{tierName(e.tier)}</Noted>,
                 ...(e.rule && {
-                  "Stored as": <Noted note={e.fallback}>{storedAs(e.erasure, e.rule.compress, e.rule.encrypt)}</Noted>,
+                  "Stored as": <Noted note={e.fallback}>{storedAs(e, e.rule.compress, e.rule.encrypt)}</Noted>,
                 }),
                 ...(!e.erasure && { Copies: `${e.copies}, at least ${e.min_copies}` }),
                 "Choice, primary first": e.choice.length
@@ -149,7 +149,7 @@ function Volumes({ label, volumes }: { label: string; volumes: Schema<"PlacedVol
       rows={volumes}
       empty="The file is in no volume."
       columns={[
-        ["Volume", (v) => <Noted note={v.erasure ? `${v.state}, ${v.erasure}` : v.state}>{v.volume_id}</Noted>],
+        ["Volume", (v) => <Noted note={v.erasure ? `${v.state}, ${schemeOf(v)}` : v.state}>{v.volume_id}</Noted>],
         [
           volumes.some((v) => v.erasure) ? "Members" : "Copies",
           (v) =>

@@ -2,6 +2,7 @@ const outlines = {
   logo: "M1 4l11 4 11-4-4 7-7 2-7-2zM7 14l5 1.5 5-1.5-5 8z",
   overview: "M4 4h7v9H4zM4 16h7v4H4zM14 4h6v4h-6zM14 11h6v9h-6z",
   workers: "M4 4h16v7H4zM4 14h16v6H4zM7 7.5h2M7 17h2",
+  durability: "M12 3l8 3v6c0 4-3 7-8 9-5-2-8-5-8-9V6z",
   timeline: "M12 3a9 9 0 1 0 .01 0M12 7v5l4 2",
   placement: "M12 21l-6-8a7 7 0 1 1 12 0zM12 8v3",
   files: "M3 5h6l2 3h10v11H3z",

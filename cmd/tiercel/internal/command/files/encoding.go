@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -57,13 +56,18 @@ The scheme K+M needs K+M hosts, survives the loss of M, and stores (K+M)/K bytes
 byte. Small files stay replicated. Existing files are converted to the scheme in the
 background. Compression and encryption apply to new files, not to renamed ones.
 
+With --per-host N, a host holds up to N fragments, each on its own disk. So 4+2 with
+--per-host 2 fits on three hosts, but survives only one lost host or two lost disks.
+
 ` + prefixHelp,
 		Example: `  tiercel encoding set /models --erasure 4+2 --compress --dry-run
+  tiercel encoding set /datasets --erasure 4+2 --per-host 2
   tiercel encoding set / --encrypt
   tiercel encoding set /models/hot --erasure none`,
 	}, func(c *cli.Call) error { return setEncoding(c, rule, dryRun) })
 	flags := cmd.Flags()
 	flags.StringVar(&rule.Erasure, "erasure", "", "erasure-code with this `SCHEME`, such as 4+2; none: use replicas")
+	flags.IntVar(&rule.PerHost, "per-host", 0, "with --erasure: allow up to `N` fragments on one host (default 1)")
 	flags.BoolVar(&rule.Compress, "compress", false, "compress tensors and text")
 	flags.BoolVar(&rule.Encrypt, "encrypt", false, "encrypt with a key from the servers' keyring")
 	flags.StringVar(&rule.KeyName, "key-name", "", "with --encrypt: use the key with this `NAME`")
@@ -73,7 +77,8 @@ background. Compression and encryption apply to new files, not to renamed ones.
 }
 
 func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
-	switch _, bad := model.ParseScheme(rule.Erasure); {
+	scheme, bad := model.ParseScheme(rule.Erasure)
+	switch {
 	case rule.KeyName != "" && !rule.Encrypt:
 		return cli.Usagef("--key-name needs --encrypt")
 	case rule == api.EncodingRule{}:
@@ -83,6 +88,14 @@ func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
 	case rule.Erasure != "" && bad != nil:
 		return cli.Usagef("--erasure: %s", tiercel.Message(bad))
 	}
+	if rule.PerHost != 0 {
+		if rule.Erasure == "" {
+			return cli.Usagef("--per-host needs a scheme, such as --erasure 4+2")
+		}
+		if scheme, err = scheme.WithPerHost(rule.PerHost); err != nil {
+			return cli.Usagef("--per-host: %s", cli.Reason(err))
+		}
+	}
 	if rule.Prefix, err = rulePrefix(c.Args[0]); err != nil {
 		return err
 	}
@@ -90,7 +103,7 @@ func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
 	if err != nil {
 		return err
 	}
-	summary := changeText(rule.Prefix, applyingRule(old, rule.Prefix), rule)
+	summary := changeText(rule.Prefix, applyingRule(old, rule.Prefix), rule) + perHostText(scheme)
 	if dryRun {
 		estimate, err := c.Conn.EncodingEstimate(c.Context(), rule)
 		return c.Result(estimate, err, "%s%s%s", summary, overridesText(old, rule), estimateTable(estimate))
@@ -144,8 +157,8 @@ func applyingRule(list api.EncodingRules, path string) (rule api.EncodingRule) {
 // changeText says what it means for a prefix that one rule applies in place of another.
 func changeText(prefix string, old, rule api.EncodingRule) string {
 	text := fmt.Sprintf("%s: %s (before: %s)\n", prefixArgument(prefix), cli.EncodingText(rule), cli.EncodingText(old))
-	if rule.Erasure != old.Erasure {
-		text += "Existing large files are converted to " + cmp.Or(rule.Erasure, "replicas") + "; see 'tiercel jobs'.\n"
+	if scheme := cli.Scheme(rule.Erasure, rule.PerHost); scheme != cli.Scheme(old.Erasure, old.PerHost) {
+		text += "Existing large files are converted to " + scheme + "; see 'tiercel jobs'.\n"
 	}
 	if rule.Compress && !old.Compress || rule.Encrypt && !old.Encrypt {
 		text += "Compression and encryption apply only to new files, until 'tiercel keyring rewrite'.\n"
@@ -154,6 +167,20 @@ func changeText(prefix string, old, rule api.EncodingRule) string {
 		text += "warning: new files with this prefix are no longer encrypted\n"
 	}
 	return text
+}
+
+// perHostText says what a scheme survives if its fragments may share hosts. Otherwise it is empty.
+func perHostText(s model.Scheme) string {
+	if s.PerHost() == 1 {
+		return ""
+	}
+	hosts := s.Parity() / s.PerHost()
+	text := fmt.Sprintf("these files survive the loss of %s or %s", cli.Count(hosts, "host"),
+		cli.Count(s.Parity(), "disk"))
+	if hosts < 2 {
+		return "warning: " + text + ", which is less than tier 1's default of 2 hosts\n"
+	}
+	return "note: " + text + "\n"
 }
 
 // overridesText names the rules with a longer prefix that store files differently from a new rule.

@@ -88,7 +88,12 @@ func (e *explanation) print(out io.Writer) {
 		fmt.Fprintln(out, "scheme  replicas: "+e.Fallback)
 	}
 	if e.Erasure != "" {
-		fmt.Fprintf(out, "scheme  %s on %d hosts; small records get %d copies\n\n", e.Erasure, len(e.Choice), e.Copies)
+		places := "hosts"
+		if e.PerHost > 1 {
+			places = "disks"
+		}
+		fmt.Fprintf(out, "scheme  %s on %d %s; small records get %d copies\n\n", cli.Scheme(e.Erasure, e.PerHost),
+			len(e.Choice), places, e.Copies)
 	} else {
 		fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
 	}
@@ -100,7 +105,9 @@ func printFileEncoding(out io.Writer, e *api.FileEncoding) {
 	if e == nil {
 		return
 	}
-	form := cli.EncodingText(api.EncodingRule{Erasure: e.Erasure, Compress: e.Compressed, Encrypt: e.Encrypted})
+	form := cli.EncodingText(api.EncodingRule{
+		Erasure: e.Erasure, PerHost: e.PerHost, Compress: e.Compressed, Encrypt: e.Encrypted,
+	})
 	fmt.Fprintf(out, "%s: %s on disk, %s\n", form, cli.Bytes(e.DiskBytes), cli.Survives(e.SurvivesLosses))
 	if e.ErasureWanted != "" {
 		fmt.Fprintf(out, "its replicated records await conversion to %s; see 'tiercel jobs'\n", e.ErasureWanted)
@@ -212,7 +219,7 @@ func replicasOf(members []api.VolumeMember) string {
 func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 	for _, v := range volumes {
 		if v.Erasure != "" {
-			v.State += ", " + v.Erasure
+			v.State += ", " + cli.Scheme(v.Erasure, v.PerHost)
 		}
 		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(v.Members))
 		if v.Decision != "" {

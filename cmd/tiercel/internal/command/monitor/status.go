@@ -21,8 +21,9 @@ func statusCommand() *cli.Command {
 		Use:   "status",
 		Short: "Show the state of the cluster",
 		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
-degraded, read_only or no_master), the master, workers, disks, capacity, files, missing
-copies, and dead space: deleted content that is still on disk, with the pins that hold it.
+degraded, read_only or no_master), the master, workers, disks, capacity, files, the losses
+that the cluster survives, missing copies, and dead space: deleted content that is still on
+disk, with the pins that hold it.
 It also works while parts of the cluster are down, and marks unknown values.
 
 Exit status: 0 if the cluster has a master, even if it is degraded or read-only; 1 if it has
@@ -91,6 +92,9 @@ func (s clusterStatus) table(disks []disk) string {
 			cli.Bytes(f.RawBytes))
 	} else {
 		row("files", "unknown")
+	}
+	if s.Survives != nil {
+		row("durability", "%s", survivalText(*s.Survives))
 	}
 	printEncoding(row, s.Encoding)
 	if space := s.Space; space != nil {
@@ -229,7 +233,7 @@ func printEncoding(row func(name, format string, args ...any), e *api.StatusEnco
 	}
 	name := "encoding"
 	for _, s := range e.Schemes {
-		row(name, "%s: %s of content, %s on disk, %s", cmp.Or(s.Erasure, "replicas"), cli.Bytes(s.ContentBytes),
+		row(name, "%s: %s of content, %s on disk, %s", cli.Scheme(s.Erasure, s.PerHost), cli.Bytes(s.ContentBytes),
 			cli.Bytes(s.DiskBytes), cli.Survives(s.SurvivesLosses))
 		name = ""
 	}
