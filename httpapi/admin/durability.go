@@ -26,8 +26,7 @@ func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *m
 			mayLag = len(whatif.Lagging(t.Followers)) > 0
 		}
 		if t.NarrowReason != "" {
-			render.AddWarnings(a, warning.NarrowSpread.Newf(
-				"some files of tier %d survive fewer losses than the topology allows: %s", t.Tier, t.NarrowReason))
+			render.AddWarnings(a, warning.NarrowSpread.Newf("%s", t.NarrowReason))
 		}
 	}
 	if len(r.Survives) == 0 {

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -68,7 +67,9 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 		ErasureWanted: r.erasureWanted.String(), SurvivesLosses: r.place().Hosts(), Encrypted: r.row.Encryption != nil,
 	}
 	for _, v := range r.volumes {
-		a.Erasure = cmp.Or(a.Erasure, v.Scheme().String())
+		if a.Erasure == "" {
+			a.Erasure, a.PerHost = v.Scheme().String(), PerHost(v.Erasure)
+		}
 	}
 	volumes := r.volumesByID()
 	for _, e := range r.extents {
