@@ -142,7 +142,7 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
-SIMS += sim-uploads sim-reads sim-hub sim-disks
+SIMS += sim-uploads sim-reads sim-hub sim-disks sim-durability
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -158,6 +158,7 @@ sim-locks:    SUITES := Lock
 sim-access:   SUITES := Access
 sim-hub:      SUITES := Mirror|Lease
 sim-releases: SUITES := Release|SteppedRelease|Commit
+sim-durability: SUITES := Durability
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
@@ -171,7 +172,7 @@ sim-coverage:
 	@GOGC=400 .ci/sim-coverage
 
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
-RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 \
+RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 sim-durability SEEDS=100 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
 sim-random:

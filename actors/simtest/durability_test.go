@@ -1,0 +1,150 @@
+package simtest
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// inRacks returns a host with equal disks for each letter, which names its rack.
+func inRacks(racks string, disks int) (machines []machine) {
+	for _, rack := range racks {
+		machines = append(machines, machine{"d", string(rack), "ssd", slices.Repeat([]diskModel{usedDisk}, disks)})
+	}
+	return machines
+}
+
+func (w *rackWorld) storeAll(dir string, count, size int) {
+	w.t.Helper()
+	results := w.concurrently(count, func(n *siteNode, _ int) error { return w.store(n, dir, size) })
+	require.NoError(w.t, errors.Join(results...))
+}
+
+// requireSurvival requires that each file survives exactly these losses, apart from the log.
+func (w *rackWorld) requireSurvival(want losses) census {
+	w.t.Helper()
+	all := w.takeCensus()
+	for _, path := range all.paths() {
+		require.Equal(w.t, want, w.survives(share.readable, all[path]...), "%s: %v", path, all[path])
+	}
+	return all
+}
+
+func TestDurability_FragmentsStayIfReplicasWouldSurviveLess(t *testing.T) {
+	w := newRackWorld(t, 6201, nil, inRacks("aaaaaa", 1)...)
+	w.setRule("/sessions/", model.SchemeOf(3, 3), false)
+	w.checkAtRest()
+	w.storeAll("/sessions/", 4, wholePartsBytes+128)
+	w.requireSurvival(losses{3, 3, 0, 0})
+	w.a.hosts[5].turnOff(true)
+	w.watch(30 * time.Second)
+	w.requireSurvival(losses{2, 2, 0, 0})
+}
+
+func TestDurability_AnAbsentHostOfThreeCausesReplicasButNoConversion(t *testing.T) {
+	scheme, err := model.SchemeOf(4, 2).WithPerHost(2)
+	require.NoError(t, err)
+	w := newRackWorld(t, 6202, nil, inRacks("aaa", 3)...)
+	w.setRule("/models/", scheme, false)
+	w.checkAtRest()
+	w.storeAll("/models/", 4, wholePartsBytes+128)
+	before := w.requireSurvival(losses{2, 1, 0, 0})
+
+	w.a.hosts[2].turnOff(true)
+	w.storeAll("/models/", 2, 1000)
+	w.watch(30 * time.Second)
+	all := w.takeCensus()
+	for _, path := range all.paths() {
+		if before[path] == nil {
+			require.Equal(t, losses{1, 1, 0, 0}, w.survives(share.readable, all[path]...), "%v", all[path])
+		}
+		for i, record := range before[path] {
+			require.Equal(t, record.volume.Id, all[path][i].volume.Id, "%s was converted", path)
+		}
+	}
+	w.a.hosts[2].turnOn()
+	w.watch(20 * time.Second)
+	require.True(t, w.a.storedAs(scheme))
+	w.requireSurvival(losses{2, 1, 0, 0})
+}
+
+func TestDurability_NoAmountOfDamageStopsTheSalvage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		volumeBytes         uint64
+		files, size, spread int // spread is the least number of damaged volumes
+	}{
+		"hundreds of bad records": {1 << 20, 700, 20, 1},
+		"many damaged volumes":    {4 << 10, 300, 400, 17},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tune := func(opt *actors.Options) { opt.MaxVolumeBytes = tc.volumeBytes }
+			w := newRackWorld(t, 6203, tune, inRacks("aa", 1)...)
+			for range tc.files / 10 {
+				w.storeAll("/sessions/", 10, tc.size)
+			}
+			w.join(inRacks("a", 1)...)
+			w.checkAtRest()
+			w.a.hosts[1].turnOff(true)
+			all, damaged := w.takeCensus(), map[uint64]bool{}
+			var intact []string
+			for i, path := range all.paths() {
+				if record := all[path][0]; i%5 > 0 {
+					w.corrupt(path, record, record.only(share.readable).shares)
+					damaged[record.volume.Id] = true
+				} else {
+					intact = append(intact, path)
+				}
+			}
+			require.GreaterOrEqual(t, len(damaged), tc.spread)
+			w.order(&messages.StartScrub{})
+			w.checkAtRest()
+			all = w.takeCensus()
+			for _, path := range intact {
+				require.Equal(t, losses{1, 1, 0, 0}, w.survives(share.readable, all[path]...), path)
+			}
+		})
+	}
+}
+
+func TestDurability_CompactionKeepsARackWhoseOnlyDiskIsAvoided(t *testing.T) {
+	for name, fault := range map[string]func(*rackWorld, *disk){
+		"full": (*rackWorld).fillDisk, "slow": (*rackWorld).slowDisk,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newRackWorld(t, 6204, nil, inRacks("aaab", 1)...)
+			w.watch(3 * time.Second)
+			w.storeAll("/models/", 12, 1000)
+			before := w.requireSurvival(losses{2, 2, 1, 0})
+			fault(w, w.a.hosts[3].disks[0])
+			w.watch(20 * time.Second)
+			w.thinOut()
+			w.watch(30 * time.Second)
+			all, moved := w.requireSurvival(losses{2, 2, 1, 0}), 0
+			for _, path := range all.paths() {
+				if v := all[path][0].volume; v.Id != before[path][0].volume.Id && v.Widest {
+					moved++
+				}
+			}
+			require.NotZero(t, moved, "no file was moved to a widest volume: %v", all)
+		})
+	}
+}
+
+func TestDurability_FragmentsAndVotesSpreadToRacksThatAreInstalledLater(t *testing.T) {
+	w := newRackWorld(t, 6205, nil, inRacks("aaabbb", 1)...)
+	w.setRule("/models/", model.SchemeOf(4, 2), false)
+	w.checkAtRest()
+	w.storeAll("/models/", 4, wholePartsBytes+128)
+	w.join(inRacks("ccc", 1)...)
+	w.checkAtRest()
+	w.requireSurvival(losses{2, 2, 1, 0})
+	w.checkWhatIf([]string{"rack:d/a"})
+	require.Zero(t, w.a.fired["quorum lost"])
+}

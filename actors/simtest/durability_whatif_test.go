@@ -1,0 +1,136 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/messages"
+)
+
+// drawLoss returns one to three failure domains.
+func (w *rackWorld) drawLoss() (lose []string) {
+	random := w.world.Rand()
+	for range [...]int{1, 1, 1, 2, 2, 3}[random.IntN(6)] {
+		d, level := w.a.drawDisk(w.workingDisks()), [...]int{0, 0, 0, 1, 1, 1, 2, 2, 3}[random.IntN(9)]
+		lose = append(lose, w.domain(d, level))
+	}
+	return lose
+}
+
+// cause destroys failure domains. A node does not outlive its data directory.
+func (w *rackWorld) cause(lose []string) {
+	for _, d := range w.a.currentDisks() {
+		for level := range anyLoss {
+			switch {
+			case !slices.Contains(lose, w.domain(d, level)):
+			case d.path == "":
+				d.host.turnOff(false)
+			case level == 0:
+				d.destroy()
+			}
+		}
+	}
+}
+
+// checkWhatIf asks about a loss, causes it, and compares the answer with what happens.
+func (w *rackWorld) checkWhatIf(lose []string) {
+	var answer *messages.WhatIfReply
+	var all census
+	w.eventually(time.Minute, func() string { // a move in flight would outdate the answer
+		before := fmt.Sprint(all)
+		w.insist(func(n *siteNode) (err error) {
+			answer, err = n.edge.WhatIf(n.ctx, lose)
+			return err
+		})
+		if all = w.takeCensus(); fmt.Sprint(all) != before {
+			return "files or votes keep moving"
+		}
+		return ""
+	})
+	w.t.Logf("at %v: what if %v: %v %q", w.now(), lose, answer.Total, answer.Reasons)
+	w.cause(lose)
+	unreadable := w.checkUnreadable(answer, all)
+	if w.survives(share.readable, all[theLog]...)[hostLevel] < 0 {
+		w.a.count("quorum lost")
+		for _, effect := range append(answer.Tiers, answer.Total) {
+			require.False(w.t, effect.Writable, "what-if promises writes without a quorum: %v", all[theLog])
+		}
+		return
+	}
+	w.watch(3 * time.Second)
+	w.until("the remaining nodes serve", w.a.serving)
+	paths := all.paths()
+	results := w.concurrently(len(paths)+len(rackDirs), func(n *siteNode, i int) error {
+		if i < len(paths) {
+			return w.load(n, paths[i])
+		}
+		return w.store(n, rackDirs[i-len(paths)], 1000)
+	})
+	for i, path := range paths {
+		require.Equal(w.t, unreadable[path], results[i] != nil, "read of %s: %v: %v", path, results[i], all[path])
+	}
+	for t, err := range results[len(paths):] {
+		require.Equal(w.t, answer.Tiers[t].Writable, err == nil, "write to tier %d: %v", t+1, err)
+	}
+	stopped := slices.ContainsFunc(results[len(paths):], func(err error) bool { return err != nil })
+	require.Equal(w.t, !stopped, answer.Total.Writable)
+	w.a.count("loss tried by clients")
+	w.checkRepair(answer, all)
+}
+
+// checkUnreadable compares the files of an answer with the content of the remaining disks. It returns the unreadable
+// ones.
+func (w *rackWorld) checkUnreadable(answer *messages.WhatIfReply, all census) map[string]bool {
+	unreadable := map[string]bool{}
+	for tier, effect := range append([]*messages.LossEffect{answer.Total}, answer.Tiers...) {
+		var paths []string
+		var bytes uint64
+		for _, path := range all.paths() {
+			row, _ := w.newest().catalog.Stat(clientTenant, path)
+			if (tier == 0 || int(row.Tier) == tier) && w.survives(share.readable, all[path]...)[hostLevel] < 0 {
+				paths, bytes, unreadable[path] = append(paths, path), bytes+row.SizeBytes, true
+			}
+		}
+		for _, sample := range effect.Samples {
+			require.Contains(w.t, paths, sample.Path, "what-if names a readable file: %v", all[sample.Path])
+		}
+		require.Len(w.t, paths, int(effect.UnreadableFiles), "what-if miscounts the files of tier %d", tier)
+		require.Equal(w.t, bytes, effect.UnreadableBytes, "what-if miscounts the bytes of tier %d", tier)
+		require.Equal(w.t, len(paths) > 0, len(effect.Samples) > 0, "what-if has no samples of tier %d", tier)
+		if tier > 0 {
+			w.a.fired[fmt.Sprint("unreadable file of tier ", tier)] += len(paths)
+		}
+	}
+	return unreadable
+}
+
+// checkRepair checks the forecast of the repair, and waits for one that is said to fit. The volumes also hold dead
+// records and the archive, so the files give only a lower bound of its bytes.
+func (w *rackWorld) checkRepair(answer *messages.WhatIfReply, all census) {
+	var bytes uint64
+	for _, path := range all.paths() {
+		for _, record := range all[path] {
+			left := record.only(share.readable).pieces()
+			if left < record.layout.need || left >= min(record.pieces(), record.layout.shares) {
+				continue
+			}
+			if w.fits(record.layout) {
+				bytes += uint64(record.layout.shares-left) * record.extent.RecordBytes
+			} else {
+				require.False(w.t, answer.Total.RepairFits, "too few hosts remain for %v", record)
+			}
+		}
+	}
+	require.GreaterOrEqual(w.t, answer.Total.RepairBytes, bytes, "what-if understates the repair")
+	if answer.Total.RepairFits {
+		w.a.count("repair fits")
+		w.checkAtRest()
+		return
+	}
+	w.a.count("repair does not fit")
+	require.True(w.t, w.cramped || slices.ContainsFunc(w.layouts, func(l layout) bool { return !w.fits(l) }),
+		"what-if says that the repair does not fit, but hosts and space are enough")
+}
