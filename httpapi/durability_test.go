@@ -15,6 +15,9 @@ import (
 
 // WhatIf returns the names that it was given as its reasons.
 func (g *fakeGateway) WhatIf(_ context.Context, lose []string) (*messages.WhatIfReply, error) {
+	if err := g.note("what-if"); err != nil {
+		return nil, err
+	}
 	effect := &messages.LossEffect{
 		UnreadableBytes: 10, UnreadableFiles: 3, RepairBytes: 20, RepairFits: true, RepairSeconds: 1.5,
 		Samples: []*messages.HeldFile{

@@ -54,7 +54,7 @@ var maps = []string{
 	"$.body.**.claims",
 	"$.body.error.details.*", "$.body.candidates[*].terms.*", "$.body.capacity.by_disk_type.*", "$.body.features.*",
 	"$.body.replication.debt_bytes.*", "$.body.points[*].debt_bytes.*",
-	"$.body.survives_by_tier.*", "$.body.by_tier.*",
+	"$.body.survives_by_tier.*", "$.body.by_tier.*", "$.body.space.pinned_bytes_by_kind.*",
 	"$.body.openapi", "$.body.info", "$.body.tags", "$.body.servers", "$.body.paths", "$.body.components",
 	"$.body.security",
 }

@@ -118,8 +118,9 @@ func TestDurability_TwoFragmentsPerHostSurviveAnyHostOrTwoDisks(t *testing.T) {
 		disks = append(disks, filepath.Join(dir, fmt.Sprint("disk-", i)))
 		require.NoError(t, os.Mkdir(disks[i], 0o755))
 	}
+	args := []string{"--rack", "a"}
 	h := startDurability(t, dir, 3, func(n int) []string {
-		return []string{"--rack", "a", "--disk", disks[3*n-3], "--disk", disks[3*n-2], "--disk", disks[3*n-1]}
+		return append([]string{"--disk", disks[3*n-3], "--disk", disks[3*n-2], "--disk", disks[3*n-1]}, args...)
 	})
 	require.Contains(t, tiercel(t, h.via, "encoding", "set", "/models", "--erasure", "4+2", "--per-host", "2"),
 		"less than tier 1's default")
@@ -152,6 +153,7 @@ func TestDurability_TwoFragmentsPerHostSurviveAnyHostOrTwoDisks(t *testing.T) {
 		}, host)
 	}
 	h.awaitSurvival(api.Survival{Disks: 2, Hosts: 1})
+	args = append(args, "--master-heartbeat-interval", "100ms") // each of the 36 starts waits for an election
 	h.loseEachPair(dir, disks)
 }
 
