@@ -66,8 +66,8 @@ func Plan(in Input) *Change {
 		}
 	}
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
-	if size > len(in.Voters) && growthWeakens(in, byID, stay, size) {
-		size = len(in.Voters)
+	if size == 5 && len(in.Voters) <= 3 && fiveAreWeaker(in, byID, stay) {
+		size = 3
 	}
 	need := size - len(stay)
 	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
@@ -232,7 +232,7 @@ func smaller(
 		return nil
 	}
 	if len(stay) >= 3 {
-		return &Change{Voters: keep(stay, in.Self, 3), AllowFewer: true, Cause: "voters have left permanently"}
+		return &Change{Voters: bestThree(in.Self, byID, stay), AllowFewer: true, Cause: "voters have left permanently"}
 	}
 	next := &Change{Voters: []uint64{in.Self}, AllowFewer: true, Cause: "voters have left permanently"}
 	for _, id := range stay {
@@ -241,17 +241,6 @@ func smaller(
 		}
 	}
 	return next
-}
-
-// keep returns n of ids, self among them.
-func keep(ids []uint64, self uint64, n int) []uint64 {
-	out := []uint64{self}
-	for _, id := range ids {
-		if id != self && len(out) < n {
-			out = append(out, id)
-		}
-	}
-	return out
 }
 
 func sorted(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }

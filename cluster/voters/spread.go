@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/durability"
 	"tiercel/cluster/election"
+	"tiercel/messages"
 )
 
 func locationOf(c election.Candidate) durability.Location {
@@ -49,11 +50,28 @@ func spread(
 	return append(ordered, rest...), durability.Of(goal.Need, stay)
 }
 
-// growthWeakens reports whether a larger set of voters would survive less than one of the present size. For example,
-// three voters in three racks survive the loss of any rack, but five do not if three of them must share one.
-func growthWeakens(in Input, byID map[uint64]election.Candidate, stay []uint64, size int) bool {
+// fiveAreWeaker reports whether five voters would survive less than three. For example, three voters in three racks
+// survive the loss of any rack, but five do not if three of them must share one.
+//
+// Five never become three again. So it also asks for the time when the workers that are down have returned.
+func fiveAreWeaker(in Input, byID map[uint64]election.Candidate, stay []uint64) bool {
+	all := topologyOf(nil, slices.DeleteFunc(slices.Clone(in.Workers),
+		func(c election.Candidate) bool { return c.State == messages.WorkerState_LEFT }))
+	if !all.Best(durability.Quorum(5)).Survives.Keeps(all.Best(durability.Quorum(3)).Survives) {
+		return true
+	}
 	candidates, _, _ := byHost(in.Self, byID, stay, fit(in, byID))
-	_, larger := spread(locations(byID, stay), candidates, size)
-	_, same := spread(locations(byID, stay), candidates, len(in.Voters))
-	return len(stay)+len(candidates) >= size && !larger.Keeps(same)
+	_, five := spread(locations(byID, stay), candidates, 5)
+	_, three := spread(locations(byID, stay), candidates, 3)
+	return len(stay)+len(candidates) >= 5 && !five.Keeps(three)
+}
+
+// bestThree returns the master and the two other voters with which it survives the most.
+func bestThree(self uint64, byID map[uint64]election.Candidate, voters []uint64) []uint64 {
+	var others []election.Candidate
+	for _, id := range except(voters, self) {
+		others = append(others, byID[id])
+	}
+	others, _ = spread(locations(byID, []uint64{self}), others, 3)
+	return []uint64{self, others[0].RaftID, others[1].RaftID}
 }
