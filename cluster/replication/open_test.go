@@ -3,6 +3,9 @@ package replication_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -25,4 +28,17 @@ func TestPlan_TheDrainOfADeadWorkerWaitsWhileItHasTheOnlyCopy(t *testing.T) {
 		{name: "its files were dropped", workers: dead, rows: rows(volume(1, "a", tierOf(3), dropped)), jobs: job,
 			done: []uint64{90}},
 	})
+}
+
+func TestPlan_WarnsOfOpenVolumesThatAvoidAFullOrSlowRack(t *testing.T) {
+	reason := func(members string, change func(*replication.Disk)) string {
+		row := volume(1, members, func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN })
+		disks := workers(worker("a", at("x")), worker("b", at("x")), worker("c", at("y"), change))
+		return replication.Plan(ranked(input(disks, row))).Tiers[1].NarrowReason
+	}
+	const want = "0 instead of 1 racks: new files avoid full or slow disks, such as c"
+	assert.Contains(t, reason("a b", func(d *replication.Disk) { d.Watermark = "91 %" }), want)
+	assert.Contains(t, reason("a b", slow), want)
+	assert.Empty(t, reason("a c", slow))
+	assert.Empty(t, reason("a b", free(500*gib)), "it is about to be replaced")
 }

@@ -28,6 +28,7 @@ func plan(in Input, ahead int) Output {
 	}
 	tiers := p.debt()
 	p.respread(&tiers)
+	p.narrowOpen(&tiers)
 	p.rebalance()
 	for _, v := range p.volumes {
 		p.retryStalled(v)

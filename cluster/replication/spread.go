@@ -44,6 +44,39 @@ func (p *planner) respread(tiers *[3]TierDebt) {
 	}
 }
 
+// narrowOpen counts the open volumes that are narrow because new volumes avoid full and slow disks. They may stay open
+// for long, and only sealed volumes move. cluster/volumes soon replaces those that are narrow for another reason.
+func (p *planner) narrowOpen(tiers *[3]TierDebt) {
+	var preferred durability.Topology
+	var avoided []string
+	for _, id := range p.ids {
+		switch d := p.disks[id]; {
+		case inService(d) && (d.Watermark != "" || d.Low || d.Writable == 0 || d.Slow != ""):
+			avoided = append(avoided, id)
+		case canHold(d):
+			preferred.Add(d.Location())
+		}
+	}
+	places := p.locations(avoided)
+	for _, row := range p.in.Rows {
+		if len(avoided) == 0 || row.State != messages.VolumeState_OPEN || row.LiveBytes <= 0 {
+			continue
+		}
+		v, members := p.fragmentsOf(row)[0], p.locations(disksOf(row.Members))
+		v.survives = durability.Of(v.shape().Need, members)
+		goal, narrow := p.goal(v)
+		if _, replaced := preferred.Above(v.shape(), v.survives); !narrow || replaced || len(members) < goal.Members {
+			continue
+		}
+		t := &tiers[tierIndex(row)]
+		t.Narrow++
+		if t.NarrowReason == "" {
+			t.NarrowReason = narrowReason(v, goal, fmt.Sprintf("new files avoid full or slow disks, such as %s",
+				avoided[max(0, goal.LeastCrowded(places, members))]))
+		}
+	}
+}
+
 // widen plans a move of one member of a narrow volume. It reports whether there is one, even if that must wait.
 func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 	for _, v := range whole.all {
