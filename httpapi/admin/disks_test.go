@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -61,4 +62,18 @@ func TestDisks_FieldsAboutWorkersHaveTheIDOfTheNode(t *testing.T) {
 	assert.Equal(t, []api.Follower{{WorkerID: "n", LagBytes: 3, LagMs: 5}}, followersOf([]*messages.FollowerLag{
 		{Disk: "n.a", LagBytes: 1, LagMs: 5}, {Disk: "n.b", LagBytes: 2, LagMs: 4},
 	}))
+}
+
+func TestSurvival_WarnsIfTheSmallRacksHaveTooFewHostsForFiveVoters(t *testing.T) {
+	for racks, warnings := range map[string]int{"aaaabc": 1, "aaabbc": 0, "aaaabb": 0} {
+		log := &messages.Survival{Disks: 2, Hosts: 2}
+		r := &messages.ClusterStatusReply{LogSurvives: log, Survives: []*messages.Survival{log}}
+		for i, rack := range racks {
+			r.WorkerNodes = append(r.WorkerNodes, strconv.Itoa(i))
+			r.Workers = append(r.Workers, &messages.WorkerRow{Rack: string(rack)})
+		}
+		var a api.ClusterStatus
+		AddSurvival(&a, r, nil)
+		assert.Len(t, a.Warnings, warnings, racks)
+	}
 }

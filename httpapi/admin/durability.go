@@ -32,6 +32,7 @@ func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *m
 	if len(r.Survives) == 0 {
 		return
 	}
+	warnOfCrowdedVoters(a, r)
 	a.SurvivesByTier = make(map[string]api.Survival)
 	for i, m := range r.Survives {
 		s := durability.FromMessage(m)
@@ -44,6 +45,22 @@ func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *m
 		}
 	}
 	a.Survives = new(a.SurvivesByTier["1"])
+}
+
+// warnOfCrowdedVoters warns if five voters cannot be spread as well as three could. No move of a vote helps then.
+func warnOfCrowdedVoters(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
+	if r.LogSurvives.GetHosts() < 2 { // fewer than five voters, or one is down
+		return
+	}
+	hosts := durability.Staying(r.WorkerNodes, r.Workers)
+	three, five := hosts.Best(durability.Quorum(3)).Survives, hosts.Best(durability.Quorum(5)).Survives
+	for _, l := range []durability.Level{durability.Rack, durability.Datacenter} {
+		if three[l] > max(five[l], durability.FromMessage(r.LogSurvives)[l]) {
+			render.AddWarnings(a, warning.NarrowSpread.Newf("the log does not survive the loss of the largest %s, "+
+				"which has most of the five voters; add a host to another %[1]s", l))
+			return
+		}
+	}
 }
 
 // WhatIf answers GET /cluster/what-if?lose=. It reads the query itself, because the parameter may be repeated.
