@@ -71,6 +71,8 @@ func TestRetirements_OfCodedVolumes(t *testing.T) {
 		{"mostly dead, during an outage", "ouuuuu", 3, 1000, 100, 0, nil},
 		{"replicas free space on full disks", "offfff", 3, 1000, 100, 0, free},
 		{"replicas would take more space", "offfff", 3, 1000, 500, 0, nil},
+		{"a slow disk", "suuuuu", 2, 1000, 100, 0, nil},
+		{"a slow disk among full ones, and replicas survive less", "sfffff", 2, 1000, 100, 0, keep},
 		{"too few fragments", "ooouuuuuu", 3, 1000, 100, 0, nil},
 		{"small", "uuuuuu", 3, 100, 100, 0, keep},
 		{"small, during an outage", "offfff", 3, 100, 100, 0, nil},

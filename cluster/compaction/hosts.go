@@ -101,8 +101,17 @@ func (h *hosts) allows(f form) bool {
 		tier.AllowsScheme(h.cluster.GetTiers(), f.tier, int(h.cluster.GetReplicationFactor()), f.scheme)
 }
 
-// obstacle says why no volume of a form can be opened now, or returns "".
+// obstacle says why no usual volume of a form can be opened now, or returns "".
 func (h *hosts) obstacle(f form) string {
+	why := h.hardObstacle(f)
+	if why == "" && f.scheme.Coded() && !h.fast.Fits(h.shape(f)) {
+		return h.tooFew("that needs %d hosts, and only %d are not slow", f, &h.fast)
+	}
+	return why
+}
+
+// hardObstacle is like obstacle, but accepts slow disks.
+func (h *hosts) hardObstacle(f form) string {
 	switch {
 	case !license.Replicates(h.cluster, f.tier):
 		return "the licence does not cover the replication of that tier"
@@ -110,8 +119,6 @@ func (h *hosts) obstacle(f form) string {
 		return "that scheme survives fewer lost hosts than the tier promises"
 	case !h.online.Fits(h.shape(f)):
 		return h.tooFew("that needs %d hosts, and %d take writes", f, &h.online)
-	case f.scheme.Coded() && !h.fast.Fits(h.shape(f)):
-		return h.tooFew("that needs %d hosts, and only %d are not slow", f, &h.fast)
 	}
 	return ""
 }

@@ -25,7 +25,11 @@ func (s *Space) TargetOf(row *messages.VolumeRow, wanted model.Scheme) (Target, 
 	if t, ok := s.escape(row, wanted); ok {
 		return t, true
 	}
-	return s.fallBack(row)
+	if t, ok := s.fallBack(row); ok {
+		return t, true
+	}
+	// A slow disk must not keep the others full. The records go to a widest volume, which may use it.
+	return Target{own.scheme, true}, s.Urgent(row) && s.hosts.hardObstacle(own) == ""
 }
 
 // fallBack is escape to replicas for which no rule asks. They must survive as much as the fragments still do.
