@@ -111,6 +111,18 @@ func TestRetirements_CodedVolumesThatWaitDelayNoOthers(t *testing.T) {
 	assert.Len(t, s.Retirements(s.Movable()), 1)
 }
 
+func TestRetirements_VolumesThatWaitForADiskWithoutRoomDelayNoOthers(t *testing.T) {
+	rows := []*messages.VolumeRow{spread(1, model.Replicated, 1000, 100), spread(2, model.Replicated, 1000, 100)}
+	rows[0].Members = rows[0].Members[:2] // it was written after the third disk had filled
+	for i := range uint64(compaction.MaxRetiring) {
+		rows = append(rows, with(spread(3+i, model.Replicated, 1000, 100), away))
+	}
+	s := onHosts("uuf", 3, rows...)
+	if chosen := s.Retirements(s.Movable()); assert.Len(t, chosen, 1) {
+		assert.EqualValues(t, 1, chosen[0].Volume)
+	}
+}
+
 func TestAccepts_NoFallbackAndNoLossOfRedundancy(t *testing.T) {
 	row := with(spread(1, fourTwo, 100, 100), away)
 	s := onHosts("uuuuuf", 3, row)

@@ -11,8 +11,9 @@
 // yield.go says how moves yield to clients. merges.go limits how often a record is merged.
 //
 // Invariants: for each disk, tier and scheme, no volume is chosen beyond MaxRetiring with MaxRetiringBytes, plus
-// as many coded ones that repair cannot restore, and any number of damaged ones. Any other
-// volume that is not verified yet, or has a lost range, is chosen only if it has no live content.
+// as many coded ones that repair cannot restore, as many that may wait for a disk without room, and any number of
+// damaged ones. Any other volume that is not verified yet, or has a lost range, is chosen only if it has no live
+// content.
 //
 // It takes what members survive from cluster/durability.
 package compaction

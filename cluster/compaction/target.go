@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
 
@@ -101,15 +102,20 @@ func (s *Space) Accepts(row *messages.VolumeRow, t Target, g *messages.BeginGran
 
 // Retirements returns the volumes to retire now, out of the Movable ones: the volumes that repair cannot restore,
 // and those that Plan chooses. The former have their own limits, because they may wait for room that the latter free.
+// So have the cramped ones, which would otherwise stop all compaction on their other disks.
 func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	p := planner{loads: make(map[slot]load)}
-	var others, unfit []*messages.VolumeRow
+	var others, cramped, unfit []*messages.VolumeRow
 	for _, row := range movable {
 		switch {
 		case s.NeedsSalvage(row):
 			if row.State == messages.VolumeState_SEALED && !row.AwaitsScan() && len(p.choices) < MaxSalvage {
 				p.choices = append(p.choices, choice(row, salvageCause))
 			}
+		case row.State == messages.VolumeState_OPEN:
+			others, cramped = append(others, row), append(cramped, row)
+		case s.hosts.unfit(row) == "" && s.cramped(row):
+			cramped = append(cramped, row)
 		case s.hosts.unfit(row) == "" || row.AwaitsScan() || len(row.Lost) > 0:
 			others = append(others, row)
 		case row.State == messages.VolumeState_RETIRING:
@@ -125,7 +131,21 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 			p.choices = append(p.choices, choice(row, s.hosts.unfit(row)))
 		}
 	}
-	return append(p.choices, Plan(others, s.Settings, s.Pressure)...)
+	return slices.Concat(p.choices, Plan(others, s.Settings, s.Pressure), Plan(cramped, s.Settings, s.Pressure))
+}
+
+// cramped reports whether a volume has content both on a disk that takes writes, and on one that may have no room for a
+// moved record. If that disk is needed to keep a copy or a rack, the volume waits for it indefinitely.
+func (s *Space) cramped(row *messages.VolumeRow) bool {
+	var writable, exhausted bool
+	for _, m := range row.Members {
+		if r := s.Disks[m.Disk].GetReport(); r.GetWritableBytes() > 0 {
+			writable = true
+		} else if r != nil && placement.CompactionRoom(r) <= placement.ArchiveRoom(r.TotalBytes)+model.MaxExtentBytes {
+			exhausted = true
+		}
+	}
+	return row.LiveBytes > 0 && writable && exhausted
 }
 
 // NeedsSalvage is like Damaged, but does not wait for the members on disks that are down. Repair has no whole source
