@@ -44,6 +44,8 @@ type dump struct {
 
 	// onPins may change the reply of a gateway, and reports whether it is sent.
 	onPins func(*messages.ListPinsReply) bool
+	// refused has the moves that got no volume. All get one if it is nil.
+	refused map[uint64]bool
 }
 
 func newDump(t *testing.T, extents int) *dump {
@@ -202,6 +204,13 @@ func (d *dump) commits(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.Begin:
 		assert.True(d.T, m.Items[0].Reserved)
+		if d.refused != nil {
+			d.refused[m.Items[0].Item] = true
+			ctx.Reply(&messages.BeginReply{Header: messages.ReplyHeader(m.Header), Grants: []*messages.BeginGrant{{
+				Item: m.Items[0].Item, Error: &messages.Error{Code: string(model.CodeUnavailable)},
+			}}})
+			return
+		}
 		ctx.Reply(&messages.BeginReply{Header: messages.ReplyHeader(m.Header), Grants: []*messages.BeginGrant{{
 			Item: m.Items[0].Item, Volume: 9, Generation: 4, Primary: "w-1", Members: []string{"w-1", "w-2"},
 		}}})

@@ -177,8 +177,8 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			ctx.After(openPause, beginAgain(m.id))
 			continue
 		case g.Error != nil:
-			if ctx.Now().Sub(m.began) >= openLimit {
-				m.pass.failed[m.row.Id]++
+			if ctx.Now().Sub(m.began) >= openLimit { // each further record of its volume would wait as long
+				m.pass.failed[m.row.Id] = passFailures
 			}
 			c.end(ctx, m) // there is no place now; the next pass tries again
 			continue
