@@ -48,8 +48,15 @@ func CopiesWanted(tier model.Tier, factor uint32) uint32 {
 	return 1
 }
 
+// copiesWanted returns the copies of the tier, or fewer if a rule with per_host has asked for that.
 func (r *Receipt) copiesWanted() uint32 {
-	return cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
+	wanted := cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
+	for _, v := range r.volumes {
+		if s := v.Scheme(); s.PerHost() > 1 {
+			wanted = min(wanted, uint32(1+s.Parity()/s.PerHost()))
+		}
+	}
+	return wanted
 }
 
 // replica is what one disk holds of a file. durable and inSync must hold in each of that disk's volumes.
