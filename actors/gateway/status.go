@@ -114,7 +114,7 @@ func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 	return degraded || len(failing)+len(slow) > 0
 }
 
-// allFull reports whether every content disk is named as full.
+// allFull reports whether every content disk is named as full, or is draining.
 func allFull(s *messages.ClusterStatusReply) bool {
 	full := 0
 	for _, c := range s.Capacity {
@@ -124,7 +124,7 @@ func allFull(s *messages.ClusterStatusReply) bool {
 		return false
 	}
 	_, disks := messages.DisksOf(s.WorkerNodes, s.Workers)
-	return full == license.CountWorkers(disks)
+	return full == license.CountWorkers(slices.DeleteFunc(disks, (*messages.WorkerRow).GetDraining))
 }
 
 // markSilent records since when the master has not heard from the workers that the status names as silent.

@@ -98,6 +98,7 @@ func (v *View) nameDisk(sum *messages.CapacityReport, disk string, r *messages.C
 		}
 	}
 	switch warn := v.Cluster.GetSettings().GetWarnUsedShare(); {
+	case !r.MetadataOnly && v.DiskRow(disk).GetDraining(): // once it is empty and closed, it reports no room
 	case !r.MetadataOnly && placement.ShortOfSpace(r):
 		add(&sum.FullDisks, "")
 	case warn > 0 && r.TotalBytes > 0 && 1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn:

@@ -13,6 +13,16 @@ import (
 	"tiercel/messages"
 )
 
+func TestCapacity_DoesNotCallADrainedDiskFull(t *testing.T) {
+	v := workers.NewView()
+	v.SetWorkers([]string{"a"}, []*messages.WorkerRow{{MetadataOnly: true, Disks: []*messages.DiskRow{
+		{Id: "a.1"}, {Id: "a.2", Draining: true},
+	}}})
+	v.Space["a.1"] = &placement.Space{Report: &messages.CapacityReport{TotalBytes: 1 << 30}}
+	v.Space["a.2"] = &placement.Space{Report: &messages.CapacityReport{TotalBytes: 1 << 30, FreeBytes: 1 << 30}}
+	assert.Equal(t, []string{"a.1"}, v.Capacity()[0].FullDisks)
+}
+
 func TestCapacity_SumsContentDisksAndKeepsTheWarningsOfDataDirectories(t *testing.T) {
 	v, now := workers.NewView(), time.Unix(1000, 0)
 	v.Cluster = &messages.ClusterRow{Settings: &messages.Settings{ScrubPeriodSeconds: 60, ScrubBytesPerSecond: 1}}
