@@ -124,7 +124,9 @@ func TestStatus_SaysThatANewMasterHasNoReportAtAll(t *testing.T) {
 
 // withTotals sums the volume rows of a status, as the catalog does.
 func withTotals(s *messages.ClusterStatusReply) *messages.ClusterStatusReply {
-	state := func(node string) messages.WorkerState { return s.Workers[slices.Index(s.WorkerNodes, node)].State }
+	state := func(node string) inventory.Disk {
+		return inventory.DiskOf(node, s.Workers[slices.Index(s.WorkerNodes, node)])
+	}
 	var totals inventory.Totals
 	for _, row := range s.Volumes {
 		totals.Add(inventory.ShareOf(row, state), 1)

@@ -71,6 +71,8 @@ func TestRetirements_OfCodedVolumes(t *testing.T) {
 		{"mostly dead, during an outage", "ouuuuu", 3, 1000, 100, 0, nil},
 		{"replicas free space on full disks", "offfff", 3, 1000, 100, 0, free},
 		{"replicas would take more space", "offfff", 3, 1000, 500, 0, nil},
+		{"a slow disk", "suuuuu", 2, 1000, 100, 0, nil},
+		{"a slow disk among full ones, and replicas survive less", "sfffff", 2, 1000, 100, 0, keep},
 		{"too few fragments", "ooouuuuuu", 3, 1000, 100, 0, nil},
 		{"small", "uuuuuu", 3, 100, 100, 0, keep},
 		{"small, during an outage", "offfff", 3, 100, 100, 0, nil},
@@ -107,6 +109,18 @@ func TestRetirements_CodedVolumesThatWaitDelayNoOthers(t *testing.T) {
 	}
 	s := onHosts("uuuuuu", 3, rows...)
 	assert.Len(t, s.Retirements(s.Movable()), 1)
+}
+
+func TestRetirements_VolumesThatWaitForADiskWithoutRoomDelayNoOthers(t *testing.T) {
+	rows := []*messages.VolumeRow{spread(1, model.Replicated, 1000, 100), spread(2, model.Replicated, 1000, 100)}
+	rows[0].Members = rows[0].Members[:2] // it was written after the third disk had filled
+	for i := range uint64(compaction.MaxRetiring) {
+		rows = append(rows, with(spread(3+i, model.Replicated, 1000, 100), away))
+	}
+	s := onHosts("uuf", 3, rows...)
+	if chosen := s.Retirements(s.Movable()); assert.Len(t, chosen, 1) {
+		assert.EqualValues(t, 1, chosen[0].Volume)
+	}
 }
 
 func TestAccepts_NoFallbackAndNoLossOfRedundancy(t *testing.T) {

@@ -255,7 +255,7 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 
 func TestPlan_WhateverHappensItConvergesAndLosesNothing(t *testing.T) {
 	healed := 0
-	for seed := range uint64(300) {
+	for seed := range uint64(360) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newWorld(t, seed)
 			for range 60 {

@@ -57,14 +57,16 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 		}
 		return false
 	}
-	if narrow && find(func(_, _ election.Candidate) bool { return true }, 1) {
+	labeled := func(old, next election.Candidate) bool { // a worker without a label may be anywhere
+		return (next.Rack != "" || old.Rack == "") && (next.DC != "" || old.DC == "")
+	}
+	if narrow && find(labeled, 1) {
 		return from, to, "to a rack or datacenter with fewer voters, to"
 	}
 	onHDD := func(id uint64) bool { return byID[id].DiskType == "hdd" }
 	faster := func(old, next election.Candidate) bool {
 		return old.DiskType == "hdd" && next.DC == old.DC &&
-			hasGoodSSD(next, slices.Contains(in.Learners, next.RaftID)) &&
-			(next.Rack != "" || old.Rack == "") // a worker without a label may be in any rack
+			hasGoodSSD(next, slices.Contains(in.Learners, next.RaftID)) && labeled(old, next)
 	}
 	if slices.ContainsFunc(in.Voters, onHDD) && find(faster, 0) {
 		return from, to, "from a hard disk to the SSD of"

@@ -43,7 +43,7 @@ func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
 		{"no volume: an empty file", nil, 0, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			copies, durable := replicas(c.volumes)
+			copies, durable := (&Receipt{volumes: c.volumes}).replicas()
 			assert.Equal(t, c.copies, copies)
 			assert.Equal(t, c.durable, durable)
 		})
@@ -67,6 +67,8 @@ func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
 	assert.NotContains(t, text(1, 1), "limited_by", "one copy is what the tier wants")
 }
 
+var fiveVoters = &messages.Faults{Log: &messages.Survival{Hosts: 2}}
+
 func TestReceipt_FragmentsAreNotCopies(t *testing.T) {
 	v := fixtures.OpenVolume(1, 2, "a", "b", "c", "d", "e", "f")
 	v.Erasure = uint32(model.SchemeOf(4, 2))
@@ -77,7 +79,7 @@ func TestReceipt_FragmentsAreNotCopies(t *testing.T) {
 		Extents: []*messages.Extent{
 			{Volume: 1, RecordBytes: 110, BodyBytes: 400, Encoding: &messages.Encoding{ContentBytes: 600}},
 		},
-	}})
+	}, Faults: fiveVoters})
 	assert.Contains(t, string(r.Append(nil)), `"copies_durable":3},`+
 		`"encoding":{"erasure":"4+2","compressed":true,"survives_losses":2,"disk_bytes":660},`+
 		`"replicas":[{"worker_id":"a","disk_id":"a","durable":true,"in_sync":true,"fragments":true}`)
@@ -97,10 +99,11 @@ func TestReceipt_NamesTheSchemeThatALargeReplicatedRecordAwaits(t *testing.T) {
 	r := ReceiptOf("/a", &messages.PutReply{
 		Volumes: []*messages.VolumeRow{v},
 		Row:     &messages.FileRow{Extents: []*messages.Extent{{Volume: 1, BodyBytes: 9}}},
+		Faults:  fiveVoters,
 	})
-	r.noteWanted(scheme, 10)
+	r.noteWanted(scheme, &messages.Settings{ErasureMinBytes: 10})
 	assert.NotContains(t, string(r.Append(nil)), "encoding")
-	r.noteWanted(scheme, 9)
+	r.noteWanted(scheme, &messages.Settings{ErasureMinBytes: 9})
 	assert.Contains(t, string(r.Append(nil)), `"encoding":{"erasure_wanted":"4+2","survives_losses":2}`)
 }
 
@@ -109,7 +112,7 @@ func TestReceipt_CopiesOnOneNodeCountOnce(t *testing.T) {
 	for _, disk := range []string{"a.1", "a.2", "b.1"} {
 		v.Members = append(v.Members, &messages.VolumeMember{Disk: disk, Verified: true})
 	}
-	r := Receipt{row: &messages.FileRow{Tier: 1}, volumes: []*messages.VolumeRow{v}}
+	r := Receipt{row: &messages.FileRow{Tier: 1}, volumes: []*messages.VolumeRow{v}, faults: fiveVoters}
 	assert.Contains(t, string(r.Append(nil)), `"copies_durable":2`)
 	assert.Equal(t, 1, r.Encoding().SurvivesLosses)
 }
