@@ -85,6 +85,7 @@ func (c *cluster) apply(actions []volumes.Action) {
 		case volumes.Create:
 			row := &messages.VolumeRow{
 				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1, Large: a.Large,
+				Widest:  a.Widest,
 				Erasure: uint32(a.Scheme), CreatedAt: c.next,
 			}
 			for _, node := range a.Replicas {

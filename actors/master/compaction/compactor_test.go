@@ -42,6 +42,9 @@ type dump struct {
 	checks    int
 	deleted   []string // copies that workers were told to delete
 
+	badRecords uint64        // at the start of the volume
+	failAfter  time.Duration // how long a read takes that fails
+
 	// onPins may change the reply of a gateway, and reports whether it is sent.
 	onPins func(*messages.ListPinsReply) bool
 }
@@ -179,9 +182,10 @@ func (d *dump) copyRecord(ctx *runtime.Context, m *messages.CopyRecord) {
 	assert.EqualValues(d.T, mastertest.Term, m.Header.EpochTerm)
 	d.reads = append(d.reads, m.Extent.Offset/150)
 	reply := &messages.CopyRecordReply{Header: messages.ReplyHeader(m.Header), Source: m.Source}
-	if d.readFails {
+	to := ctx.Sender()
+	if d.readFails || m.Extent.Offset/150 < d.badRecords {
 		reply.Unread, reply.Error = true, &messages.Error{Code: "corrupt"}
-		ctx.Reply(reply)
+		ctx.After(d.failAfter, func(ctx *runtime.Context) { ctx.Send(to, reply) })
 		return
 	}
 	d.under++
@@ -193,7 +197,6 @@ func (d *dump) copyRecord(ctx *runtime.Context, m *messages.CopyRecord) {
 		Volume: m.Volume, Generation: m.Generation, Offset: d.end - 150, RecordBytes: 150,
 		BodyBytes: m.Extent.BodyBytes,
 	}
-	to := ctx.Sender()
 	ctx.After(d.appendFor, func(ctx *runtime.Context) { ctx.Send(to, reply) })
 }
 
@@ -202,6 +205,7 @@ func (d *dump) commits(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.Begin:
 		assert.True(d.T, m.Items[0].Reserved)
+		assert.NotNil(d.T, m.Items[0].Keeps, "the coordinator would grant a weaker volume")
 		ctx.Reply(&messages.BeginReply{Header: messages.ReplyHeader(m.Header), Grants: []*messages.BeginGrant{{
 			Item: m.Items[0].Item, Volume: 9, Generation: 4, Primary: "w-1", Members: []string{"w-1", "w-2"},
 		}}})

@@ -33,6 +33,8 @@ type Rig struct {
 	Logged  []*messages.Command          // in order
 	Voters  func(*messages.ChangeVoters) // is called with each change; may be nil
 	Refuse  map[string]string            // node -> code with which the catalog refuses to register it
+
+	Progress []*messages.LogProgress // what the log says of its members
 }
 
 // Func is an actor that is a function.
@@ -122,7 +124,9 @@ func (r *Rig) Log(ctx *runtime.Context, msg any) {
 	case *messages.DescribeLog:
 		conf, err := proto.Marshal(r.Conf)
 		require.NoError(r.T, err)
-		ctx.Reply(&messages.DescribeLogReply{Leading: true, ConfState: conf, Term: Term, RaftId: 1})
+		ctx.Reply(&messages.DescribeLogReply{
+			Leading: true, ConfState: conf, Term: Term, RaftId: 1, Progress: r.Progress,
+		})
 	}
 }
 

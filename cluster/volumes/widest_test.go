@@ -1,0 +1,50 @@
+package volumes_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/volumes"
+)
+
+func TestPlan_AWidestVolumeExistsOnlyWhileItSurvivesMore(t *testing.T) {
+	slow := func(d *volumes.Disk) { d.Slow = "slow" }
+	full := func(d *volumes.Disk) { d.Low, d.Writable, d.CompactionRoom = true, 0, 1<<30 }
+	for name, test := range map[string]struct {
+		scheme model.Scheme
+		disk   string
+		change func(*volumes.Disk)
+		want   string
+	}{
+		"a slow rack":          {0, "d", slow, "^[ab] c d$"},
+		"a full rack":          {0, "d", full, "^[ab] c d$"},
+		"its rack has another": {0, "a", slow, "^$"},
+		"a drained rack":       {0, "d", func(d *volumes.Disk) { d.Draining = true }, "^$"},
+		"fragments":            {twoPlusTwo.Scheme, "d", slow, "^a b c d$"},
+	} {
+		c := newCluster("a ssd 100% x/1", "b ssd 100% x/1", "c ssd 100% x/2", "d ssd 100% x/3")
+		widest := func() string {
+			c.converge(t)
+			var members []string
+			usable, _ := c.plan()
+			for _, u := range usable {
+				if u.Widest {
+					members = append(members, u.Replicas...)
+				}
+			}
+			slices.Sort(members)
+			return strings.Join(members, " ")
+		}
+		healthy := slices.Clone(c.workers)
+		c.change(test.disk, test.change)
+		assert.Empty(t, widest(), "%s: no move has asked for it", name)
+		c.entries[volumes.Class{Tier: model.TierCritical, Scheme: test.scheme, Widest: true}] = []string{""}
+		assert.Regexp(t, test.want, widest(), name)
+		c.workers = healthy
+		assert.Empty(t, widest(), "%s: the disk has recovered", name)
+	}
+}
