@@ -24,6 +24,7 @@ test("selecting parts of the map shows the effect of their loss", async () => {
   await check("durability");
   await fill({ "Datacenter east": true });
   await see((await get("/cluster/what-if?lose=dc:east")).sample_paths[0], answer);
+  await api("DELETE", "/files/models/durable.bin");
 });
 
 test("files that share their content do not lower the overhead", async () => {
