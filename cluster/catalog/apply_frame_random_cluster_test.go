@@ -38,6 +38,7 @@ func (s *randomSite) openVolume(tier uint32) uint64 {
 	for {
 		members := []string{s.node(), s.node(), s.node()}[s.some(3):]
 		create := &messages.CreateVolume{Tier: tier, Members: members, Decision: "best", Large: len(members) > 1}
+		create.Widest = create.Large && tier == 1
 		if tier == 2 && len(members) == 3 {
 			create.Erasure = uint32(model.SchemeOf(2, 1))
 		}

@@ -27,10 +27,10 @@ func TestSetEncoding_RejectsASchemeThatTheHostsOrTheTierDoNotAllow(t *testing.T)
 		}))
 	}
 	for want, cmd := range map[string]*messages.Command{
-		"4+2 needs 6 hosts, one for each fragment, but the cluster has 5": setScheme("/users/", 4, 2),
-		"use 2 parity fragments, which needs at least 4 hosts":            setScheme("/", 2, 1),
-		"never erasure-coded": setScheme("/tmp/", 2, 2),
-		"not valid":           setScheme("/", 1, 2),
+		"4+2 needs 6 hosts, but the cluster has 5":             setScheme("/users/", 4, 2),
+		"use 2 parity fragments, which needs at least 4 hosts": setScheme("/", 2, 1),
+		"never erasure-coded":                                  setScheme("/tmp/", 2, 2),
+		"not valid":                                            setScheme("/", 1, 2),
 	} {
 		assert.Contains(t, r.refuses(model.CodeInvalidArgument, cmd).Message, want)
 		dryRun := r.c.Query(messages.NewQuery("default", &messages.EncodingPreviewQuery{Change: cmd.GetSetEncoding()}))

@@ -76,9 +76,10 @@ func (r convertRig) misplaced() map[storage.Record]uint32 {
 		} else if !strings.HasPrefix(key, "P/") {
 			continue
 		}
-		for _, e := range r.c.Extents(decodeRow(key, value).(*messages.FileRow)) {
+		row := decodeRow(key, value).(*messages.FileRow)
+		for _, e := range r.c.Extents(row) {
 			asked := encoding.For(rules, path).GetErasure()
-			tooSmall := e.BodyBytes < r.c.Cluster().Settings.ErasureMinBytes && asked != r.volume(e.Volume).Erasure
+			tooSmall := row.SizeBytes < r.c.Cluster().Settings.ErasureMinBytes && asked != r.volume(e.Volume).Erasure
 			if other, shared := want[storage.RecordAt(e)]; tooSmall || shared && other != asked {
 				asked = 0
 			}

@@ -187,8 +187,9 @@ func TestMoveByRule_ReadsOnlyGrantedBytesAndReplacesOnlyItsVersion(t *testing.T)
 			}
 			require.NoError(t, err)
 			r.expect(t.Context(), "/a", content, 0)
-			assert.Equal(t, &messages.Conditions{Versions: []uint64{7}, SameContent: true, ByRule: true},
-				r.last.Conditions)
+			assert.Equal(t, &messages.Conditions{
+				Versions: []uint64{7}, SameContent: true, ByRule: true, Keeps: &messages.Survival{},
+			}, r.last.Conditions)
 			assert.Equal(t, row.ModifiedUnixMs, r.last.ModifiedUnixMs)
 		})
 	}

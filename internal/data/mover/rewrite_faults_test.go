@@ -68,7 +68,11 @@ func (c *rewritableCluster) Ask(ctx context.Context, to *actor.PID, msg messages
 	case *messages.AskBandwidth:
 		c.granted += min(m.Bytes, 6)
 		return &messages.BandwidthGranted{Bytes: min(m.Bytes, 6)}, nil
+	case *messages.DescribeVolumes:
+		members := []*messages.VolumeMember{{Disk: "a", Verified: true}, {Disk: "b", Verified: true}}
+		return &messages.DescribeVolumesReply{Volumes: []*messages.VolumeRow{{Id: 1, Members: members}}}, nil
 	case *messages.RewriteRecord:
+		assert.EqualValues(c.t, 1, m.File.Conditions.Keeps.Hosts)
 		file.Extents[0].Encoding = m.Encoding
 		return &messages.MutationReply{}, nil
 	case *messages.EditKeys:
