@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/admin"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
@@ -18,9 +17,6 @@ import (
 func (g *fakeGateway) WhatIf(_ context.Context, lose []string) (*messages.WhatIfReply, error) {
 	if err := g.note("what-if"); err != nil {
 		return nil, err
-	}
-	if g.notReady != "" {
-		return nil, model.Errorf(model.CodeNoMaster, "what-if", "%s", g.notReady)
 	}
 	effect := &messages.LossEffect{
 		UnreadableBytes: 10, UnreadableFiles: 3, RepairBytes: 20, RepairFits: true, RepairSeconds: 1.5,
