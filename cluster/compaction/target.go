@@ -109,7 +109,8 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	for _, row := range movable {
 		switch {
 		case s.NeedsSalvage(row):
-			if row.State == messages.VolumeState_SEALED && !row.AwaitsScan() && len(p.choices) < MaxSalvage {
+			if row.State == messages.VolumeState_SEALED && !row.AwaitsScan() && len(p.choices) < MaxSalvage &&
+				hasOpen(movable, row.Tier) {
 				p.choices = append(p.choices, choice(row, salvageCause))
 			}
 		case row.State == messages.VolumeState_OPEN:
@@ -132,6 +133,12 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 		}
 	}
 	return slices.Concat(p.choices, Plan(others, s.Settings, s.Pressure), Plan(cramped, s.Settings, s.Pressure))
+}
+
+func hasOpen(rows []*messages.VolumeRow, tier uint32) bool {
+	return slices.ContainsFunc(rows, func(row *messages.VolumeRow) bool {
+		return row.State == messages.VolumeState_OPEN && row.Tier == tier
+	})
 }
 
 // cramped reports whether a volume has content both on a disk that takes writes, and on one that may have no room for a

@@ -118,7 +118,7 @@ func (c *Compactor) moveOf(id uint64, step moveStep) *move {
 // grant, because the previous target may have been sealed while a source was silent.
 func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 	if len(c.sourcesOf(m, "")) == 0 {
-		if ctx.Now().Sub(m.began) >= slowFailure {
+		if ctx.Now().Sub(m.began) >= slowFailure || !c.space.NeedsSalvage(m.row) {
 			m.pass.failed[m.row.Id]++
 		}
 		c.reportUnreadable(ctx, m)

@@ -30,7 +30,8 @@ const (
 	// maxLoggedUnreadable limits how many unreadable files are remembered in order to log each only once.
 	maxLoggedUnreadable = 10_000
 	// passFailures is the number of failed moves after which a pass skips the rest of a volume, so that its timeouts do
-	// not delay the other volumes. The next pass continues there. A read that fails within slowFailure does not count.
+	// not delay the other volumes. The next pass continues there. In a salvage, a read that fails within
+	// slowFailure does not count.
 	passFailures = 64
 	slowFailure  = time.Second
 )

@@ -124,7 +124,8 @@ func TestRewrite_ReportsAnyFailedCallAndStillDoesAllItsWork(t *testing.T) {
 				at := slices.IndexFunc(reports, func(r *messages.MoverReport) bool { return len(r.Blockers) > 0 })
 				require.NotEqual(t, -1, at, "the failure of %T was ignored", c.failed)
 				_, write := c.failed.(*messages.RewriteRecord)
-				assert.Equal(t, write && code == model.CodeClusterFull, reports[at].Walk.AwaitsSpace)
+				_, lookup := c.failed.(*messages.DescribeVolumes) // the first step of that write
+				assert.Equal(t, (write || lookup) && code == model.CodeClusterFull, reports[at].Walk.AwaitsSpace)
 
 				last, want := reports[len(reports)-1], &messages.MoverReport{
 					Done: true, DoneItems: 1, TotalItems: 1, DoneBytes: 10, TotalBytes: 10, Walk: &messages.JobWalk{},
