@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -53,8 +54,12 @@ type rackWorld struct {
 
 func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machines ...machine) *rackWorld {
 	t.Cleanup(sim.DeterministicRand(seed))
+	seed *= 2
+	if !sharesMessages(seed) { // copying them would take a quarter of the time
+		seed--
+	}
 	s := &site{name: "a", nodes: map[*host]*siteNode{}, story: newStory(Params{
-		Seed: seed, Nodes: 3, Log: replayLog(), Trace: replayTrace(), Erasure: true,
+		Seed: seed, Nodes: 3, Log: replayLog(), Trace: replayTrace(), Erasure: true, Knobs: regexp.MustCompile("none"),
 	})}
 	s.both = &twoSites{t: t, world: s.world, a: s, b: &site{story: &story{}}, shrink: rackShrink}
 	w := &rackWorld{
