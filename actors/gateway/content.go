@@ -175,10 +175,10 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		item := &messages.AppendItem{
 			Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
 			Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
+			SyncAll: o.forJob(), // its commit gives up a record that has all its copies
 		}
 		if o.replaces != nil { // as in compaction: the header names the old record, which was durable on all members
 			item.NameOriginal(o.replaces)
-			item.SyncAll = true
 		}
 		b.Items = append(b.Items, item)
 	}

@@ -25,12 +25,22 @@ func (w *rackWorld) truth() (census, map[string]losses) {
 	_, possible := w.views()
 	log := w.survives(possible, all[theLog]...)
 	truth := map[string]losses{theLog: log, "tier 1": log, "tier 2": log, "tier 3": log}
+	// A receipt knows the voters only from the master's announcements.
+	announced := w.survives(func(s share) bool { return !w.longDown(s.disk.host) }, all[theLog]...)
+	unlogged := slices.ContainsFunc(w.a.hosts, func(h *host) bool {
+		row, _ := w.newest().catalog.Worker(string(h.name))
+		return w.longDown(h) && row.State < messages.WorkerState_UNREACHABLE
+	})
 	for _, path := range all.paths() {
-		truth[path] = log.min(w.survives(possible, all[path]...))
+		content := w.survives(possible, all[path]...)
+		truth[path] = announced.min(content)
+		if unlogged && content[hostLevel] < 0 {
+			content = losses{} // only a fault in the log makes the status call a tier unavailable
+		}
 		row, _ := w.newest().catalog.Stat(clientTenant, path)
 		if row.Tier != 2 || w.world.Now().Sub(time.UnixMilli(row.ModifiedUnixMs)) > lagAllowance {
 			tier := fmt.Sprint("tier ", row.Tier)
-			truth[tier] = truth[tier].min(truth[path])
+			truth[tier] = truth[tier].min(content)
 		}
 	}
 	return all, truth

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"time"
 
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -58,6 +59,9 @@ type shareSet struct {
 }
 
 func (s shareSet) String() string {
+	if s.volume == nil {
+		return fmt.Sprint(s.shares)
+	}
 	return fmt.Sprintf("volume %d %v %v %v", s.volume.GetId(), s.volume.GetState(), s.layout, s.shares)
 }
 
@@ -139,21 +143,25 @@ func (d *disk) works() bool { return !d.gone() && !d.faulty }
 func (s share) readable() bool { return s.intact && s.disk.works() }
 
 // views returns two tests of a share, which differ while the cluster has yet to detect a fault or its end. A share is
-// certain if it is readable and the log says so, and possible if either holds.
+// certain if it is readable and the log says so. It is possible unless it has a fault that the cluster has detected.
 func (w *rackWorld) views() (certain, possible func(share) bool) {
-	c, healthy := w.newest().catalog, map[*disk]bool{}
+	c, healthy, presumed := w.newest().catalog, map[*disk]bool{}, map[*disk]bool{}
 	for _, h := range w.a.hosts {
-		if row, ok := c.Worker(string(h.name)); ok && row.State == messages.WorkerState_HEALTHY {
-			healthy[h.dataDir()] = true
-			for _, d := range h.disks {
-				listed := row.Disk(d.id())
-				healthy[d] = listed != nil && listed.State == messages.DiskState_DISK_HEALTHY
+		row, _ := c.Worker(string(h.name))
+		for _, d := range append([]*disk{h.dataDir()}, h.disks...) {
+			if row != nil && (d.path == "" || row.Disk(d.id()).GetState() == messages.DiskState_DISK_HEALTHY) {
+				healthy[d] = row.State == messages.WorkerState_HEALTHY
+				presumed[d] = !w.longDown(h) && row.State < messages.WorkerState_UNREACHABLE
 			}
 		}
 	}
 	return func(s share) bool { return s.readable() && s.trusted && healthy[s.disk] },
-		func(s share) bool { return (s.intact || s.trusted) && (s.disk.works() || healthy[s.disk]) }
+		func(s share) bool { return (s.intact || s.trusted) && (s.disk.works() || presumed[s.disk]) }
 }
+
+// longDown reports whether all nodes must know that a host is down, even if that is not in the log. The master waits
+// five seconds for a report, and then announces the fault.
+func (w *rackWorld) longDown(h *host) bool { return h.gone && w.now()-w.stoppedAt[h] > 6*time.Second }
 
 // domain returns the name of a disk's failure domain, as what-if takes it. A data directory without content is only
 // lost with its host, and has no name at the level of disks.

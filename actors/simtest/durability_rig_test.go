@@ -46,10 +46,11 @@ type rackWorld struct {
 	layouts []layout            // that any volume may have
 	cramped bool                // a disk is full or slow
 
-	baseline census                  // see checkNoStepDown
-	arrived  map[*disk]time.Duration // see lastingDisks
-	tried    map[string]losses       // caches survives
-	placed   map[string][]losses     // caches placements
+	stoppedAt map[*host]time.Duration
+	baseline  census                  // see checkNoStepDown
+	arrived   map[*disk]time.Duration // see lastingDisks
+	tried     map[string]losses       // caches survives
+	placed    map[string][]losses     // caches placements
 }
 
 func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machines ...machine) *rackWorld {
@@ -65,7 +66,7 @@ func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machine
 	w := &rackWorld{
 		spaceWorld: &spaceWorld{twoSites: s.both}, tune: tune, domains: map[*host][4]string{}, baseline: census{},
 		arrived: map[*disk]time.Duration{}, tried: map[string]losses{}, placed: map[string][]losses{},
-		layouts: []layout{layoutOf(1, model.Replicated)},
+		layouts: []layout{layoutOf(1, model.Replicated)}, stoppedAt: map[*host]time.Duration{},
 	}
 	s.limited, s.booted = false, func(h *host, rt runtime.Runtime) error { return w.boot(s, h, rt) }
 	t.Cleanup(w.describeFailure)
@@ -83,7 +84,7 @@ func (w *rackWorld) describeFailure() {
 	}
 	for _, job := range w.newest().catalog.Jobs() {
 		if job.Active() {
-			w.t.Log(job)
+			w.t.Log(job.Kind, job.Cause, job.Blockers)
 		}
 	}
 }
@@ -180,6 +181,16 @@ func (w *rackWorld) setRule(dir string, scheme model.Scheme, encrypt bool) {
 	})
 }
 
+func (w *rackWorld) moveByRule(dir string, tier uint32) {
+	rule := &messages.LifecycleRule{Prefix: dir, MoveToTier: tier, MoveAfterSeconds: 1}
+	w.insist(func(n *siteNode) error {
+		_, err := n.edge.SetLifecycle(n.ctx, &messages.SetLifecycle{
+			Tenant: clientTenant, Prefix: rule.Prefix, Rules: []*messages.LifecycleRule{rule},
+		})
+		return err
+	})
+}
+
 // store writes a new file, and checks its receipt.
 func (w *rackWorld) store(n *siteNode, dir string, size int) error {
 	w.written++
@@ -221,6 +232,12 @@ func (w *rackWorld) thinOut() {
 	purging := proto.CloneOf(w.newest().catalog.Cluster().Settings)
 	purging.Purge = true
 	w.order(&messages.ChangeSettings{Settings: purging})
+}
+
+// stop turns off a host.
+func (w *rackWorld) stop(h *host) {
+	w.stoppedAt[h] = w.now()
+	h.turnOff(false)
 }
 
 // fillDisk leaves 7 % of a disk free: too little for clients, but enough for repair and compaction.

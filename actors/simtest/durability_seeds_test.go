@@ -82,7 +82,7 @@ func (w *rackWorld) writeSome(count int) {
 func (w *rackWorld) stopAny() *host {
 	h := w.a.anyHost()
 	w.t.Logf("at %v: %s stops", w.now(), h.name)
-	h.turnOff(false)
+	w.stop(h)
 	return h
 }
 
@@ -111,7 +111,10 @@ var rackFaults = []rackEvent{
 		all, random := w.takeCensus(), w.world.Rand()
 		for _, path := range all.paths() {
 			if record := all[path][random.IntN(len(all[path]))]; random.IntN(3) == 0 {
-				hit := func(s share) bool { return s.readable() && random.IntN(3) > 0 }
+				hit := func(s share) bool { // unsynced records are not in any block yet
+					return s.readable() && s.disk.durableEnd(record.volume.Id) > record.extent.Offset &&
+						random.IntN(3) > 0
+				}
 				w.corrupt(path, record, record.only(hit).shares)
 			}
 		}
@@ -124,15 +127,7 @@ var rackJobs = []rackEvent{
 	{"conversion", func(w *rackWorld) { w.drawRule(1 + w.world.Rand().IntN(2)) }},
 	{"tier move", func(w *rackWorld) {
 		from := w.world.Rand().IntN(3)
-		rule := &messages.LifecycleRule{
-			Prefix: rackDirs[from], MoveToTier: [...]uint32{2, 3, 2}[from], MoveAfterSeconds: 1,
-		}
-		w.insist(func(n *siteNode) error {
-			_, err := n.edge.SetLifecycle(n.ctx, &messages.SetLifecycle{
-				Tenant: clientTenant, Prefix: rule.Prefix, Rules: []*messages.LifecycleRule{rule},
-			})
-			return err
-		})
+		w.moveByRule(rackDirs[from], [...]uint32{2, 3, 2}[from])
 	}},
 	{"rewrite", func(w *rackWorld) {
 		dir := rackDirs[w.world.Rand().IntN(2)]
@@ -154,6 +149,9 @@ func playDurability(t *testing.T, seed uint64) *rackWorld {
 	first := len(machines) - min(random.IntN(len(machines)), random.IntN(len(machines)))
 	w := newRackWorld(t, seed, func(opt *actors.Options) {
 		opt.Settings.AutoRebalance = rebalances
+		if seed%5 == 0 { // as in production, a host is silent for a while before the log has that
+			opt.HeartbeatInterval = 2 * time.Second
+		}
 		if merges {
 			opt.Settings.MergeBelowBytes = 8 << 10
 		}

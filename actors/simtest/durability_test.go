@@ -3,6 +3,7 @@ package simtest
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,7 +44,7 @@ func TestDurability_FragmentsStayIfReplicasWouldSurviveLess(t *testing.T) {
 	w.checkAtRest()
 	w.storeAll("/sessions/", 4, wholePartsBytes+128)
 	w.requireSurvival(losses{3, 3, 0, 0})
-	w.a.hosts[5].turnOff(true)
+	w.stop(w.a.hosts[5])
 	w.watch(30 * time.Second)
 	w.requireSurvival(losses{2, 2, 0, 0})
 }
@@ -57,7 +58,7 @@ func TestDurability_AnAbsentHostOfThreeCausesReplicasButNoConversion(t *testing.
 	w.storeAll("/models/", 4, wholePartsBytes+128)
 	before := w.requireSurvival(losses{2, 1, 0, 0})
 
-	w.a.hosts[2].turnOff(true)
+	w.stop(w.a.hosts[2])
 	w.storeAll("/models/", 2, 1000)
 	w.watch(30 * time.Second)
 	all := w.takeCensus()
@@ -91,7 +92,7 @@ func TestDurability_NoAmountOfDamageStopsTheSalvage(t *testing.T) {
 			}
 			w.join(inRacks("a", 1)...)
 			w.checkAtRest()
-			w.a.hosts[1].turnOff(true)
+			w.stop(w.a.hosts[1])
 			all, damaged := w.takeCensus(), map[uint64]bool{}
 			var intact []string
 			for i, path := range all.paths() {
@@ -147,4 +148,21 @@ func TestDurability_FragmentsAndVotesSpreadToRacksThatAreInstalledLater(t *testi
 	w.requireSurvival(losses{2, 2, 1, 0})
 	w.checkWhatIf([]string{"rack:d/a"})
 	require.Zero(t, w.a.fired["quorum lost"])
+}
+
+func TestDurability_ATierMoveWaitsForAllNewCopies(t *testing.T) {
+	w := newRackWorld(t, 6206, nil, inRacks("aa", 1)...)
+	w.watch(2 * time.Second)
+	w.storeAll("/models/", 8, 100)
+	for _, h := range w.a.hosts {
+		h.node.DelayMessages(func(message string) time.Duration {
+			if strings.HasSuffix(message, ".ReplicateRecords") {
+				return 500 * time.Millisecond
+			}
+			return 0
+		})
+	}
+	w.moveByRule("/models/", 2)
+	w.watch(15 * time.Second)
+	require.EqualValues(t, 2, w.requireSurvival(losses{1, 1, 0, 0})["/models/1"][0].volume.Tier)
 }

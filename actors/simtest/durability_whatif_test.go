@@ -27,7 +27,7 @@ func (w *rackWorld) cause(lose []string) {
 			switch {
 			case !slices.Contains(lose, w.domain(d, level)):
 			case d.path == "":
-				d.host.turnOff(false)
+				w.stop(d.host)
 			case level == 0:
 				d.destroy()
 			}
@@ -50,7 +50,7 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 		}
 		return ""
 	})
-	w.t.Logf("at %v: what if %v: %v %q", w.now(), lose, answer.Total, answer.Reasons)
+	w.t.Logf("at %v: what if %v: %q", w.now(), lose, answer.Reasons)
 	w.cause(lose)
 	unreadable := w.checkUnreadable(answer, all)
 	if w.survives(share.readable, all[theLog]...)[hostLevel] < 0 {
@@ -69,7 +69,12 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 		}
 		return w.store(n, rackDirs[i-len(paths)], 1000)
 	})
+	after := w.takeCensus()
 	for i, path := range paths {
+		if unreadable[path] && w.survives(share.readable, after[path]...)[hostLevel] >= 0 {
+			w.a.count("file rescued by a move in flight")
+			continue
+		}
 		require.Equal(w.t, unreadable[path], results[i] != nil, "read of %s: %v: %v", path, results[i], all[path])
 	}
 	for t, err := range results[len(paths):] {
