@@ -116,6 +116,7 @@ func (w *rackWorld) checkNoStepDown() {
 	certain, possible := w.views()
 	for _, name := range append(all.paths(), theLog) {
 		old, now := w.baseline[name], all[name]
+		learnDamage(old, now)
 		lower := func(view func(share) bool) bool {
 			had, has := w.survives(view, old...), w.survives(view, now...)
 			return !has.atLeast(had) && !has.atLeast(had.min(w.askedFor(name, old, now, lasting)))
@@ -138,8 +139,19 @@ func (w *rackWorld) checkNoStepDown() {
 	}
 }
 
+// learnDamage distrusts the shares of a baseline that have been found damaged since.
+func learnDamage(old, now []shareSet) {
+	for i := range min(len(old), len(now)) {
+		for j, s := range old[i].shares {
+			if v := now[i].volume; v.GetId() == old[i].volume.GetId() && v.MemberOn(s.disk.id()).GetDamaged() {
+				old[i].shares[j].trusted = false
+			}
+		}
+	}
+}
+
 // askedFor returns the most that a file can survive in the tier or scheme to which a rule has just moved it. It returns
-// anyLoss if no rule has.
+// anyLoss if no rule has. A move to the best placement may also trade a smaller domain for a larger one.
 func (w *rackWorld) askedFor(name string, old, now []shareSet, disks []*disk) losses {
 	limit := anyLoss
 	if name == theLog { // a vote depends on one disk wherever it is, although only content disks are counted
@@ -148,12 +160,17 @@ func (w *rackWorld) askedFor(name string, old, now []shareSet, disks []*disk) lo
 	}
 	for i, record := range now {
 		was := old[min(i, len(old)-1)]
-		if was.layout == record.layout {
+		if was.volume.Id == record.volume.Id {
 			continue
 		}
-		if was.volume.Tier != record.volume.Tier || record.layout.need > 1 || !w.a.schemes[dirOf(name)].Coded() {
-			_, results := w.placements(record.layout, disks)
-			limit = limit.min(results[len(results)-1])
+		_, results := w.placements(record.layout, disks)
+		best := results[len(results)-1]
+		asked := was.volume.Tier != record.volume.Tier || record.layout.need > 1 || !w.a.schemes[dirOf(name)].Coded()
+		if was.layout == record.layout {
+			asked = w.survives(share.readable, record) == best && !w.survives(share.readable, was).atLeast(best)
+		}
+		if asked {
+			limit = limit.min(best)
 		}
 	}
 	return limit
@@ -187,14 +204,15 @@ func (w *rackWorld) checkAtRest() {
 			w.order(&messages.ReleaseBrake{})
 		}
 		all := w.takeCensus()
-		narrow := w.narrowFile(all)
-		warns := func(m *messages.Warning) bool { return m.Code == "narrow_spread" }
-		if narrow != "" && w.cramped && slices.ContainsFunc(status.GetWarnings(), warns) {
-			w.a.count("narrow spread reported")
-			narrow = ""
-		}
-		return cmp.Or(w.unsaved(all), narrow, w.narrowVotes(all[theLog]))
+		return cmp.Or(w.unsaved(all), w.narrowFile(all), w.narrowVotes(all[theLog]))
 	})
+}
+
+// warnsOf reports whether the figures behind the status warn of a record's tier: of missing copies if the record lacks
+// some, and else of a narrow spread.
+func (w *rackWorld) warnsOf(record shareSet) bool {
+	tier := w.order(&messages.DescribeReplication{}).(*messages.DescribeReplicationReply).Tiers[record.volume.Tier-1]
+	return tier.NarrowReason != "" || tier.Degraded > 0 && record.only(share.readable).pieces() < record.layout.shares
 }
 
 // unsaved describes a violation of invariant 25, or returns "".
@@ -227,6 +245,10 @@ func (w *rackWorld) narrowFile(all census) string {
 			}
 			_, results := w.placements(record.layout, disks)
 			if i := slices.IndexFunc(results, func(r losses) bool { return r != has && r.atLeast(has) }); i >= 0 {
+				if w.cramped && w.warnsOf(record) {
+					w.a.count("narrow spread reported")
+					continue
+				}
 				return fmt.Sprintf("narrow spread: %s survives %v, but could %v: %v", path, has, results[i], record)
 			}
 			if head := all[path][0]; head.layout.need > 1 && record.layout.need == 1 && w.fits(head.layout) &&

@@ -162,12 +162,13 @@ func (w *rackWorld) insist(call func(*siteNode) error) {
 	})
 }
 
-func (w *rackWorld) order(request messages.Headed) {
+func (w *rackWorld) order(request messages.Headed) (reply messages.Answer) {
 	w.t.Helper()
-	w.insist(func(n *siteNode) error {
-		_, err := n.edge.Ask(n.ctx, request)
+	w.insist(func(n *siteNode) (err error) {
+		reply, err = n.edge.Ask(n.ctx, request)
 		return err
 	})
+	return reply
 }
 
 func (w *rackWorld) setRule(dir string, scheme model.Scheme, encrypt bool) {

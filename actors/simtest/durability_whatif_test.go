@@ -125,7 +125,7 @@ func (w *rackWorld) checkRepair(answer *messages.WhatIfReply, all census) {
 			if w.fits(record.layout) {
 				bytes += uint64(record.layout.shares-left) * record.extent.RecordBytes
 			} else {
-				require.False(w.t, answer.Total.RepairFits, "too few hosts remain for %v", record)
+				require.False(w.t, answer.Total.RepairFits, "too few hosts remain for %v: %v", record, answer)
 			}
 		}
 	}

@@ -126,7 +126,11 @@ func (t *Topology) Owed(now Survival, s Shape) Survival {
 	if s.Need > 1 && !t.Fits(s) {
 		return now // it would get replicas, which no rule has asked for
 	}
-	return now.Min(t.Best(s).Survives)
+	best := t.Best(s).Survives
+	if !best.Keeps(now) && slices.ContainsFunc(t.goalsOf(s), func(g Goal) bool { return g.Survives.Keeps(now) }) {
+		return best // new volumes trade a smaller domain for a larger one, so the content must get the larger one
+	}
+	return now.Min(best)
 }
 
 // SameGoals reports whether another topology has the same goals for all shapes that t was asked about.
