@@ -112,6 +112,9 @@ func (r Receipt) Hosts() int {
 	locate := durability.Listed(r.Locations, r.Away, r.Faults.GetNodes(), r.Faults.GetDisks())
 	for _, v := range r.Volumes {
 		hosts = min(hosts, r.HostsOf(v, locate, durability.Holds))
+		if v.State == messages.VolumeState_OPEN && model.Tier(v.Tier) == model.TierImportant && !v.Scheme().Coded() {
+			hosts = min(hosts, 0) // the log does not know whether the followers have this file yet
+		}
 	}
 	return hosts
 }

@@ -96,6 +96,9 @@ func TestReceipt_IsAsDurableAsItsWeakestPart(t *testing.T) {
 		"too many faults":       {func(r *Receipt) { r.Faults.Incomplete = true }, 0},
 		"no master":             {func(r *Receipt) { r.Faults = nil }, 0},
 		"all copies are absent": {func(r *Receipt) { r.Away = []string{"a", "b", "c.1"} }, -1},
+		"followers may lag": {func(r *Receipt) {
+			r.Volumes[0].Tier, r.Volumes[0].State = 2, messages.VolumeState_OPEN
+		}, 0},
 	} {
 		r := Receipt{Faults: &messages.Faults{Log: &messages.Survival{Hosts: 2}}}
 		part(0, "a b c.1")(&r)
