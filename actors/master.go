@@ -76,7 +76,7 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 		Generation: id.Generation, Term: term, Fork: id.Fork, Superseded: id.Superseded, Election: election,
 		Worker: &messages.WorkerRow{
 			Address: t.rt.Address(), DiskType: opt.Worker.DiskType, Dc: opt.Worker.Dc, Rack: opt.Worker.Rack,
-			Host: opt.Worker.Host, Hostname: opt.Worker.Hostname, Name: opt.Worker.Name,
+			Host: opt.Worker.Host, Hostname: opt.Worker.Hostname, Name: opt.Worker.Name, MetadataOnly: t.metadataOnly,
 			Version: opt.Worker.Version, Http: opt.Worker.Http, Incarnation: t.rt.Incarnation(), RaftId: id.RaftID,
 			MaxClusterVersion: uint64(opt.Knows),
 		},

@@ -166,3 +166,13 @@ func TestDurability_ATierMoveWaitsForAllNewCopies(t *testing.T) {
 	w.watch(15 * time.Second)
 	require.EqualValues(t, 2, w.requireSurvival(losses{1, 1, 0, 0})["/models/1"][0].volume.Tier)
 }
+
+func TestDurability_TheDataDirectoryOfANewMasterIsNoContentDisk(t *testing.T) {
+	w := newRackWorld(t, 6207, nil, inRacks("aaa", 1)...)
+	w.checkAtRest()
+	old := w.a.master()
+	w.stop(old)
+	w.until("another node is master", func() bool { return w.a.master() != old })
+	row, _ := w.newest().catalog.Worker(string(w.a.master().name))
+	require.True(t, row.MetadataOnly)
+}
