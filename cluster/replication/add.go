@@ -184,7 +184,7 @@ func (p *planner) choose(
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
 	if len(next) == 0 || p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "" ||
-		others[0].Terms.Disk < judged[0].Terms.Disk || !p.asGood(goal, best[0], next[0], p.known(holders)) {
+		others[0].Terms.Disk < judged[0].Terms.Disk || !p.asGood(goal, best[0], next[0], p.known(holders), false) {
 		return "", "", ""
 	}
 	return next[0], placement.Decision(others, 1), ""

@@ -232,14 +232,17 @@ func (p *planner) tooFull(h *holders, disk string) bool {
 
 // helpful returns disks to which moving a copy improves the balance, without bringing it closer to the other copies. It
 // tries the emptiest pickAmong such disks of each type.
+//
+// Groups have equally many disks, but not equally much space. So copies may leave the group of a nearly full disk.
 func (p *planner) helpful(h *holders, v *volume, from string, others []*placement.Disk) (disks []string) {
 	goal, _ := p.goal(v)
+	anyGroup := p.leastUsed(from) > cmp.Or(p.in.Settings.GetWarnUsedShare(), p.in.Settings.GetFullUsedShare(), 1)
 	for _, diskType := range slices.Sorted(maps.Keys(h.byType)) {
 		list, tried := h.byType[diskType], 0
 		limit := p.leastUsed(from) - threshold(p.in.Settings)/2
 		emptier := list[sort.Search(len(list), func(i int) bool { return p.used(list[i]) <= limit }):]
 		for _, disk := range slices.Backward(emptier) {
-			if !p.asGood(goal, from, disk, others) {
+			if !p.asGood(goal, from, disk, others, anyGroup) {
 				continue
 			}
 			if p.improvesBalance(v, from, disk) {

@@ -217,3 +217,11 @@ func TestPlan_AMoveMustNotOvershootWithTheMetadataOfTheCopy(t *testing.T) {
 		assert.Len(t, replication.Plan(ranked(i)).Steps, moves, "%d bytes", bytes)
 	}
 }
+
+func TestPlan_ARebalanceLeavesAGroupOnlyToRelieveANearlyFullDisk(t *testing.T) {
+	i := fullAndEmpty(func(d *replication.Disk) { d.Group = 1 })
+	i.Jobs, i.Settings = jobsOf(running(90, rebalance, "")), &messages.Settings{WarnUsedShare: 0.8}
+	assert.Empty(t, replication.Plan(ranked(i)).Steps)
+	i.Settings.WarnUsedShare = 0.475
+	assert.Len(t, replication.Plan(ranked(i)).Steps, 6, "a and b each go from 50 to 47 %")
+}
