@@ -85,7 +85,7 @@ func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 			holders := v.withOthers(rest)
 			others := p.locations(holders)
 			among := slices.DeleteFunc(slices.Clone(p.shortlist(v, holders, true)),
-				func(to string) bool { return !p.improves(v, goal, m.Disk, to, others) })
+				func(to string) bool { return p.disks[to].Slow != "" || !p.improves(v, goal, m.Disk, to, others) })
 			if len(among) == 0 {
 				continue
 			}
@@ -125,8 +125,8 @@ func (p *planner) lacking(whole *volume, goal durability.Goal) string {
 			others := p.locations(v.withOthers(without(disksOf(v.good), m.Disk)))
 			for _, to := range p.ids {
 				if canHold(p.disks[to]) && p.improves(v, goal, m.Disk, to, others) {
-					return fmt.Sprintf("the disks that they need, such as %s, are too full or take no new data; "+
-						"add space in their rack", to)
+					return fmt.Sprintf("the disks that they need, such as %s, are too full, slow or unavailable; "+
+						"add disks to their rack", to)
 				}
 			}
 		}
