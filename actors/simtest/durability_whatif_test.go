@@ -40,6 +40,9 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 	var answer *messages.WhatIfReply
 	var all census
 	w.eventually(time.Minute, func() string { // a move in flight would outdate the answer
+		if problem := w.unverified(); problem != "" {
+			return problem
+		}
 		before := fmt.Sprint(all)
 		w.insist(func(n *siteNode) (err error) {
 			answer, err = n.edge.WhatIf(n.ctx, lose)
@@ -84,6 +87,20 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 	require.Equal(w.t, !stopped, answer.Total.Writable)
 	w.a.count("loss tried by clients")
 	w.checkRepair(answer, all)
+}
+
+// unverified describes a replica that missed the seal of its volume and has not been verified since, or returns "".
+// What-if cannot know whether it is complete, and does not count it.
+func (w *rackWorld) unverified() string {
+	for _, row := range w.newest().catalog.Volumes() {
+		for _, m := range row.Members {
+			if row.LiveBytes > 0 && !m.Verified && !m.Fenced && !m.Damaged && m.Job == 0 &&
+				w.a.diskOf(m.Disk).works() && row.Tier == 2 && !row.Scheme().Coded() {
+				return fmt.Sprint("a replica is not verified: ", row)
+			}
+		}
+	}
+	return ""
 }
 
 // checkUnreadable compares the files of an answer with the content of the remaining disks. It returns the unreadable
