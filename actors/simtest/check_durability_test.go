@@ -187,7 +187,7 @@ func (w *rackWorld) lastingDisks() (disks []*disk) {
 				continue
 			}
 			w.arrived[d] = cmp.Or(w.arrived[d], w.now())
-			if w.now()-w.arrived[d] > 2*time.Second {
+			if w.now()-w.arrived[d] > moveInFlight {
 				disks = append(disks, d)
 			}
 		}

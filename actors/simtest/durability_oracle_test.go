@@ -142,15 +142,23 @@ func (d *disk) works() bool { return !d.gone() && !d.faulty }
 // readable reports whether a share can really be used now.
 func (s share) readable() bool { return s.intact && s.disk.works() }
 
+// moveInFlight is how long after a host has joined or returned a move may end that was planned without it.
+const moveInFlight = 2 * time.Second
+
 // views returns two tests of a share, which differ while the cluster has yet to detect a fault or its end. A share is
 // certain if it is readable and the log says so. It is possible unless it has a fault that the cluster has detected.
 func (w *rackWorld) views() (certain, possible func(share) bool) {
 	c, healthy, presumed := w.newest().catalog, map[*disk]bool{}, map[*disk]bool{}
 	for _, h := range w.a.hosts {
 		row, _ := c.Worker(string(h.name))
+		if row.GetState() >= messages.WorkerState_UNREACHABLE {
+			w.countsFrom[h] = forever
+		} else {
+			w.countsFrom[h] = min(w.countsFrom[h], w.now()+moveInFlight)
+		}
 		for _, d := range append([]*disk{h.dataDir()}, h.disks...) {
 			if row != nil && (d.path == "" || row.Disk(d.id()).GetState() == messages.DiskState_DISK_HEALTHY) {
-				healthy[d] = row.State == messages.WorkerState_HEALTHY
+				healthy[d] = row.State == messages.WorkerState_HEALTHY && w.now() >= w.countsFrom[h]
 				presumed[d] = !w.longDown(h) && row.State < messages.WorkerState_UNREACHABLE
 			}
 		}

@@ -46,11 +46,12 @@ type rackWorld struct {
 	layouts []layout            // that any volume may have
 	cramped bool                // a disk is full or slow
 
-	stoppedAt map[*host]time.Duration
-	baseline  census                  // see checkNoStepDown
-	arrived   map[*disk]time.Duration // see lastingDisks
-	tried     map[string]losses       // caches survives
-	placed    map[string][]losses     // caches placements
+	countsFrom map[*host]time.Duration // when the shares of a returned host are certain again
+	stoppedAt  map[*host]time.Duration
+	baseline   census                  // see checkNoStepDown
+	arrived    map[*disk]time.Duration // see lastingDisks
+	tried      map[string]losses       // caches survives
+	placed     map[string][]losses     // caches placements
 }
 
 func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machines ...machine) *rackWorld {
@@ -67,6 +68,7 @@ func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machine
 		spaceWorld: &spaceWorld{twoSites: s.both}, tune: tune, domains: map[*host][4]string{}, baseline: census{},
 		arrived: map[*disk]time.Duration{}, tried: map[string]losses{}, placed: map[string][]losses{},
 		layouts: []layout{layoutOf(1, model.Replicated)}, stoppedAt: map[*host]time.Duration{},
+		countsFrom: map[*host]time.Duration{},
 	}
 	s.limited, s.booted = false, func(h *host, rt runtime.Runtime) error { return w.boot(s, h, rt) }
 	t.Cleanup(w.describeFailure)
