@@ -3,6 +3,7 @@ package whatif
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -29,13 +30,10 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 		r.Tiers, repairs[i] = append(r.Tiers, &messages.LossEffect{}), newRepair()
 	}
 	var remain []*disk
-	for _, row := range volumes { // sums, and lists that are sorted below
-		if row.LiveBytes <= 0 || !model.Tier(row.Tier).Valid() {
-			continue
-		}
+	for row, disks := range s.locateAll(volumes) { // sums, and lists that are sorted below
 		remain = remain[:0]
 		i, have := row.Tier-1, row.Distinct(func(m *messages.VolumeMember) bool {
-			d := s.disks[m.Disk]
+			d := disks[slices.Index(row.Members, m)]
 			if d == nil || !s.Holds(row, m) {
 				return false
 			}
@@ -69,6 +67,47 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 		r.Reasons = append(r.Reasons, why)
 	}
 	return r
+}
+
+// locateAll yields the volumes with live content in any order, each with the disks of its members, nil for a lost one.
+//
+// A row, its members and their names are scattered in memory. It follows one kind of pointer at a time for a batch of
+// rows, so that the cache misses overlap.
+func (s *Scenario) locateAll(volumes map[uint64]*messages.VolumeRow) iter.Seq2[*messages.VolumeRow, []*disk] {
+	all := make([]*messages.VolumeRow, 0, len(volumes))
+	for _, row := range volumes { // the order does not matter
+		all = append(all, row)
+	}
+	return func(yield func(*messages.VolumeRow, []*disk) bool) {
+		var members []*messages.VolumeMember
+		var ids []string
+		var text []byte
+		var disks []*disk
+		for rows := range slices.Chunk(all, 128) {
+			rows = slices.DeleteFunc(rows,
+				func(row *messages.VolumeRow) bool { return row.LiveBytes <= 0 || !model.Tier(row.Tier).Valid() })
+			members, ids, text = members[:0], ids[:0], text[:0]
+			for _, row := range rows {
+				members = append(members, row.Members...)
+			}
+			for _, m := range members {
+				ids = append(ids, m.Disk)
+			}
+			for _, id := range ids {
+				text = append(text, id...)
+			}
+			rest := text
+			for _, row := range rows {
+				disks = disks[:0]
+				for _, m := range row.Members {
+					disks, rest = append(disks, s.disks[string(rest[:len(m.Disk)])]), rest[len(m.Disk):]
+				}
+				if !yield(row, disks) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (s *Scenario) whyUnwritable(t model.Tier) string {

@@ -276,7 +276,10 @@ func (h *healing) explained(path string) {
 			ID string `json:"worker_id"`
 		}
 	}
-	require.NoError(h.t, h.c.Soon(h.via, "/files"+path+"?receipt", &r))
+	procs.Until(procs.Timeout, func() bool { // the copy on a stalled worker does not count meanwhile
+		require.NoError(h.t, h.c.Soon(h.via, "/files"+path+"?receipt", &r))
+		return r.Tier.Achieved != 1 || r.Tier.Durable >= 3
+	})
 	assert.Equal(h.t, e.Tier, r.Tier.Achieved, path)
 	assert.Equal(h.t, e.Copies, r.Tier.Wanted, path)
 	if r.Tier.Achieved == 1 {

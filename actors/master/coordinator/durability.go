@@ -15,11 +15,13 @@ import (
 // preferred ones if there are any. full is true if there are such volumes, but none has room.
 func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Open) (fit []placement.Open, full bool) {
 	tier, scheme := model.Tier(item.Tier), model.Scheme(item.Erasure)
-	owed := c.Staying().Owed(durability.FromMessage(item.Keeps), durability.ShapeIn(c.Cluster, tier, scheme))
+	now := durability.FromMessage(item.Keeps)
+	owed := c.Staying().Owed(now, durability.ShapeIn(c.Cluster, tier, scheme))
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
 			g := c.grants[o.Volume]
-			return g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
+			survives := c.Survival(g.scheme, g.replicas)
+			return g.scheme != scheme || !survives.Keeps(owed) && !survives.Keeps(now)
 		})
 	}
 	for _, s := range slices.Compact([]model.Scheme{scheme, model.Replicated}) {

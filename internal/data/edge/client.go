@@ -69,6 +69,7 @@ type Client struct {
 	holders  holders
 	fetcher  *fetch.Fetcher
 	licensed licensed
+	recent   atomic.Pointer[recentCluster]
 	local    sync.Map // of *localDisk, by id
 	rules    ruleCache
 	pins     atomic.Uint64 // id of the newest

@@ -41,19 +41,26 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 
-// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. It reads the cluster's
-// row only if the cached licence lacks that tier.
+// recentCluster is the cluster's row as PlaceClass has last read it.
+type recentCluster struct {
+	row *messages.ClusterRow
+	at  time.Time
+}
+
+// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. The log does not check
+// the result, so it uses a row of the cluster that is at most a second old, unless none can be read.
 func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
-	cluster := &messages.ClusterRow{License: c.licensed.Load()}
-	if license.Of(cluster.License).DenyTier(class) != nil {
-		now, err := c.Cluster(ctx)
-		if err != nil {
+	recent := c.recent.Load()
+	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {
+		switch status, err := c.Cluster(ctx); {
+		case err == nil:
+			recent = &recentCluster{status.Cluster, now}
+			c.recent.Store(recent)
+		case recent == nil:
 			return 0, 0, err
 		}
-		cluster = now.Cluster
-		c.licensed.Store(cluster.GetLicense())
 	}
-	asked, placed = license.PlaceClass(cluster, path, class)
+	asked, placed = license.PlaceClass(recent.row, path, class)
 	return asked, placed, nil
 }
 
