@@ -269,14 +269,23 @@ func (w *rackWorld) fits(l layout) bool {
 // narrowVotes describes how the voters violate invariant 24, or returns "". Content disks do not matter for votes.
 func (w *rackWorld) narrowVotes(sets []shareSet) string {
 	var dirs []*disk
-	for _, h := range w.a.currentHosts() {
+	for _, h := range w.a.hosts {
 		dirs = append(dirs, h.dataDir())
 	}
+	// The number of voters never shrinks, so three stay if five would survive less when all hosts have returned.
+	_, three := w.placements(layout{3, 2, 1}, dirs)
+	_, five := w.placements(layout{5, 3, 1}, dirs)
+	most, ofThree := 5, three[len(three)-1]
+	ofThree[0] = 0
+	if !five[len(five)-1].atLeast(ofThree) {
+		most = max(3, sets[0].layout.shares)
+	}
+	dirs = slices.DeleteFunc(dirs, (*disk).gone)
 	if len(sets) > 1 {
 		return fmt.Sprint("the change of the voters does not end: ", sets)
 	}
 	has := w.survives(share.readable, sets...)
-	for voters := sets[0].layout.shares; voters <= 5; voters += 2 { // their number never shrinks
+	for voters := sets[0].layout.shares; voters <= most; voters += 2 {
 		_, results := w.placements(layout{voters, voters/2 + 1, 1}, dirs)
 		for _, r := range results {
 			r[0] = has[0]

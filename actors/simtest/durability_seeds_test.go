@@ -184,6 +184,7 @@ func playDurability(t *testing.T, seed uint64) *rackWorld {
 	if w.absent != nil {
 		t.Logf("at %v: the host returns", w.now())
 		w.absent.turnOn()
+		w.watch(2 * time.Second)                  // for its first reports
 		w.eventually(time.Minute, func() string { // until then, what-if counts it as lost
 			if row, _ := w.newest().catalog.Worker(string(w.absent.name)); row.State != messages.WorkerState_HEALTHY {
 				return "the returned host is not healthy"

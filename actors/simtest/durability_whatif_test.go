@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -70,7 +71,13 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 		if i < len(paths) {
 			return w.load(n, paths[i])
 		}
-		return w.store(n, rackDirs[i-len(paths)], 1000)
+		dir := rackDirs[i-len(paths)]
+		err := w.store(n, dir, 1000)
+		if w.cramped && model.CodeOf(err) == model.CodeClusterFull {
+			n.Sleep(n.ctx, 10*time.Second) // a full disk takes writes only when the master has detected the loss
+			err = w.store(n, dir, 1000)
+		}
+		return err
 	})
 	after := w.takeCensus()
 	for i, path := range paths {

@@ -52,3 +52,17 @@ func TestRetirements_SalvageDoesNotWaitForUnreadableFiles(t *testing.T) {
 	s = onFullDisk(messages.DiskState_DISK_FAILED, true, rows...)
 	assert.Len(t, s.Retirements(s.Movable()), 1)
 }
+
+func TestKeeps_AConversionCountsAMemberThatRepairMayReplace(t *testing.T) {
+	s := &compaction.Space{}
+	s.SetDisks(&messages.ClusterRow{}, []string{"a", "b"}, []*messages.WorkerRow{
+		{State: messages.WorkerState_HEALTHY, Rack: "x", Disks: []*messages.DiskRow{{Id: "a"}}},
+		{State: messages.WorkerState_UNREACHABLE, Rack: "y", Disks: []*messages.DiskRow{{Id: "b"}}},
+	})
+	row := &messages.VolumeRow{
+		Tier: 2, Members: []*messages.VolumeMember{{Disk: "a", Verified: true}, {Disk: "b", Verified: true}},
+	}
+	assert.Zero(t, s.Keeps(row).Message().Racks)
+	row.ConvertBytes = map[uint32]int64{2<<8 | 3: 1}
+	assert.EqualValues(t, 1, s.Keeps(row).Message().Racks)
+}

@@ -49,6 +49,9 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 	}
 	urgent := s.Urgent(row)
 	return durability.OfMembers(row, func(disk string) (durability.Location, bool) {
+		if at, away := s.hosts.unreachable[disk]; away && !urgent && len(row.ConvertBytes) > 0 {
+			return at, true // repair may replace this member while a conversion is in flight
+		}
 		at, works := s.hosts.working[disk]
 		return at, works && (!urgent || !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk])
 	}, func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
