@@ -151,7 +151,7 @@ func learnDamage(old, now []shareSet) {
 }
 
 // askedFor returns the most that a file can survive in the tier or scheme to which a rule has just moved it. It returns
-// anyLoss if no rule has. A move to the best placement may also trade a smaller domain for a larger one.
+// anyLoss if no rule has.
 func (w *rackWorld) askedFor(name string, old, now []shareSet, disks []*disk) losses {
 	limit := anyLoss
 	if name == theLog { // a vote depends on one disk wherever it is, although only content disks are counted
@@ -166,10 +166,7 @@ func (w *rackWorld) askedFor(name string, old, now []shareSet, disks []*disk) lo
 		_, results := w.placements(record.layout, disks)
 		best := results[len(results)-1]
 		asked := was.volume.Tier != record.volume.Tier || record.layout.need > 1 || !w.a.schemes[dirOf(name)].Coded()
-		if was.layout == record.layout {
-			asked = w.survives(share.readable, record) == best && !w.survives(share.readable, was).atLeast(best)
-		}
-		if asked {
+		if asked && (was.layout != record.layout || was.volume.Tier != record.volume.Tier) {
 			limit = limit.min(best)
 		}
 	}

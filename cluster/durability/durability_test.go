@@ -102,12 +102,12 @@ func TestOfLog_NeedsAMajorityOfEachSetOfVoters(t *testing.T) {
 	assert.Equal(t, Survival{1, 1, 0, 0}, OfLog([][]uint64{{1, 2, 4}, {1, 2, 3}}, nodes, rows, nil))
 }
 
-func TestOwed_AHostIsGivenUpOnlyForADatacenter(t *testing.T) {
+func TestOwed_AHostIsNotGivenUpForADatacenter(t *testing.T) {
 	var disks Topology
 	for host, dc := range "aabbbbbbc" {
 		for disk := range 2 {
 			disks.Add(Location{DC: string(dc), Host: fmt.Sprint(host), Disk: fmt.Sprint(host, disk)})
 		}
 	}
-	assert.Equal(t, Survival{3, 2, 1, 1}, disks.Owed(Survival{3, 3, 0, 0}, Shape{Members: 7, Need: 4, PerHost: 2}))
+	assert.Equal(t, Survival{3, 3, 0, 0}, disks.Owed(Survival{3, 3, 0, 0}, Shape{Members: 7, Need: 4, PerHost: 2}))
 }

@@ -126,11 +126,14 @@ func (t *Topology) Owed(now Survival, s Shape) Survival {
 	if s.Need > 1 && !t.Fits(s) {
 		return now // it would get replicas, which no rule has asked for
 	}
-	best := t.Best(s).Survives
-	if !best.Keeps(now) && slices.ContainsFunc(t.goalsOf(s), func(g Goal) bool { return g.Survives.Keeps(now) }) {
-		return best // new volumes trade a smaller domain for a larger one, so the content must get the larger one
-	}
-	return now.Min(best)
+	return now.Min(t.Keeping(s, now).Survives)
+}
+
+// Keeping returns the best goal that survives at least as much as given, or else Best. The two differ if Best gives up
+// a host or a rack for a larger domain.
+func (t *Topology) Keeping(s Shape, least Survival) Goal {
+	goals := t.goalsOf(s)
+	return goals[max(0, slices.IndexFunc(goals, func(g Goal) bool { return g.Survives.Keeps(least) }))]
 }
 
 // SameGoals reports whether another topology has the same goals for all shapes that t was asked about.

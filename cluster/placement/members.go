@@ -35,6 +35,11 @@ func lookUp(byID map[string]*Disk, lists ...[]string) (disks []*Disk) {
 
 // GoalFor returns how to spread a new volume of a scheme over the disks that can take it.
 func GoalFor(scheme model.Scheme, disks []Disk) durability.Goal {
+	return GoalKeeping(durability.Unavailable, scheme, disks)
+}
+
+// GoalKeeping is GoalFor for a volume that should survive at least as much as given.
+func GoalKeeping(least durability.Survival, scheme model.Scheme, disks []Disk) durability.Goal {
 	if !scheme.Coded() {
 		return durability.Goal{}
 	}
@@ -44,7 +49,7 @@ func GoalFor(scheme model.Scheme, disks []Disk) durability.Goal {
 			t.Add(disks[i].Location())
 		}
 	}
-	return t.Best(durability.ShapeOf(scheme, 0))
+	return t.Keeping(durability.ShapeOf(scheme, 0), least)
 }
 
 // choose adds disks to members until there are req.Copies, starting with req.First. It returns nothing if req.First

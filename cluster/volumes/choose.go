@@ -171,6 +171,6 @@ func (p *planner) pickFrom(
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
-		Goal: placement.GoalFor(t.Scheme, disks),
+		Goal: placement.GoalKeeping(p.in.Owed[t], t.Scheme, disks),
 	}, disks, p.ranking)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/volumes"
 	"tiercel/messages"
@@ -17,6 +18,7 @@ import (
 
 // cluster is a set of workers and their open volumes, of which every action succeeds.
 type cluster struct {
+	owed    map[volumes.Class]durability.Survival
 	workers []volumes.Disk
 	rows    []*messages.VolumeRow
 	tiers   []*messages.TierRow
@@ -73,7 +75,8 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 	}
 	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
 		Rows: c.rows, Disks: c.workers, PerTier: 2, ReplicationFactor: 2,
-		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries, JobNeedsRoom: c.job,
+		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries,
+		Owed: c.owed, JobNeedsRoom: c.job,
 		Demand: c.demand,
 	}))
 	return usable, actions

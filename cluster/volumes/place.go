@@ -29,6 +29,8 @@ type place struct {
 	// copies counts the members, except those for which their host has no place.
 	copies   int
 	survives durability.Survival
+	// owes is true if it survives less than Input.Owed.
+	owes bool
 	// maintenance is how many of the disks are on hosts in maintenance.
 	maintenance int
 	// slow is how many of the disks are slow or behind a slow link; the primary counts twice.
@@ -38,6 +40,13 @@ type place struct {
 	// scores are the lasting scores of the disks that were reported, the
 	// highest first.
 	scores []float64
+}
+
+func (at place) widerThan(other place) bool {
+	if at.owes != other.owes {
+		return other.owes
+	}
+	return at.survives.Compare(other.survives) > 0
 }
 
 // asSafeAs reports whether a place is no worse than another, apart from its scores.
@@ -63,7 +72,7 @@ func whyMove(old, best place, wanted int) string {
 	case best.slow != old.slow:
 		return when(best.slow < old.slow, CauseSlow)
 	case best.survives != old.survives:
-		return when(best.survives.Compare(old.survives) > 0, CauseWider)
+		return when(best.widerThan(old), CauseWider)
 	}
 	return when(scoresHigher(old.scores, best.scores), CauseHigherScore)
 }
@@ -118,6 +127,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 		}
 	}
 	at.copies, at.survives = len(placed), durability.Of(goal.Need, placed)
+	at.owes = !at.survives.Keeps(p.in.Owed[t])
 	slices.SortFunc(at.scores, func(a, b float64) int { return cmp.Compare(b, a) })
 	return at
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -111,6 +112,8 @@ type Input struct {
 	Pending, PendingLarge map[Class][][]string
 	// Entries are the nodes through which large or coded writes have arrived, as in Route.
 	Entries map[Class][]string
+	// Owed has, for each widest class, what the newest move that had to wait for it must survive.
+	Owed map[Class]durability.Survival
 	// Demand has the lanes under load. DemandUnknown is set while a new master cannot tell that a lane has none.
 	Demand        map[Lane]Demand
 	DemandUnknown bool

@@ -158,7 +158,8 @@ func BenchmarkPlan(b *testing.B) {
 	for _, phase := range []string{"first", "growing"} {
 		c.plan() // fills in the reports
 		in := volumes.Input{
-			Rows: c.rows, Disks: c.workers, PerTier: 2, ReplicationFactor: 2, Entries: c.entries, Demand: c.demand,
+			Rows: c.rows, Disks: c.workers, PerTier: 2, ReplicationFactor: 2, Entries: c.entries,
+			Owed: c.owed, Demand: c.demand,
 		}
 		b.Run(phase, func(b *testing.B) {
 			for b.Loop() {

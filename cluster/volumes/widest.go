@@ -4,7 +4,8 @@ import "tiercel/cluster/durability"
 
 // Open volumes avoid full and slow disks, even at the cost of a copy or a rack. A record that is moved there from a
 // wider volume would survive less, but it must move if a full disk is to be freed. So such moves get a widest volume,
-// which uses those disks, too, and takes no writes of clients.
+// which uses those disks, too, and takes no writes of clients. It also serves records that would lose a host or a rack
+// where new volumes give that up for a larger domain.
 
 const causeNotWider = "the other volumes of its tier survive as much"
 
@@ -17,13 +18,14 @@ func (p *planner) planWidest(t Class) *tierPlan {
 	if p.whyNotCoded(usual, at) != "" {
 		at.survives = durability.Unavailable
 	}
+	at.owes = !at.survives.Keeps(p.in.Owed[t])
 	var plan *tierPlan
 	least := withinClass
 	for r := withinClass; r <= ontoSlowDisks; r++ {
 		p.reach[t] = r
 		members, _ = p.pick(t, "", true)
 		wider := p.placeOf(t, members)
-		if len(members) >= p.minCopies(t) && wider.survives.Compare(at.survives) > 0 {
+		if len(members) >= p.minCopies(t) && wider.widerThan(at) {
 			at, least, plan = wider, r, &tierPlan{best: wider, leaders: members[:1]}
 		}
 	}

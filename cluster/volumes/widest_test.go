@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/volumes"
 )
@@ -46,5 +47,19 @@ func TestPlan_AWidestVolumeExistsOnlyWhileItSurvivesMore(t *testing.T) {
 		assert.Regexp(t, test.want, widest(), name)
 		c.workers = healthy
 		assert.Empty(t, widest(), "%s: the disk has recovered", name)
+	}
+}
+
+// 2+2 survives a datacenter only with two fragments in the single rack of y. Otherwise it can survive two racks.
+func TestPlan_AWidestVolumeKeepsARackThatOthersGiveUpForADatacenter(t *testing.T) {
+	c := newCluster("a ssd 100% x/1", "b ssd 100% x/2", "c ssd 100% x/3", "d ssd 100% y/1", "e ssd 100% y/1")
+	class := volumes.Class{Tier: model.TierCritical, Scheme: twoPlusTwo.Scheme, Widest: true}
+	c.entries[class] = []string{""}
+	c.converge(t)
+	assert.Empty(t, c.coded())
+	c.owed = map[volumes.Class]durability.Survival{class: {2, 2, 2, 0}}
+	c.converge(t)
+	if assert.Len(t, c.coded(), 1) {
+		assert.Subset(t, c.coded()[0].Nodes(), []string{"a", "b", "c"})
 	}
 }

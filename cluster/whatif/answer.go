@@ -74,10 +74,7 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 // A row, its members and their names are scattered in memory. It follows one kind of pointer at a time for a batch of
 // rows, so that the cache misses overlap.
 func (s *Scenario) locateAll(volumes map[uint64]*messages.VolumeRow) iter.Seq2[*messages.VolumeRow, []*disk] {
-	all := make([]*messages.VolumeRow, 0, len(volumes))
-	for _, row := range volumes { // the order does not matter
-		all = append(all, row)
-	}
+	all := slices.AppendSeq(make([]*messages.VolumeRow, 0, len(volumes)), maps.Values(volumes))
 	return func(yield func(*messages.VolumeRow, []*disk) bool) {
 		var members []*messages.VolumeMember
 		var ids []string

@@ -15,13 +15,11 @@ import (
 // preferred ones if there are any. full is true if there are such volumes, but none has room.
 func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Open) (fit []placement.Open, full bool) {
 	tier, scheme := model.Tier(item.Tier), model.Scheme(item.Erasure)
-	now := durability.FromMessage(item.Keeps)
-	owed := c.Staying().Owed(now, durability.ShapeIn(c.Cluster, tier, scheme))
+	owed := c.owed(item)
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
 			g := c.grants[o.Volume]
-			survives := c.Survival(g.scheme, g.replicas)
-			return g.scheme != scheme || !survives.Keeps(owed) && !survives.Keeps(now)
+			return g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
 		})
 	}
 	for _, s := range slices.Compact([]model.Scheme{scheme, model.Replicated}) {
@@ -37,12 +35,23 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 	return nil, full
 }
 
-// requestWidest has a widest volume opened for an item, and returns the error with which the item waits.
-func (c *Coordinator) requestWidest(ctx *runtime.Context, item *messages.BeginItem) error {
+func (c *Coordinator) owed(item *messages.BeginItem) durability.Survival {
+	shape := durability.ShapeIn(c.Cluster, model.Tier(item.Tier), model.Scheme(item.Erasure))
+	return c.Staying().Owed(durability.FromMessage(item.Keeps), shape)
+}
+
+// keepWidest keeps a widest volume open for items like this one, and returns its class.
+func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem) rules.Class {
 	class := rules.Class{Tier: model.Tier(item.Tier), Scheme: model.Scheme(item.Erasure), Widest: true}
 	if class.Scheme.Valid() || !class.Scheme.Coded() {
 		c.volumes.KeepRoute(ctx, rules.Route{Class: class})
 	}
+	return class
+}
+
+// requestWidest has a widest volume opened for an item, and returns the error with which the item waits.
+func (c *Coordinator) requestWidest(ctx *runtime.Context, item *messages.BeginItem) error {
+	c.volumes.Owe(c.keepWidest(ctx, item), c.owed(item))
 	return model.Errorf(model.CodeUnavailable, "begin", "the content would survive fewer losses in any open volume of "+
 		"tier %d, so it stays where it is until the hosts or disks that it needs take writes", item.Tier)
 }

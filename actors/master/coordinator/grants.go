@@ -58,7 +58,7 @@ func (c *Coordinator) grant(
 	case ok:
 		gr := c.grants[open[i].Volume]
 		if gr.widest || item.Keeps != nil && uint32(gr.scheme) != item.Erasure {
-			_ = c.requestWidest(ctx, item) // for the next records
+			c.keepWidest(ctx, item) // for the next records
 		}
 		c.volumes.Granted(ctx, &volumes.Write{
 			Volume: open[i].Volume, Replicas: gr.replicas, Bytes: gr.scheme.MemberBytes(item.Bytes),

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/durability"
 	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -79,6 +80,9 @@ func (k *Keeper) KeepRoute(ctx *runtime.Context, r rules.Route) (added bool) {
 	}
 	return !known
 }
+
+// Owe sets what the volume of a widest class should survive.
+func (k *Keeper) Owe(class rules.Class, least durability.Survival) { k.owed[class] = least }
 
 // entries ends the idle routes, and returns the others as in rules.Input.
 func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
