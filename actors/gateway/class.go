@@ -38,7 +38,7 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 	if file.Part != nil || o.staysCoded {
 		fileBytes = encoding.UnknownSize
 	}
-	if !encoding.LargeEnough(cluster.GetSettings(), body, uint64(o.contentBytes()), fileBytes) {
+	if !encoding.LargeEnough(cluster.GetSettings(), body, o.contentBytes(), fileBytes) {
 		return model.Replicated
 	}
 	return scheme

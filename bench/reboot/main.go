@@ -126,5 +126,5 @@ func slowestWrite(c *procs.Cluster, nodes []*procs.Node, step func() error) (tim
 	time.Sleep(*phase)
 	done.Store(true)
 	writers.Wait()
-	return slices.Max(slowest), errors.Join(append(errs, err)...)
+	return slices.Max(slowest), errors.Join(err, errors.Join(errs...))
 }
