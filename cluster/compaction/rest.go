@@ -72,12 +72,13 @@ func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
 
 // AtRest reports whether a volume needs no attention.
 func (r *Rest) AtRest(row *messages.VolumeRow) bool {
+	unverified := func(m *messages.VolumeMember) bool { return !m.Whole() } // the volume may come to need salvage
 	pressure := Roomy
 	if onShortDisk(row, func(disk string) bool { return r.short[disk] }) {
 		pressure = Squeezed
 	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
-		!pressure.worthCompacting(row, length(row), r.deadShare) && !hasDamage(row) &&
+		!pressure.worthCompacting(row, length(row), r.deadShare) && !slices.ContainsFunc(row.Members, unverified) &&
 		len(row.ConvertBytes) == 0 && r.hosts.unfit(row) == "" && !r.purge.Awaits(row)
 }
 

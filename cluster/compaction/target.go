@@ -41,10 +41,11 @@ func (s *Space) fallBack(row *messages.VolumeRow) (Target, bool) {
 }
 
 // Keeps returns what the records of a volume must survive after a move: as much as now. Most records of a damaged
-// member are intact, so it counts. A member that is silent or in maintenance may be back in a moment, so it counts,
-// too, unless the move is Urgent. Anything is better for a volume that needs salvage.
+// member are intact, so it counts. A member that is silent or in maintenance may be back in a moment, and an
+// unverified one may be complete by then. They count, too, unless the move is Urgent. Anything is better for a volume
+// without intact copies.
 func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
-	if s.NeedsSalvage(row) {
+	if damagedWithout(row, s.hosts.down) {
 		return durability.Unavailable
 	}
 	urgent := s.Urgent(row)
@@ -55,7 +56,7 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 		at, works := s.hosts.working[disk]
 		return at, works && (!urgent || !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk])
 	}, func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
-		return m.Damaged || durability.Holds(row, m)
+		return !urgent || m.Damaged || durability.Holds(row, m)
 	})
 }
 
@@ -158,6 +159,22 @@ func (s *Space) cramped(row *messages.VolumeRow) bool {
 	return row.LiveBytes > 0 && writable && exhausted
 }
 
-// NeedsSalvage is like Damaged, but does not wait for the members on disks that are down. Repair has no whole source
+// NeedsSalvage reports whether the working disks have only damaged or short copies. Repair has no whole source
 // for such a volume, so its readable records are moved one by one.
-func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool { return damagedWithout(row, s.hosts.down) }
+func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool {
+	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down)
+}
+
+// onlyShortCopies reports whether all replicas that are known to reach the end of a volume are down, but another one,
+// which lagged or missed the seal, is not. That one may have most records, or all that were committed.
+func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
+	var lost, short bool
+	for _, m := range row.GetMembers() {
+		full := m.Whole() || !m.Damaged && m.Fenced && m.FencedEnd >= row.SealedEnd
+		if full && !down[m.Disk] {
+			return false
+		}
+		lost, short = lost || full, short || hasRecords(m) && !down[m.Disk]
+	}
+	return lost && short && row.LiveBytes > 0 && !row.Scheme().Coded()
+}

@@ -7,7 +7,6 @@ import (
 
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -85,7 +84,7 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 		// It would cost a timeout for each record.
 		case m.Damaged:
 			damaged = append(damaged, m.Disk)
-		case !durability.Holds(of.row, m) || !whole(m) && !c.space.NeedsSalvage(of.row):
+		case !whole(m) && (m.Job != 0 || m.Absent || !c.space.NeedsSalvage(of.row)):
 		case m.Disk != reader && (c.space.Offline[m.Disk] || c.space.Failed[m.Disk]):
 			others = append(others, m.Disk)
 		case messages.NodeOf(m.Disk) == messages.NodeOf(reader):

@@ -1,0 +1,38 @@
+package compaction_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
+	"tiercel/messages"
+)
+
+// withFollower returns a sealed tier 2 volume with a verified copy on a, and a member on b.
+func withFollower(a messages.WorkerState, b *messages.VolumeMember) (*compaction.Space, *messages.VolumeRow) {
+	row, s := volume(1, sealed, 1000, 900), &compaction.Space{}
+	b.Disk = "b"
+	row.Tier, row.Members = 2, []*messages.VolumeMember{{Disk: "a", Verified: true}, b}
+	ids, disks := messages.DisksOf([]string{"a", "b"}, []*messages.WorkerRow{{State: a}, {}})
+	s.SetDisks(&messages.ClusterRow{}, ids, disks)
+	return s, row
+}
+
+func TestNeedsSalvage_WhenOnlyAShortReplicaRemains(t *testing.T) {
+	for member, want := range map[*messages.VolumeMember]bool{
+		{}: true, {Fenced: true, FencedEnd: 999}: true, {Fenced: true, FencedEnd: 1000}: false, {Job: 7}: false,
+	} {
+		s, row := withFollower(messages.WorkerState_UNREACHABLE, member)
+		assert.Equal(t, want, s.NeedsSalvage(row), member)
+		assert.False(t, compaction.NewRest(s).AtRest(row), member)
+		s, row = withFollower(messages.WorkerState_HEALTHY, member)
+		assert.False(t, s.NeedsSalvage(row), member)
+	}
+}
+
+func TestKeeps_CountsAFollowerThatMissedTheSeal(t *testing.T) {
+	s, row := withFollower(messages.WorkerState_HEALTHY, &messages.VolumeMember{})
+	assert.Equal(t, durability.Survival{1, 1, 0, 0}, s.Keeps(row))
+}
