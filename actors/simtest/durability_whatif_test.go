@@ -64,7 +64,9 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 		}
 		return
 	}
-	w.watch(3 * time.Second)
+	w.watch(time.Second)
+	soon := w.takeCensus() // moves whose records were durable before the loss have committed
+	w.watch(2 * time.Second)
 	w.until("the remaining nodes serve", w.a.serving)
 	paths := all.paths()
 	results := w.concurrently(len(paths)+len(rackDirs), func(n *siteNode, i int) error {
@@ -83,6 +85,12 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 	for i, path := range paths {
 		if unreadable[path] && w.survives(share.readable, after[path]...)[hostLevel] >= 0 {
 			w.a.count("file rescued by a move in flight")
+			continue
+		}
+		sameVolume := func(a, b shareSet) bool { return a.volume.Id == b.volume.Id }
+		if !slices.EqualFunc(all[path], soon[path], sameVolume) &&
+			w.survives(share.readable, after[path]...)[hostLevel] < 0 {
+			w.a.count("file taken to a lost disk by a move in flight")
 			continue
 		}
 		require.Equal(w.t, unreadable[path], results[i] != nil, "read of %s: %v: %v", path, results[i], all[path])

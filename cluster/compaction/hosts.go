@@ -18,8 +18,6 @@ type hosts struct {
 	leaving map[string]bool
 	// working has the disks that are not leaving, and of which the log has no fault.
 	working map[string]durability.Location
-	// unreachable has the disks that are not leaving, and whose only fault is an unreachable worker.
-	unreachable map[string]durability.Location
 	// Sets of disks, each a part of the one before: those that no operator has drained or removed, those that are not
 	// leaving, those that take new volumes now, and those that have room for more.
 	owned, staying, online, roomy durability.Topology
@@ -35,7 +33,6 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 	h := hosts{
 		cluster: cluster, leaving: make(map[string]bool), down: make(map[string]bool),
 		working: make(map[string]durability.Location), staying: durability.Staying(disks, rows),
-		unreachable: make(map[string]durability.Location),
 	}
 	s.Failed, s.broken = make(map[string]bool), make(map[string]bool)
 	for i, disk := range disks {
@@ -52,9 +49,6 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 		h.leaving[disk], h.down[disk] = gone || row.Draining, !durability.Works(disk, row)
 		if !h.leaving[disk] && !h.down[disk] {
 			h.working[disk] = at
-		} else if !h.leaving[disk] && row.State == messages.WorkerState_UNREACHABLE &&
-			row.Disk(disk).GetState() == messages.DiskState_DISK_HEALTHY {
-			h.unreachable[disk] = at
 		}
 		add := func(set *durability.Topology, ok bool) {
 			if ok {

@@ -49,15 +49,20 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 		return durability.Unavailable
 	}
 	urgent := s.Urgent(row)
-	return durability.OfMembers(row, func(disk string) (durability.Location, bool) {
-		if at, away := s.hosts.unreachable[disk]; away && !urgent && len(row.ConvertBytes) > 0 {
-			return at, true // repair may replace this member while a conversion is in flight
-		}
+	now := durability.OfMembers(row, func(disk string) (durability.Location, bool) {
 		at, works := s.hosts.working[disk]
 		return at, works && (!urgent || !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk])
 	}, func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 		return !urgent || m.Damaged || durability.Holds(row, m)
 	})
+	isDown := func(m *messages.VolumeMember) bool { return s.hosts.down[m.Disk] }
+	if !urgent && len(row.ConvertBytes) > 0 && slices.ContainsFunc(row.Members, isDown) {
+		// Repair may replace that member while a conversion is in flight.
+		if repaired, better := s.hosts.staying.Above(s.hosts.shape(formOf(row)), now); better {
+			return repaired.Survives
+		}
+	}
+	return now
 }
 
 // escape returns the target for the records of a coded volume that cannot keep their scheme. They take another one only
