@@ -152,7 +152,9 @@ func noteReport(kept, report *messages.LinkReport, now int64) {
 	if report.GetPeer() != nil {
 		kept.Peer, kept.AtUnixMs, kept.Error = report.Peer, now, ""
 	}
-	if report.GetWalk() != nil {
+	// A late report from before the first walk must not be combined with that walk: its queues lack what the walk
+	// found.
+	if report.GetWalk() != nil || report.GetPeer() != nil {
 		kept.Walk = report.Walk
 	}
 	if report.GetError() != "" {

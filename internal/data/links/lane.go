@@ -32,6 +32,16 @@ type lane struct {
 	*session
 	from, to *end
 	queue    messages.LinkQueue
+	sent     atomic.Bool // a file has arrived since the last heldPause
+}
+
+// heldPause returns the pause after a try of the held files. If some of them have arrived, their obstacle is gone, and
+// the time that they took must not delay the others.
+func (l *lane) heldPause(took time.Duration) time.Duration {
+	if l.sent.Swap(false) {
+		return minHeldPause
+	}
+	return min(max(10*took, minHeldPause), maxHeldPause)
 }
 
 func (l *lane) run(ctx context.Context) error {
@@ -47,7 +57,7 @@ func (l *lane) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		case l.queue == messages.LinkQueue_LINK_HELD:
-			pause = min(max(10*l.cfg.Env.Now().Sub(began), minHeldPause), maxHeldPause)
+			pause = l.heldPause(l.cfg.Env.Now().Sub(began))
 		case found && l.queue == messages.LinkQueue_LINK_FRESH:
 			pause = gatherPause
 		}
@@ -171,6 +181,9 @@ func (l *lane) queueFor(size uint64) messages.LinkQueue {
 }
 
 func (l *lane) acknowledge(ctx context.Context, page *messages.LinkPage, acks []*messages.LinkAck) error {
+	if slices.ContainsFunc(acks, (*messages.LinkAck).GetSent) {
+		l.sent.Store(true)
+	}
 	most := link.MaxEntries
 	if slices.ContainsFunc(acks, func(a *messages.LinkAck) bool { return a.Reason != "" }) {
 		most = acksPerCommand

@@ -34,3 +34,10 @@ func TestLineIsFull_OnlyIfAHeartbeatTimesOutWhileContentArrives(t *testing.T) {
 	s.carriedAt.Store(new(timedOut.Add(-slowPiece)))
 	assert.True(t, s.lineIsFull(began, timedOut))
 }
+
+func TestHeldPause_IsShortAfterProgress(t *testing.T) {
+	l := &lane{}
+	l.sent.Store(true)
+	assert.Equal(t, minHeldPause, l.heldPause(18*time.Second))
+	assert.Equal(t, 3*time.Minute, l.heldPause(18*time.Second))
+}
