@@ -55,7 +55,7 @@ func TestRetirements_SalvageDoesNotWaitForUnreadableFiles(t *testing.T) {
 
 func TestKeeps_AConversionCountsAMemberThatRepairMayReplace(t *testing.T) {
 	s := &compaction.Space{}
-	s.SetDisks(&messages.ClusterRow{}, []string{"a", "b"}, []*messages.WorkerRow{
+	s.SetDisks(&messages.ClusterRow{ReplicationFactor: 2}, []string{"a", "b"}, []*messages.WorkerRow{
 		{State: messages.WorkerState_HEALTHY, Rack: "x", Disks: []*messages.DiskRow{{Id: "a"}}},
 		{State: messages.WorkerState_UNREACHABLE, Rack: "y", Disks: []*messages.DiskRow{{Id: "b"}}},
 	})
