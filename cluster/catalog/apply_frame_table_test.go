@@ -140,7 +140,7 @@ var frames = map[string]func(*frame){
 		l.mayIf(m.GetReport().GetWalk() != nil, l.name, "report.walk")
 		l.mayIf(m.GetReport().GetError() != "", l.name, "report.error")
 		if m.GetReport().GetPeer() != nil {
-			l.may(l.name, "report.peer report.at_unix_ms report.error missing", walkRequest)
+			l.may(l.name, "report.peer report.walk report.at_unix_ms report.error missing", walkRequest)
 			l.mayBelow(l.root+"w", "- value")
 			l.dropIncomplete()
 		}
