@@ -14,6 +14,7 @@ var secretForms = []struct {
 	form *regexp.Regexp
 }{
 	{model.TokenPrefix, regexp.MustCompile(`(` + model.TokenPrefix + `)[\w-]{24,}`)},
+	{HubPrefix, regexp.MustCompile(`(` + HubPrefix + `)[[:alnum:]]{34,}`)},
 	{"eyJ", regexp.MustCompile(`(eyJ)[\w-]{8,}\.[\w-]{8,}\.[\w-]*`)},
 	{"=", regexp.MustCompile(`((?:Signature|Security-Token|security-token)=)[\w%+/=.-]{16,}`)},
 	{`"`, regexp.MustCompile(`("(?:\w*token|\w*secret|secret\w*key|password)"\s*:\s*")[\w+/=.~-]+`)},

@@ -2,22 +2,24 @@ package access
 
 import (
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
+	"fmt"
 	"io"
+	"math/big"
 	"strings"
 
 	"tiercel/cluster/model"
 )
 
-// A secret is SecretPrefix and 32 random bytes in base64url. The prefix lets people, and
+// A secret is SecretPrefix and 32 random bytes in base 62. The prefix lets people, and
 // programs that look for leaked secrets, see what it is.
 const (
 	SecretPrefix = model.TokenPrefix
+	// HubPrefix may replace SecretPrefix. Some clients of the hub send only this prefix with letters and digits.
+	HubPrefix    = "hf_"
 	secretBytes  = 32
+	secretDigits = 43
 )
-
-var secretLength = len(SecretPrefix) + base64.RawURLEncoding.EncodedLen(secretBytes)
 
 // Hash is the stored form of a secret.
 type Hash [sha256.Size]byte
@@ -31,22 +33,27 @@ func NewSecret(random io.Reader) (string, error) {
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
 		return "", model.Errorf(model.CodeInternal, "make a token", "no random bytes: %w", err)
 	}
-	return SecretPrefix + base64.RawURLEncoding.EncodeToString(raw[:]), nil
+	return fmt.Sprintf("%s%0*s", SecretPrefix, secretDigits, new(big.Int).SetBytes(raw[:]).Text(62)), nil
 }
 
 // HashOf hashes a secret. It returns invalid_argument unless the secret has the format of NewSecret, because other
-// secrets may be guessable.
+// secrets may be guessable. Both prefixes give the same hash.
 func HashOf(secret string) (Hash, error) {
-	if strings.HasPrefix(secret, SecretPrefix) && len(secret) == secretLength {
-		var raw [secretBytes]byte
-		text := append(make([]byte, 0, 2*secretBytes), secret...) // on the stack
-		if _, err := base64.RawURLEncoding.Strict().Decode(raw[:], text[len(SecretPrefix):]); err == nil {
-			return sha256.Sum256(text), nil
-		}
+	digits, found := strings.CutPrefix(secret, SecretPrefix)
+	if !found {
+		digits, found = strings.CutPrefix(secret, HubPrefix)
+	}
+	if found && len(digits) == secretDigits && !strings.ContainsFunc(digits, notBase62) {
+		text := append(make([]byte, 0, 2*secretBytes), SecretPrefix...) // on the stack
+		return sha256.Sum256(append(text, digits...)), nil
 	}
 	return Hash{}, model.Errorf(model.CodeInvalidArgument, "read a token",
 		"this is not a token of Tiercel: %s and %d characters; make one with 'tiercel access token create'",
-		SecretPrefix, secretLength-len(SecretPrefix))
+		SecretPrefix, secretDigits)
+}
+
+func notBase62(r rune) bool {
+	return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 }
 
 // ParseHash reads what String wrote.

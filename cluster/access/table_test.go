@@ -47,6 +47,18 @@ func TestSecret_IsHashedAndReadBackInOneForm(t *testing.T) {
 	assert.Error(t, err)
 }
 
+func TestSecret_WorksAndIsMaskedInTheFormThatHubClientsSend(t *testing.T) {
+	for n := range 256 {
+		secret, hash := secretOf(t, byte(n))
+		secret = strings.Replace(secret, "tiercel_", "hf_", 1)
+		require.Regexp(t, `^hf_[A-Za-z0-9]{43}$`, secret)
+		same, err := access.HashOf(secret)
+		require.NoError(t, err)
+		require.Equal(t, hash, same)
+		require.Equal(t, "/a/hf_…/b", access.ForLog("/a/"+secret+"/b", 100))
+	}
+}
+
 func TestTable_KnowsABearerByTheSecretAndUntilItExpires(t *testing.T) {
 	first, hash1 := secretOf(t, 1)
 	second, hash2 := secretOf(t, 2)

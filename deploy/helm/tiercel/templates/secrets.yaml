@@ -54,7 +54,7 @@ data:
 {{- if and .Values.generate.tokens (include "tiercel.generates" $tokens) }}
   {{- $entries := list }}
   {{- range $role, $name := dict "admin" .Values.init.tokenSecret "metrics" .Values.serviceMonitor.tokenSecret }}
-    {{- $token := print "tiercel_" (randBytes 32 | replace "+" "-" | replace "/" "_" | trimSuffix "=") }}
+    {{- $token := print "tiercel_" (randAlphaNum 43) }}
     {{- with (lookup "v1" "Secret" $namespace $name).data }}{{ $token = b64dec .token }}{{ end }}
     {{- $entries = append $entries (dict "name" $role "role" $role "cluster" true "sha256" (sha256sum $token)) }}
     {{- $secret := dict "root" $ "name" $name "data" (dict "token" $token) }}
