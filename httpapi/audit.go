@@ -16,6 +16,7 @@ var auditKinds = map[string]string{
 	"POST /releases": api.AuditChange, "DELETE /releases": api.AuditChange,
 	"POST /releases/activate": api.AuditChange, "POST /releases/keep": api.AuditChange,
 	"POST /releases/tags": api.AuditChange, "DELETE /releases/tags": api.AuditChange,
+	"POST /releases/branches": api.AuditChange, "DELETE /releases/branches": api.AuditChange,
 	"GET /cluster/backup": api.AuditChange,
 
 	"PUT /files/{path:*}": api.AuditData, "DELETE /files/{path:*}": api.AuditData, "POST /download": api.AuditData,

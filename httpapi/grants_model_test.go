@@ -83,6 +83,9 @@ var fileOperations = map[string]string{
 	`POST /releases/tags {$R,"tag":"t","move":true}`: "$D* publish PutObject copies; $X",
 	`DELETE /releases/tags?directory=$D&tag=t`:       "$D* publish PutObject copies; $X",
 
+	`POST /releases/branches {$R,"branch":"b"}`:       "$D* publish PutObject copies",
+	`DELETE /releases/branches?directory=$D&branch=b`: "$D* publish PutObject copies; $X",
+
 	`GET /releases?directory=$D`:                        "$D* read",
 	`GET /releases?directory=/`:                         "$D? read",
 	`GET /releases/diff?directory=$D&from=a&to=b`:       "$D* read ListBucket",
@@ -110,7 +113,8 @@ var fileOperations = map[string]string{
 	`PUT /hub/api/models/llm/lfs-upload/$L/1 x`:   "$W",
 	`POST /hub/api/models/llm/lfs-upload/$L {}`:   "$W",
 	`POST /hub/api/models/_/llm/commit/main`:      "$W",
-	`POST /hub/api/models/llm/branch/main`:        "$W",
+	`POST /hub/api/models/llm/branch/main`:        "$D* publish PutObject copies",
+	`DELETE /hub/api/models/llm/branch/dev`:       "$D* publish PutObject copies; $X",
 	`POST /hub/api/models/llm/tag/main {}`:        "$D* publish PutObject copies",
 	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
 

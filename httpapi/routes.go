@@ -58,6 +58,8 @@ func storageRoutes() []declaration {
 		{"POST", "/releases/keep", request.NeedWrite, files.KeepRelease, json},
 		{"POST", "/releases/tags", request.NeedWrite, files.TagRelease, json},
 		{"DELETE", "/releases/tags?directory&tag", request.NeedWrite, files.UntagRelease, nil},
+		{"POST", "/releases/branches", request.NeedWrite, files.SetBranch, json},
+		{"DELETE", "/releases/branches?directory&branch", request.NeedWrite, files.DeleteBranch, nil},
 		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
 		{"GET", "/releases/staging", request.NeedWrite, files.ListStagings, nil},
 		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},

@@ -34,6 +34,21 @@ func EqualContent(a, b *FileRow) bool {
 			slices.EqualFunc(a.Extents, b.Extents, func(x, y *Extent) bool { return proto.Equal(x, y) })
 }
 
+// SHA256 returns the hash of a file's whole content if this cluster has computed or verified it, or else nil.
+func (x *FileRow) SHA256() []byte {
+	if x != nil && x.SizeBytes == 0 {
+		return sha256.New().Sum(nil)
+	}
+	return x.GetDigests().GetSha256()
+}
+
+// WithSHA256 returns a copy of digests, which may be nil, with another SHA-256 of the whole content.
+func (x *Digests) WithSHA256(sum []byte) *Digests {
+	d := x.Request()
+	d.SHA256 = sum
+	return DigestsOf(d)
+}
+
 // Differ reports whether a file is nil, or size or CRC prove that the two differ. False does not mean they are equal.
 func Differ(a, b *FileRow) bool {
 	return a == nil || b == nil || a.SizeBytes != b.SizeBytes || a.Crc32C != b.Crc32C

@@ -93,6 +93,7 @@ const (
 	LinkVerdict_LINK_INCOMPLETE LinkVerdict = 5 // it needs files of the release first
 	LinkVerdict_LINK_CURRENT    LinkVerdict = 6 // it deletes its current release only when the next one has arrived
 	LinkVerdict_LINK_BUSY       LinkVerdict = 7 // repeat the change. Also the only verdict on an unfinished enqueue or ack
+	LinkVerdict_LINK_BOUND      LinkVerdict = 8 // the id or the upstream commit of the release does not stand for its content there
 )
 
 // Enum value maps for LinkVerdict.
@@ -106,6 +107,7 @@ var (
 		5: "LINK_INCOMPLETE",
 		6: "LINK_CURRENT",
 		7: "LINK_BUSY",
+		8: "LINK_BOUND",
 	}
 	LinkVerdict_value = map[string]int32{
 		"LINK_DONE":       0,
@@ -116,6 +118,7 @@ var (
 		"LINK_INCOMPLETE": 5,
 		"LINK_CURRENT":    6,
 		"LINK_BUSY":       7,
+		"LINK_BOUND":      8,
 	}
 )
 
@@ -2657,7 +2660,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*\x96\x01\n" +
+	"\fLINK_DELETED\x10\x05*\xa6\x01\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
@@ -2667,7 +2670,9 @@ const file_messages_links_proto_rawDesc = "" +
 	"\fLINK_NO_LOCK\x10\x04\x12\x13\n" +
 	"\x0fLINK_INCOMPLETE\x10\x05\x12\x10\n" +
 	"\fLINK_CURRENT\x10\x06\x12\r\n" +
-	"\tLINK_BUSY\x10\aB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\tLINK_BUSY\x10\a\x12\x0e\n" +
+	"\n" +
+	"LINK_BOUND\x10\bB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once

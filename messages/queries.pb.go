@@ -1950,6 +1950,7 @@ type ReleaseQuery struct {
 	Ref           string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"` // a name, "latest" or an id
 	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"` // without a directory: the deepest directory above this path that has the release
+	Key           string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`       // with a directory, in place of ref
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2001,6 +2002,13 @@ func (x *ReleaseQuery) GetDirectory() string {
 func (x *ReleaseQuery) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ReleaseQuery) GetKey() string {
+	if x != nil {
+		return x.Key
 	}
 	return ""
 }
@@ -2782,11 +2790,12 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\tR\x05after\"8\n" +
 	"\fStagingsPage\x12\x14\n" +
 	"\x05areas\x18\x01 \x03(\tR\x05areas\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"V\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"h\n" +
 	"\fReleaseQuery\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"C\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"C\n" +
 	"\rReleasesQuery\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\"D\n" +

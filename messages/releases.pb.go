@@ -37,8 +37,9 @@ const (
 	// `from` may be the address of a private area, which is created unless it exists
 	ChangeRelease_DISCARD ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left.
 	// With expect_files, it removes only an area without files and uploads
-	ChangeRelease_TAG   ChangeRelease_Action = 9
+	ChangeRelease_TAG   ChangeRelease_Action = 9  // gives a release `tag` or `branch`
 	ChangeRelease_UNTAG ChangeRelease_Action = 10 // does not use `name`
+	ChangeRelease_HASH  ChangeRelease_Action = 11 // records `hashes` in files of `from`, or else of the directory
 )
 
 // Enum value maps for ChangeRelease_Action.
@@ -55,6 +56,7 @@ var (
 		8:  "DISCARD",
 		9:  "TAG",
 		10: "UNTAG",
+		11: "HASH",
 	}
 	ChangeRelease_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -68,6 +70,7 @@ var (
 		"DISCARD":            8,
 		"TAG":                9,
 		"UNTAG":              10,
+		"HASH":               11,
 	}
 )
 
@@ -95,7 +98,7 @@ func (x ChangeRelease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeRelease_Action.Descriptor instead.
 func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{7, 0}
+	return file_messages_releases_proto_rawDescGZIP(), []int{10, 0}
 }
 
 // Release describes one release.
@@ -103,19 +106,24 @@ type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"` // not stored; with "/" at its end
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // 40 hex digits, unique to the command that published it
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // model.CommitID. Releases of a directory that differ only in name have the same one
 	CreatedUnixMs int64                  `protobuf:"varint,4,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	Files         uint64                 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`
 	SizeBytes     uint64                 `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Digest        string                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`     // "sha256:" and 64 hex digits, over paths, sizes and checksums; it only detects damage
+	Digest        string                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`     // of its files: model.AddToDigest
 	Keep          bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`        // no lifecycle rule deletes it
 	Order         uint64                 `protobuf:"varint,9,opt,name=order,proto3" json:"order,omitempty"`      // a newer release of the directory has a greater one
 	Staged        string                 `protobuf:"bytes,10,opt,name=staged,proto3" json:"staged,omitempty"`    // hash of the directory from which it was published; empty: none
 	Current       bool                   `protobuf:"varint,11,opt,name=current,proto3" json:"current,omitempty"` // not stored
 	Deleted       bool                   `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // not stored: it has lost its name, and leases keep it readable by its id
 	Message       string                 `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"` // name of the principal that published it
-	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`     // further names, sorted
+	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"`                     // name of the principal that published it
+	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`                         // further names, sorted
+	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`                           // 40 hex digits, unique to the publish. It names rows, and no client sees or sends it
+	Parent        string                 `protobuf:"bytes,17,opt,name=parent,proto3" json:"parent,omitempty"`                     // id of the head of its branch, or of the current release, when it was published
+	Branches      []string               `protobuf:"bytes,18,rep,name=branches,proto3" json:"branches,omitempty"`                 // of which it is the head, sorted
+	PushedTo      string                 `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"` // the branch on which it was published; empty: none
+	Siblings      uint32                 `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                // not stored, and only in the result of a publish: the releases of the directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,7 +263,42 @@ func (x *Release) GetTags() []string {
 	return nil
 }
 
-// release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags.
+func (x *Release) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Release) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *Release) GetBranches() []string {
+	if x != nil {
+		return x.Branches
+	}
+	return nil
+}
+
+func (x *Release) GetPushedTo() string {
+	if x != nil {
+		return x.PushedTo
+	}
+	return ""
+}
+
+func (x *Release) GetSiblings() uint32 {
+	if x != nil {
+		return x.Siblings
+	}
+	return 0
+}
+
+// release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags and Release.branches.
 type ReleaseTagRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"` // of the releases with the tag, sorted. Only a link can add a second one
@@ -351,6 +394,8 @@ type ReleaseDirectoryRow struct {
 	Current       string                 `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"` // name of the current release; empty: none
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	SinceUnixMs   int64                  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // log index and time at which `current` was set
+	Releases      uint32                 `protobuf:"varint,4,opt,name=releases,proto3" json:"releases,omitempty"`                            // that have a name
+	LastOrder     uint64                 `protobuf:"varint,5,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"`         // the greatest Release.order so far
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,31 +451,44 @@ func (x *ReleaseDirectoryRow) GetSinceUnixMs() int64 {
 	return 0
 }
 
-// release id row: L/<tenant>\0<directory>\0<id>. It owns the files of a release, and outlives its name while leased.
-type ReleaseIDRow struct {
+func (x *ReleaseDirectoryRow) GetReleases() uint32 {
+	if x != nil {
+		return x.Releases
+	}
+	return 0
+}
+
+func (x *ReleaseDirectoryRow) GetLastOrder() uint64 {
+	if x != nil {
+		return x.LastOrder
+	}
+	return 0
+}
+
+// binding row: 8/<tenant>\0<ref>\0<directory>. The directory has had this id, name or tag. The row is never removed.
+type BindingRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Leases        []*ReleaseLease        `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
-	Deleted       *Release               `protobuf:"bytes,3,opt,name=deleted,proto3" json:"deleted,omitempty"`                       // the release, once it has lost its name
-	DeletedMs     uint64                 `protobuf:"varint,4,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"` // when that was, on the clock of ExpiryRow
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of an id or an upstream commit: the only content that it can mean
+	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`     // of an id: the stored releases that have it, oldest first
+	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`    // the ref is neither
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReleaseIDRow) Reset() {
-	*x = ReleaseIDRow{}
+func (x *BindingRow) Reset() {
+	*x = BindingRow{}
 	mi := &file_messages_releases_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReleaseIDRow) String() string {
+func (x *BindingRow) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReleaseIDRow) ProtoMessage() {}
+func (*BindingRow) ProtoMessage() {}
 
-func (x *ReleaseIDRow) ProtoReflect() protoreflect.Message {
+func (x *BindingRow) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_releases_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -442,33 +500,226 @@ func (x *ReleaseIDRow) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReleaseIDRow.ProtoReflect.Descriptor instead.
-func (*ReleaseIDRow) Descriptor() ([]byte, []int) {
+// Deprecated: Use BindingRow.ProtoReflect.Descriptor instead.
+func (*BindingRow) Descriptor() ([]byte, []int) {
 	return file_messages_releases_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *ReleaseIDRow) GetName() string {
+func (x *BindingRow) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *BindingRow) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *BindingRow) GetName() bool {
+	if x != nil {
+		return x.Name
+	}
+	return false
+}
+
+// release order rows: 9/<tenant>\0<directory>\0n<rank> for each named release, and ...\0o<age> for those that
+// keep_releases may delete. Only the latter have all fields.
+type ReleaseOrderRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Rank          string                 `protobuf:"bytes,2,opt,name=rank,proto3" json:"rank,omitempty"`
+	Files         uint64                 `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseOrderRow) Reset() {
+	*x = ReleaseOrderRow{}
+	mi := &file_messages_releases_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseOrderRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseOrderRow) ProtoMessage() {}
+
+func (x *ReleaseOrderRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseOrderRow.ProtoReflect.Descriptor instead.
+func (*ReleaseOrderRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReleaseOrderRow) GetName() string {
 	if x != nil {
 		return x.Name
 	}
 	return ""
 }
 
-func (x *ReleaseIDRow) GetLeases() []*ReleaseLease {
+func (x *ReleaseOrderRow) GetRank() string {
+	if x != nil {
+		return x.Rank
+	}
+	return ""
+}
+
+func (x *ReleaseOrderRow) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *ReleaseOrderRow) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+// FileHash is the SHA-256 that a node has computed for one version of a file.
+type FileHash struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Sha256        []byte                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileHash) Reset() {
+	*x = FileHash{}
+	mi := &file_messages_releases_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileHash) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileHash) ProtoMessage() {}
+
+func (x *FileHash) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileHash.ProtoReflect.Descriptor instead.
+func (*FileHash) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *FileHash) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FileHash) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FileHash) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+// release key row: L/<tenant>\0<directory>\0<key>. It owns the files of a release, and outlives its name while leased.
+type ReleaseKeyRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Leases        []*ReleaseLease        `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
+	Deleted       *Release               `protobuf:"bytes,3,opt,name=deleted,proto3" json:"deleted,omitempty"`                       // the release, once it has lost its name
+	DeletedMs     uint64                 `protobuf:"varint,4,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"` // when that was, on the clock of ExpiryRow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseKeyRow) Reset() {
+	*x = ReleaseKeyRow{}
+	mi := &file_messages_releases_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseKeyRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseKeyRow) ProtoMessage() {}
+
+func (x *ReleaseKeyRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseKeyRow.ProtoReflect.Descriptor instead.
+func (*ReleaseKeyRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReleaseKeyRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReleaseKeyRow) GetLeases() []*ReleaseLease {
 	if x != nil {
 		return x.Leases
 	}
 	return nil
 }
 
-func (x *ReleaseIDRow) GetDeleted() *Release {
+func (x *ReleaseKeyRow) GetDeleted() *Release {
 	if x != nil {
 		return x.Deleted
 	}
 	return nil
 }
 
-func (x *ReleaseIDRow) GetDeletedMs() uint64 {
+func (x *ReleaseKeyRow) GetDeletedMs() uint64 {
 	if x != nil {
 		return x.DeletedMs
 	}
@@ -486,7 +737,7 @@ type ReleaseLease struct {
 
 func (x *ReleaseLease) Reset() {
 	*x = ReleaseLease{}
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +749,7 @@ func (x *ReleaseLease) String() string {
 func (*ReleaseLease) ProtoMessage() {}
 
 func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +762,7 @@ func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLease.ProtoReflect.Descriptor instead.
 func (*ReleaseLease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+	return file_messages_releases_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReleaseLease) GetId() uint64 {
@@ -540,7 +791,7 @@ type SharedChargeRow struct {
 
 func (x *SharedChargeRow) Reset() {
 	*x = SharedChargeRow{}
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +803,7 @@ func (x *SharedChargeRow) String() string {
 func (*SharedChargeRow) ProtoMessage() {}
 
 func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +816,7 @@ func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedChargeRow.ProtoReflect.Descriptor instead.
 func (*SharedChargeRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6}
+	return file_messages_releases_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SharedChargeRow) GetRows() uint64 {
@@ -582,37 +833,43 @@ func (x *SharedChargeRow) GetBytes() int64 {
 	return 0
 }
 
-// Acts on the releases of a directory. The result has the release, except for STAGE, DISCARD and END_LEASE.
+// Acts on the releases of a directory. The result has the release, except for STAGE, DISCARD, END_LEASE and HASH.
 type ChangeRelease struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Directory    string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end; not used by DISCARD
-	Action       ChangeRelease_Action   `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeRelease_Action" json:"action,omitempty"`
-	Name         string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id; except for DELETE, a tag or a short id
-	From         string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // of PUBLISH: the staging directory; empty: the directory's present content
-	ExpectFiles  *uint64                `protobuf:"varint,6,opt,name=expect_files,json=expectFiles,proto3,oneof" json:"expect_files,omitempty"`
-	IfCurrent    *string                `protobuf:"bytes,7,opt,name=if_current,json=ifCurrent,proto3,oneof" json:"if_current,omitempty"` // name or id of the current release; empty: there must be none
-	Keep         bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
-	Lease        uint64                 `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
-	LeaseSeconds uint32                 `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
-	Continues    string                 `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
-	Message      string                 `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
-	Author       string                 `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
-	Inactive     bool                   `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
-	Commit       bool                   `protobuf:"varint,15,opt,name=commit,proto3" json:"commit,omitempty"`     // of PUBLISH: the release inherits the files of the current one that `from` lacks
-	Delete       []string               `protobuf:"bytes,16,rep,name=delete,proto3" json:"delete,omitempty"`      // of a commit's first step: sorted relative files, and folders with "/", not to inherit
-	Tag          string                 `protobuf:"bytes,17,opt,name=tag,proto3" json:"tag,omitempty"`            // of TAG and UNTAG
-	Move         bool                   `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"`         // `tag` and `tags` may be taken from other releases
-	Tags         []string               `protobuf:"bytes,19,rep,name=tags,proto3" json:"tags,omitempty"`          // of PUBLISH and ACTIVATE: the release gets them in the last step. A repeat sets none
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Directory   string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end; not used by DISCARD
+	Action      ChangeRelease_Action   `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeRelease_Action" json:"action,omitempty"`
+	Name        string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"` // except for PUBLISH, also "latest" or an id; except for DELETE, a tag or a short id
+	From        string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // of PUBLISH: the staging directory; empty: the directory's present content
+	ExpectFiles *uint64                `protobuf:"varint,6,opt,name=expect_files,json=expectFiles,proto3,oneof" json:"expect_files,omitempty"`
+	// Name or id of the current release, or of the one that has `branch` or `tag`; empty: there must be none.
+	IfCurrent    *string  `protobuf:"bytes,7,opt,name=if_current,json=ifCurrent,proto3,oneof" json:"if_current,omitempty"`
+	Keep         bool     `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
+	Lease        uint64   `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
+	LeaseSeconds uint32   `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
+	Continues    string   `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
+	Message      string   `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
+	Author       string   `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
+	Inactive     bool     `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
+	Commit       bool     `protobuf:"varint,15,opt,name=commit,proto3" json:"commit,omitempty"`     // of PUBLISH: the release inherits the files of the current one that `from` lacks
+	Delete       []string `protobuf:"bytes,16,rep,name=delete,proto3" json:"delete,omitempty"`      // of a commit's first step: sorted relative files, and folders with "/", not to inherit
+	Tag          string   `protobuf:"bytes,17,opt,name=tag,proto3" json:"tag,omitempty"`            // of TAG and UNTAG
+	Move         bool     `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"`         // `tag` and `tags` may be taken from other releases
+	Tags         []string `protobuf:"bytes,19,rep,name=tags,proto3" json:"tags,omitempty"`          // of PUBLISH and ACTIVATE: the release gets them in the last step. A repeat sets none
 	// Of PUBLISH: id of the release that has the name. The last step deletes it; the new one gets its tags and `keep`.
-	Replaces      string `protobuf:"bytes,20,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces     string `protobuf:"bytes,20,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Branch       string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                 // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: in place of `tag`
+	ExpectDigest string `protobuf:"bytes,42,opt,name=expect_digest,json=expectDigest,proto3" json:"expect_digest,omitempty"` // of PUBLISH; empty: any
+	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
+	Undeletable   string      `protobuf:"bytes,43,opt,name=undeletable,proto3" json:"undeletable,omitempty"`
+	Hashes        []*FileHash `protobuf:"bytes,44,rep,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeRelease) Reset() {
 	*x = ChangeRelease{}
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +881,7 @@ func (x *ChangeRelease) String() string {
 func (*ChangeRelease) ProtoMessage() {}
 
 func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +894,7 @@ func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRelease.ProtoReflect.Descriptor instead.
 func (*ChangeRelease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{7}
+	return file_messages_releases_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeRelease) GetTenant() string {
@@ -780,6 +1037,34 @@ func (x *ChangeRelease) GetReplaces() string {
 	return ""
 }
 
+func (x *ChangeRelease) GetBranch() string {
+	if x != nil {
+		return x.Branch
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetExpectDigest() string {
+	if x != nil {
+		return x.ExpectDigest
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetUndeletable() string {
+	if x != nil {
+		return x.Undeletable
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetHashes() []*FileHash {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -790,7 +1075,7 @@ type DroppedReleaseRow struct {
 
 func (x *DroppedReleaseRow) Reset() {
 	*x = DroppedReleaseRow{}
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +1087,7 @@ func (x *DroppedReleaseRow) String() string {
 func (*DroppedReleaseRow) ProtoMessage() {}
 
 func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +1100,7 @@ func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
 func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{8}
+	return file_messages_releases_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DroppedReleaseRow) GetCursor() string {
@@ -838,7 +1123,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[9]
+	mi := &file_messages_releases_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +1135,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[9]
+	mi := &file_messages_releases_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1148,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{9}
+	return file_messages_releases_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -899,7 +1184,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xfc\x02\n" +
+	"tiercel.v1\"\xfb\x03\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -917,16 +1202,39 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\adeleted\x18\f \x01(\bR\adeleted\x12\x18\n" +
 	"\amessage\x18\r \x01(\tR\amessage\x12\x16\n" +
 	"\x06author\x18\x0e \x01(\tR\x06author\x12\x12\n" +
-	"\x04tags\x18\x0f \x03(\tR\x04tags\"%\n" +
+	"\x04tags\x18\x0f \x03(\tR\x04tags\x12\x10\n" +
+	"\x03key\x18\x10 \x01(\tR\x03key\x12\x16\n" +
+	"\x06parent\x18\x11 \x01(\tR\x06parent\x12\x1a\n" +
+	"\bbranches\x18\x12 \x03(\tR\bbranches\x12\x1b\n" +
+	"\tpushed_to\x18\x13 \x01(\tR\bpushedTo\x12\x1a\n" +
+	"\bsiblings\x18\x14 \x01(\rR\bsiblings\"%\n" +
 	"\rReleaseTagRow\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"*\n" +
 	"\x12CommitDeletionsRow\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"m\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xa8\x01\n" +
 	"\x13ReleaseDirectoryRow\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\tR\acurrent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\"\n" +
-	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\"\xa2\x01\n" +
-	"\fReleaseIDRow\x12\x12\n" +
+	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x1a\n" +
+	"\breleases\x18\x04 \x01(\rR\breleases\x12\x1d\n" +
+	"\n" +
+	"last_order\x18\x05 \x01(\x04R\tlastOrder\"L\n" +
+	"\n" +
+	"BindingRow\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +
+	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\bR\x04name\"n\n" +
+	"\x0fReleaseOrderRow\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04rank\x18\x02 \x01(\tR\x04rank\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\x04R\x05files\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\"P\n" +
+	"\bFileHash\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"\xa3\x01\n" +
+	"\rReleaseKeyRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x06leases\x18\x02 \x03(\v2\x18.tiercel.v1.ReleaseLeaseR\x06leases\x12-\n" +
 	"\adeleted\x18\x03 \x01(\v2\x13.tiercel.v1.ReleaseR\adeleted\x12\x1d\n" +
@@ -937,7 +1245,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xf2\x05\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x89\a\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -960,7 +1268,11 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x03tag\x18\x11 \x01(\tR\x03tag\x12\x12\n" +
 	"\x04move\x18\x12 \x01(\bR\x04move\x12\x12\n" +
 	"\x04tags\x18\x13 \x03(\tR\x04tags\x12\x1a\n" +
-	"\breplaces\x18\x14 \x01(\tR\breplaces\"\x9b\x01\n" +
+	"\breplaces\x18\x14 \x01(\tR\breplaces\x12\x16\n" +
+	"\x06branch\x18) \x01(\tR\x06branch\x12#\n" +
+	"\rexpect_digest\x18* \x01(\tR\fexpectDigest\x12 \n" +
+	"\vundeletable\x18+ \x01(\tR\vundeletable\x12,\n" +
+	"\x06hashes\x18, \x03(\v2\x14.tiercel.v1.FileHashR\x06hashes\"\xa5\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +
@@ -974,7 +1286,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aDISCARD\x10\b\x12\a\n" +
 	"\x03TAG\x10\t\x12\t\n" +
 	"\x05UNTAG\x10\n" +
-	"B\x0f\n" +
+	"\x12\b\n" +
+	"\x04HASH\x10\vB\x0f\n" +
 	"\r_expect_filesB\r\n" +
 	"\v_if_current\"+\n" +
 	"\x11DroppedReleaseRow\x12\x16\n" +
@@ -998,29 +1311,33 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_messages_releases_proto_goTypes = []any{
 	(ChangeRelease_Action)(0),   // 0: tiercel.v1.ChangeRelease.Action
 	(*Release)(nil),             // 1: tiercel.v1.Release
 	(*ReleaseTagRow)(nil),       // 2: tiercel.v1.ReleaseTagRow
 	(*CommitDeletionsRow)(nil),  // 3: tiercel.v1.CommitDeletionsRow
 	(*ReleaseDirectoryRow)(nil), // 4: tiercel.v1.ReleaseDirectoryRow
-	(*ReleaseIDRow)(nil),        // 5: tiercel.v1.ReleaseIDRow
-	(*ReleaseLease)(nil),        // 6: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),     // 7: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),       // 8: tiercel.v1.ChangeRelease
-	(*DroppedReleaseRow)(nil),   // 9: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),       // 10: tiercel.v1.MoveDirectory
+	(*BindingRow)(nil),          // 5: tiercel.v1.BindingRow
+	(*ReleaseOrderRow)(nil),     // 6: tiercel.v1.ReleaseOrderRow
+	(*FileHash)(nil),            // 7: tiercel.v1.FileHash
+	(*ReleaseKeyRow)(nil),       // 8: tiercel.v1.ReleaseKeyRow
+	(*ReleaseLease)(nil),        // 9: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 10: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 11: tiercel.v1.ChangeRelease
+	(*DroppedReleaseRow)(nil),   // 12: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 13: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	6, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
-	1, // 1: tiercel.v1.ReleaseIDRow.deleted:type_name -> tiercel.v1.Release
+	9, // 0: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
+	1, // 1: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
 	0, // 2: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	7, // 3: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1028,14 +1345,14 @@ func file_messages_releases_proto_init() {
 	if File_messages_releases_proto != nil {
 		return
 	}
-	file_messages_releases_proto_msgTypes[7].OneofWrappers = []any{}
+	file_messages_releases_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5368,7 +5368,7 @@ type ActivationRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
 	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
-	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // id of the release that has the name already
+	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // key of the release that has the name already
 	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // log index
 	DueMs         uint64                 `protobuf:"varint,5,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // on the clock of ExpiryRow: from then on Expire continues it
 	Pass          ActivationRow_Pass     `protobuf:"varint,6,opt,name=pass,proto3,enum=tiercel.v1.ActivationRow_Pass" json:"pass,omitempty"`
@@ -5382,8 +5382,8 @@ type ActivationRow struct {
 	Replaced      []*LinkStamp           `protobuf:"bytes,14,rep,name=replaced,proto3" json:"replaced,omitempty"` // of LINKED: the greatest stamps in the directory so far
 	Offered       *LinkStamp             `protobuf:"bytes,15,opt,name=offered,proto3" json:"offered,omitempty"`   // of RECEIVED, and of an inactive LINKED release: the stamp of the record
 	Arrived       *Release               `protobuf:"bytes,16,opt,name=arrived,proto3" json:"arrived,omitempty"`   // of RECEIVED: totals and digest of the files that CHECK has found
-	Loser         string                 `protobuf:"bytes,17,opt,name=loser,proto3" json:"loser,omitempty"`       // of RECEIVED: id of the release of that name, if it has lost a conflict
-	Base          string                 `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`         // of a commit: id of the release whose files it inherits; empty: none
+	Loser         string                 `protobuf:"bytes,17,opt,name=loser,proto3" json:"loser,omitempty"`       // of RECEIVED: key of the release of that name, if it has lost a conflict
+	Base          string                 `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`         // of a commit: key of the release whose files it inherits; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

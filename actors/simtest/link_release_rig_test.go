@@ -125,7 +125,7 @@ func (s *site) checkReleases(h *host) {
 		s.violate("no release is current in %s", s.name)
 	}
 	for _, r := range h.catalog.Releases(clientTenant, modelDir) {
-		dir := release.FilesDir(modelDir, r.Id)
+		dir := release.FilesDir(modelDir, r.Key)
 		switch content := contentOf(dir, list(dir)); {
 		case s.both.published[content] != r.Name:
 			s.violate("an incomplete release: %s in %s has %s", r.Name, s.name, content)

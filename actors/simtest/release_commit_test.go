@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -27,10 +28,10 @@ type sentCommit struct {
 type commitLedger map[string]*sentCommit
 
 // commit makes one commit, and tags its release with its message.
-func (l commitLedger) commit(c releaseClient) error {
-	sent := &sentCommit{Commit: releases.Commit{Directory: c.dir, Message: fmt.Sprint("c", len(l))}}
+func (l commitLedger) commit(c releaseClient, branch string) error {
+	sent := &sentCommit{Commit: releases.Commit{Directory: c.dir, Branch: branch, Message: fmt.Sprint("c", len(l))}}
 	l[sent.Message] = sent
-	current, err := c.service.Get(c.n.ctx, c.dir, model.LatestRelease)
+	current, err := c.service.Get(c.n.ctx, c.dir, cmp.Or(branch, model.LatestRelease))
 	if err != nil {
 		return err
 	}
@@ -81,6 +82,7 @@ func (l commitLedger) check(t *testing.T, all []*messages.Release, files map[str
 		sent, parent := l[r.Message], all[i+1].Id
 		require.NotNil(t, sent, "commit %s took effect twice", r.Message)
 		delete(l, r.Message)
+		require.Equal(t, parent, r.Parent)
 		require.False(t, sent.rejected, "commit %s was rejected, but took effect", r.Message)
 		require.True(t, sent.Parent == nil || *sent.Parent == parent, "commit %s has another parent", r.Message)
 		require.True(t, !sent.tagged || slices.Contains(r.Tags, r.Message), "the tag %s is lost", r.Message)
@@ -94,8 +96,10 @@ func (l commitLedger) check(t *testing.T, all []*messages.Release, files map[str
 }
 
 // playCommits races commits through all nodes while masters lose power. With even seeds, each commit takes many steps.
+// A third of the seeds commit to a branch.
 func playCommits(t *testing.T, seed uint64) map[string]int {
 	w, ledger := newSteppedSeed(t, seed), commitLedger{}
+	branch := []string{"", "", "dev"}[seed%3]
 	meta := map[string]string{"k": strings.Repeat("v", 4000)}
 	for i := range []int{steppedFiles / 2, 1}[seed%2] {
 		w.insist(func(c releaseClient) error {
@@ -105,10 +109,14 @@ func playCommits(t *testing.T, seed uint64) map[string]int {
 	}
 	w.insist(func(c releaseClient) error {
 		_, err := c.service.Publish(c.n.ctx, releases.Publication{Directory: w.dir, Name: "first"})
+		if err == nil && branch != "" {
+			_, err = c.service.SetBranch(c.n.ctx, w.dir, "first", branch, "")
+		}
 		return err
 	})
+	commit := func(c releaseClient) error { return ledger.commit(c, branch) }
 	for range 4 {
-		w.repeat(200*time.Millisecond, func(then func(error)) { w.call(w.as(ledger.commit), then) })
+		w.repeat(200*time.Millisecond, func(then func(error)) { w.call(w.as(commit), then) })
 	}
 	for range 4 {
 		goal := w.a.fired["committed"] + 4
@@ -136,7 +144,11 @@ func playCommits(t *testing.T, seed uint64) map[string]int {
 		return nil
 	})
 	ledger.check(t, all, files)
-	assert.Equal(t, files[all[0].Id], files[""], "the plain directory")
+	current := all[0]
+	if branch != "" {
+		current = all[len(all)-1]
+	}
+	assert.Equal(t, files[current.Id], files[""], "the plain directory")
 	assert.Empty(t, w.a.newestCatalog().Verify())
 	w.a.checkAgreement()
 	w.run(time.Second) // reports the violations of the last check

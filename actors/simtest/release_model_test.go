@@ -121,11 +121,11 @@ func (s *dirState) publish(name string, from staged, ifCurrent *string, keep boo
 	case from.path != "" && empty && existing.from == from.path:
 		return []string{existing.summary()}
 	case from.path == "" && existing.files == files:
-		// The clients send no hashes, so content that was uploaded again counts as different.
-		if slices.ContainsFunc(files[:], func(p *payload) bool { return p != nil && p.writes > 1 }) {
-			results = []string{model.ReasonReleaseExists}
-		}
-		return append(results, existing.summary())
+		return []string{existing.summary()}
+	case existing.files == files:
+		existing.from = from.path
+		s.consume(from)
+		return []string{existing.summary()}
 	}
 	if existing != nil {
 		results = append(results, model.ReasonReleaseExists)

@@ -117,6 +117,8 @@ func (c releaseClient) publish(name string, from staged, expires time.Duration) 
 		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists):
 			c.forget(o, "staging directory ended")
 			return unknown
+		case o.result == model.ReasonUnhashed && from.path == "", o.result == "release_unreadable":
+			c.forget(o, "publish postponed") // writers kept changing the directory, or a worker is down
 		case c.a.transient(err):
 			unknown = err
 		case !c.oneIn(3):

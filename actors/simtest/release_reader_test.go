@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -40,6 +41,7 @@ func (c releaseClient) download(ref string, leased bool, longestPause time.Durat
 		return err
 	}
 	o.result += c.contentOf(c.dir, files).String()
+	d.checkID(files)
 	for _, f := range files {
 		if err := d.step(func() error { return d.read(f) }); err != nil {
 			return err
@@ -56,6 +58,18 @@ func (c releaseClient) download(ref string, leased bool, longestPause time.Durat
 		return nil
 	}
 	return c.service.EndLease(c.n.ctx, c.dir, d.release.Id, d.lease)
+}
+
+// checkID checks that the id of the release is the hash of the bytes that were written (invariant 26).
+func (d *download) checkID(files []*messages.ListedFile) {
+	digest := ""
+	for _, f := range files {
+		sum := sha256.Sum256(d.model.payloads[payloadKey(f.Row)].body)
+		digest = model.AddToDigest(digest, f.Path[len(d.dir):], f.Row.SizeBytes, sum[:])
+	}
+	if r := d.release; r.Id != model.CommitID(d.dir, digest, r.Parent, r.Message) {
+		d.a.violate("the id of the release %s is not the hash of its content", r.Name)
+	}
 }
 
 // takeLease takes the lease, or renews it.

@@ -48,11 +48,29 @@ const publishTimePerFile = 10 * time.Millisecond
 // Publish creates a release atomically and makes it the current one. It returns conflict if the name exists with other
 // content, and precondition_failed if a condition fails. A repeat succeeds and changes nothing.
 func (c *Client) Publish(ctx context.Context, r api.PublishRequest) (api.Release, error) {
+	return c.PublishReporting(ctx, r, func(api.HashProgress) {})
+}
+
+// PublishReporting is Publish. It calls report every few seconds while the server computes missing SHA-256s.
+func (c *Client) PublishReporting(
+	ctx context.Context, r api.PublishRequest, report func(api.HashProgress),
+) (api.Release, error) {
+	type response struct {
+		api.Release
+		api.HashProgress
+	}
+	r.Progress = true
 	o := order{op: "publish " + r.Directory, method: http.MethodPost, path: "/releases", body: r, repeatable: true}
-	if r.ExpectFiles != nil { // the server reports no progress
+	if r.ExpectFiles != nil { // the steps after the hashing report no progress
 		o.longer = time.Duration(*r.ExpectFiles) * publishTimePerFile
 	}
-	return doJSON[api.Release](ctx, c, o)
+	for {
+		got, err := doJSON[response](ctx, c, o)
+		if err != nil || got.TotalBytes == 0 {
+			return got.Release, err
+		}
+		report(got.HashProgress)
+	}
 }
 
 // Activate makes an existing release the current one, and the directory's content equal to it. Without IfCurrent it
@@ -75,6 +93,19 @@ func (c *Client) KeepRelease(ctx context.Context, directory, name string, keep b
 func (c *Client) TagRelease(ctx context.Context, r api.TagRequest) (api.Release, error) {
 	return doJSON[api.Release](ctx, c, order{
 		op: "tag " + r.Directory, method: http.MethodPost, path: "/releases/tags", body: r, repeatable: !r.Move,
+	})
+}
+
+// SetBranch creates or moves a branch. It returns precondition_failed if the branch has another head than r.IfCurrent.
+func (c *Client) SetBranch(ctx context.Context, r api.BranchRequest) (api.Release, error) {
+	return postRelease[api.Release](ctx, c, "branch "+r.Directory, "/branches", r)
+}
+
+// DeleteBranch removes a branch. Its releases stay.
+func (c *Client) DeleteBranch(ctx context.Context, directory, branch string) error {
+	return c.delete(ctx, &call{
+		op: "delete branch of " + directory, method: http.MethodDelete, path: "/releases/branches",
+		query: given("directory", directory, "branch", branch),
 	})
 }
 

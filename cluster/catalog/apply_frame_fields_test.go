@@ -22,8 +22,8 @@ var rowTypes = map[byte]proto.Message{
 	'm': &messages.ManifestRow{}, 'o': &messages.LifecycleRule{}, 'p': &messages.VersioningRow{},
 	's': &messages.SessionRow{}, 't': &messages.TenantRow{}, 'u': &messages.UploadRow{}, 'v': &messages.VolumeRow{},
 	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{}, 'C': &messages.EncodingRules{},
-	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseIDRow{}, 'N': &messages.ReleaseDirectoryRow{},
-	'A': &messages.AccessRow{}, 'H': &messages.AccessTotals{},
+	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseKeyRow{}, 'N': &messages.ReleaseDirectoryRow{},
+	'A': &messages.AccessRow{}, 'H': &messages.AccessTotals{}, '8': &messages.BindingRow{},
 	'Y': &messages.UploadLeaseRow{}, 'Z': &messages.XetEntryRow{}, 'D': &messages.XetTotalsRow{},
 }
 
@@ -50,7 +50,7 @@ var listKeys = map[protoreflect.Name]protoreflect.Name{
 // counters are the fields that no command may lower, even if it may change them.
 var counters = []protoreflect.Name{
 	"next_volume", "next_replica_gen", "expired_snapshot", "committed_end", "complete_stamp", "newest_stamp",
-	"edited_at", "low_water", "running_ms", "incarnation", "term",
+	"edited_at", "low_water", "running_ms", "incarnation", "term", "last_order",
 }
 
 // changedFields names the differences between two rows, of which one may be nil:

@@ -86,7 +86,7 @@ func (l linked) dropIncomplete() {
 func (l linked) stampRelease(r *messages.Release) {
 	l.may(l.recordKey(r.Directory, r.Name), "link_stamp")
 	l.replicate(release.NamePath(r.Directory, r.Name))
-	stored := release.FilesDir(r.Directory, r.Id)
+	stored := release.FilesDir(r.Directory, r.Key)
 	for name, row := range l.below(stored) {
 		l.edit(stored+name, restamped(row))
 	}
@@ -141,11 +141,13 @@ func (l linked) offer(m *messages.ChangeLink) {
 func (l linked) offerFile(in *messages.LinkEntry) {
 	file, local := link.Attributes(l.tenant, in), l.current(in.Path)
 	if from := in.Pending.GetMovedFrom(); link.HasContent(l.current(from), in) {
+		file.Digests = file.Digests.WithSHA256(l.current(from).Digests.GetSha256())
 		l.writeRow(file, l.current(from), false, "origin")
 		l.receive(from)
 		l.delete(from)
 	}
 	if link.HasContent(local, in) {
+		file.Digests = file.Digests.WithSHA256(local.Digests.GetSha256())
 		l.writeRow(file, local, false)
 		if link.SameVersion(local, in.Stamp, in.Row.ModifiedUnixMs) {
 			l.writeRow(file, local, true)
@@ -174,7 +176,7 @@ func (l linked) offerRecord(in *messages.LinkEntry, place release.Place) {
 	l.may(l.root+"r"+dir, "+ value")
 	if old := l.release(dir, place.Key); old != nil {
 		l.deleteRelease(old)
-		for name, row := range l.below(release.FilesDir(dir, old.Id)) {
+		for name, row := range l.below(release.FilesDir(dir, old.Key)) {
 			l.keepLoser(dir+"@"+old.Name+"/"+name, row)
 		}
 	}
@@ -183,15 +185,15 @@ func (l linked) offerRecord(in *messages.LinkEntry, place release.Place) {
 		return
 	}
 	r.Directory = dir
-	l.may(l.root+"x"+release.FilesDir(dir, r.Id), "+")
+	l.may(l.root+"x"+release.FilesDir(dir, r.Key), "+")
 	l.editRecord(r, "+ release")
-	l.indexTags(dir, r.Tags...)
+	l.indexTags(dir, release.Refs(r)...)
 	if in.Stamp.Activation == nil {
-		l.replicate(release.NamePath(dir, r.Id))
+		l.replicate(release.NamePath(dir, r.Key))
 	}
-	l.may(l.idKey(dir, r.Id), "+ deleted deleted_ms")
+	l.may(l.idKey(dir, r.Key), "+ deleted deleted_ms")
 	if in.Stamp.Activation != nil {
-		l.activate(r, release.FilesDir(dir, r.Id))
+		l.activate(r, release.FilesDir(dir, r.Key))
 		for name, row := range l.below(dir) {
 			l.keepLoser(dir+name, row)
 		}

@@ -226,8 +226,18 @@ func (s *randomSite) releases() {
 				s.write(file)
 			}
 		}
-	} else if dir, id, ok := strings.Cut(s.anyKey("L/"+s.tenant+"\x00"), "\x00"); ok {
+	} else if id, dir, ok := strings.Cut(s.anyKey("8/"+s.tenant+"\x00"), "\x00"); ok {
 		m.Directory, m.Name = dir, oneOf(s, id, id, m.Name, model.LatestRelease)
+	}
+	if s.index%5 == 0 {
+		m.Branch, m.Inactive = "b", true
+	}
+	if m.Action == messages.ChangeRelease_HASH {
+		file := s.attributes(m.Directory + "a")
+		file.Digests.Sha256 = nil
+		s.write(file)
+		version := s.c.Version(s.tenant, file.Path, 0).GetVersion() - s.index%2
+		m.Hashes = []*messages.FileHash{{Path: "a", Version: version, Sha256: make([]byte, 32)}}
 	}
 	m.Tags = []string{m.Tag, "t3"}[:s.index%3]
 	for _, r := range s.c.Releases(s.tenant, m.Directory) {

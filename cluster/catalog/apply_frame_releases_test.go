@@ -15,15 +15,22 @@ import (
 func (t tree) recordKey(dir, name string) string { return t.key("R/", release.NamePath(dir, name)) }
 func (t tree) idKey(dir, id string) string       { return t.key("L/", dir+"\x00"+id) }
 
-func (t tree) idRow(dir, id string) *messages.ReleaseIDRow {
-	return rowBefore[*messages.ReleaseIDRow](t.frame, t.idKey(dir, id))
+func (t tree) bindingKey(dir, ref string) string { return t.key("8/", ref+"\x00"+dir) }
+
+func (t tree) idRow(dir, id string) *messages.ReleaseKeyRow {
+	return rowBefore[*messages.ReleaseKeyRow](t.frame, t.idKey(dir, id))
 }
 
-// release returns the release with a name or an id, or nil.
+// release returns the release with a name, an id or a key, or nil.
 func (t tree) release(dir, ref string) *messages.Release {
 	current := rowBefore[*messages.ReleaseDirectoryRow](t.frame, t.key("N/", dir)).GetCurrent()
 	if ref == model.LatestRelease {
 		ref = current
+	}
+	for _, key := range rowBefore[*messages.BindingRow](t.frame, t.bindingKey(dir, ref)).GetKeys() {
+		if ref = key; t.idRow(dir, key).Deleted == nil {
+			break
+		}
 	}
 	id := t.idRow(dir, ref)
 	named := rowBefore[*messages.ReleaseRow](t.frame, t.recordKey(dir, cmp.Or(id.GetName(), ref)))
@@ -38,24 +45,43 @@ func (t tree) release(dir, ref string) *messages.Release {
 // editRecord may store the record of a release again.
 func (t tree) editRecord(r *messages.Release, fields string) {
 	t.may(t.recordKey(r.Directory, r.Name), fields, "version link_stamp")
+	t.indexRecord(r)
 	t.replicate(release.NamePath(r.Directory, r.Name))
+}
+
+// indexRecord may update what is derived from a record. No command removes a binding, or changes its digest.
+func (t tree) indexRecord(r *messages.Release) {
+	t.mayBelow(t.key("9/", r.Directory+"\x00"), "+ - value")
+	t.may(t.key("N/", r.Directory), "releases last_order")
+	t.may(t.bindingKey(r.Directory, r.Id), "+ keys")
+	t.may(t.bindingKey(r.Directory, r.Name), "+")
+}
+
+func (t tree) hashFiles(m *messages.ChangeRelease) {
+	for _, h := range m.Hashes {
+		path := cmp.Or(m.From, m.Directory) + h.Path
+		if row := t.current(path); row.GetVersion() == h.Version && row.SHA256() == nil {
+			t.edit(path, "digests")
+		}
+	}
 }
 
 func (t tree) indexTags(dir string, tags ...string) {
 	for _, tag := range tags {
 		t.may(t.key("K/", dir+"\x00"+tag), "+ - value")
+		t.may(t.bindingKey(dir, tag), "+")
 	}
 }
 
-func (t tree) changeTag(m *messages.ChangeRelease) { t.changeTags(m, m.Tag) }
+func (t tree) changeTag(m *messages.ChangeRelease) { t.changeTags(m, release.RefOf(m)) }
 
 // changeTags may edit the tags of the resulting release, and of those that have one of these.
 func (t tree) changeTags(m *messages.ChangeRelease, tags ...string) {
 	t.indexTags(m.Directory, tags...)
 	for name, row := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(m.Directory, "")) {
 		for _, tag := range tags {
-			if name == t.res.Release.GetName() || slices.Contains(row.Release.Tags, tag) {
-				t.editRecord(t.release(m.Directory, name), "release.tags")
+			if name == t.res.Release.GetName() || slices.Contains(release.Refs(row.Release), tag) {
+				t.editRecord(t.release(m.Directory, name), "release.tags release.branches")
 			}
 		}
 	}
@@ -84,16 +110,22 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		return
 	} else if known != nil {
 		t.editRecord(known, "release")
-		t.may(t.idKey(known.Directory, known.Id), "deleted deleted_ms")
+		t.may(t.idKey(known.Directory, known.Key), "deleted deleted_ms")
 		t.dropUnleased(known, nil)
 	}
-	t.changeTags(m, m.Tags...)
-	stored := release.FilesDir(m.Directory, r.Id)
+	t.changeTags(m, append([]string{m.Branch}, m.Tags...)...)
+	head := model.LatestRelease
+	for name, row := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(m.Directory, "")) {
+		if slices.Contains(row.Release.Branches, m.Branch) && row.Release.Id == r.Parent {
+			head = name
+		}
+	}
+	stored := release.FilesDir(m.Directory, r.Key)
 	files := t.below(from)
-	if base := t.release(m.Directory, model.LatestRelease); m.Commit && base != nil {
-		for name, row := range t.below(release.FilesDir(m.Directory, base.Id)) {
+	if base := t.release(m.Directory, head); m.Commit && base != nil {
+		for name, row := range t.below(release.FilesDir(m.Directory, base.Key)) {
 			if files[name] == nil && !release.Deletions(m.Delete).Cover(name) {
-				t.shareFile(release.FilesDir(m.Directory, base.Id) + name)
+				t.shareFile(release.FilesDir(m.Directory, base.Key) + name)
 				files[name] = row
 			}
 		}
@@ -101,15 +133,15 @@ func (t tree) publish(m *messages.ChangeRelease) {
 	for name, row := range files {
 		if plain := t.current(m.Directory + name); plain != nil && plain.Crc32C == row.Crc32C {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory
-			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain))
+			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain), "digests.sha256")
 		}
 		t.addVersion(stored+name, row, nil, sharedCharge, restamped(row))
 	}
 	t.editRecord(r, "+")
-	t.may(t.idKey(r.Directory, r.Id), "+")
+	t.may(t.idKey(r.Directory, r.Key), "+")
 	if m.Inactive {
 		t.may(t.key("N/", r.Directory), "+")
-		t.replicate(release.NamePath(r.Directory, r.Id))
+		t.replicate(release.NamePath(r.Directory, r.Key))
 	} else {
 		t.activateFiles(r, from, files)
 	}
@@ -141,8 +173,9 @@ func (t tree) activateFiles(r *messages.Release, from string, files map[string]*
 
 func (t tree) deleteRelease(r *messages.Release) {
 	t.may(t.recordKey(r.Directory, r.Name), "-")
-	t.indexTags(r.Directory, r.Tags...)
-	t.may(t.idKey(r.Directory, r.Id), "deleted deleted_ms")
+	t.indexTags(r.Directory, release.Refs(r)...)
+	t.indexRecord(r)
+	t.may(t.idKey(r.Directory, r.Key), "deleted deleted_ms")
 	t.replicate(release.NamePath(r.Directory, r.Name))
 	t.dropUnleased(r, nil)
 	if r.Current {
@@ -155,20 +188,21 @@ func (t tree) deleteRelease(r *messages.Release) {
 
 // dropUnleased may remove the files of a release, unless a lease other than ended holds them. ended may be nil.
 func (t tree) dropUnleased(r *messages.Release, ended *uint64) {
-	for _, lease := range t.idRow(r.Directory, r.Id).Leases {
+	for _, lease := range t.idRow(r.Directory, r.Key).Leases {
 		if lease.EndsMs > t.runningMs() && (ended == nil || lease.Id != *ended) {
 			return
 		}
 	}
-	t.may(t.idKey(r.Directory, r.Id), "-")
-	t.removeBelow(release.FilesDir(r.Directory, r.Id))
+	t.may(t.idKey(r.Directory, r.Key), "-")
+	t.may(t.bindingKey(r.Directory, r.Id), "keys")
+	t.removeBelow(release.FilesDir(r.Directory, r.Key))
 }
 
 // changeLease may change the named lease and the common one, and remove those that have ended.
 func (t tree) changeLease(r *messages.Release) {
-	key, id := t.idKey(r.Directory, r.Id), cmp.Or(t.cmd.GetChangeRelease().Lease, t.res.Id)
+	key, id := t.idKey(r.Directory, r.Key), cmp.Or(t.cmd.GetChangeRelease().Lease, t.res.Id)
 	t.may(key, "leases.order leases.0.+ leases.0.ends_ms leases."+fieldKey(id))
-	for _, lease := range t.idRow(r.Directory, r.Id).Leases {
+	for _, lease := range t.idRow(r.Directory, r.Key).Leases {
 		t.mayIf(lease.EndsMs <= t.runningMs(), key, elementFields("leases", lease.Id, "-"))
 	}
 	if r.Deleted {
@@ -197,7 +231,8 @@ func (t tree) expireRelease(r *messages.Release, keep uint32) {
 		all = append(all, t.release(r.Directory, name))
 	}
 	release.Sort(all)
-	if slices.ContainsFunc(release.AllSurplus(all, keep), func(x *messages.Release) bool { return x.Id == r.Id }) {
+	rank := slices.IndexFunc(all, func(x *messages.Release) bool { return x.Key == r.Key })
+	if keep > 0 && rank >= int(keep) && !r.Current && !r.Keep && len(release.Refs(r)) == 0 {
 		t.deleteRelease(r)
 	}
 }

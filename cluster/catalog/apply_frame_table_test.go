@@ -104,7 +104,7 @@ var frames = map[string]func(*frame){
 	"change_release/PUBLISH": treeFrame(tree.publish),
 	"change_release/ACTIVATE": treeFrame(func(t tree, m *messages.ChangeRelease) {
 		r := t.res.Release
-		t.activate(r, release.FilesDir(r.Directory, r.Id))
+		t.activate(r, release.FilesDir(r.Directory, r.Key))
 		t.changeTags(m, m.Tags...)
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
@@ -112,6 +112,7 @@ var frames = map[string]func(*frame){
 	"change_release/LEASE":     releaseFrame(tree.changeLease),
 	"change_release/END_LEASE": releaseFrame(tree.changeLease),
 	"change_release/TAG":       treeFrame(tree.changeTag),
+	"change_release/HASH":      treeFrame(tree.hashFiles),
 	"change_release/UNTAG":     treeFrame(tree.changeTag),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
 		t.may(t.key("S/", t.res.Details["path"]), "+")

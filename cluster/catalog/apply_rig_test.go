@@ -1,6 +1,8 @@
 package catalog_test
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -253,7 +255,12 @@ func createVolume(volTier model.Tier, members ...string) *messages.Command {
 	}}
 }
 
+// putFile gives each write its own content, unless the file states a hash or comes from a link.
 func putFile(put *messages.PutFile) *messages.Command {
+	if f := put.GetFile(); f != nil && f.Digests == nil && f.LinkStamp == nil && len(put.Extents) > 0 {
+		sum := sha256.Sum256(fmt.Append(nil, put.Extents[0].GetVolume(), put.Extents[0].GetOffset(), f.SizeBytes))
+		f.Digests = &messages.Digests{Sha256: sum[:]}
+	}
 	return &messages.Command{ProposedUnixMs: 2000, Kind: &messages.Command_PutFile{PutFile: put}}
 }
 

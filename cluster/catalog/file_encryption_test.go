@@ -42,7 +42,7 @@ func TestFileEncryption_StaysWithTheRecords(t *testing.T) {
 	keeps("/d/w", r.copyOf("/f", "/d/w"))
 	keeps("/e/w", moveDirectory("/d/", "/e/", false))
 	made := keeps(llm+"w", publishFrom("/e/", llm, "a")).Release
-	keeps(release.FilesDir(llm, made.Id)+"w", deleteFile(llm+"w", nil))
+	keeps(release.FilesDir(llm, made.Key)+"w", deleteFile(llm+"w", nil))
 }
 
 func TestCustomerKey_FileIsNeitherPublishedNorMovedByARule(t *testing.T) {

@@ -36,7 +36,7 @@ func TestLink_PartsAreFreedWhenTheirFileIsNoLongerAwaited(t *testing.T) {
 			b.mustDo(offer(entry))
 		}
 		b.receivePart("/m/f")
-		b.receivePart(release.FilesDir(llm, record.Release.Id) + "shard")
+		b.receivePart(release.FilesDir(llm, record.Release.Key) + "shard")
 		b.mustDo(beginUpload(partOf("client", ""), "/other"))
 
 		b.mustDo(end)
@@ -48,7 +48,7 @@ func TestLinkRelease_ItsDeletionFreesOnlyItsOwnParts(t *testing.T) {
 	a, b := releaseRigs(t, false)
 	a.published("one", 20)
 	record := a.fresh(0).Entries[0]
-	shard := release.FilesDir(llm, record.Release.Id) + "shard"
+	shard := release.FilesDir(llm, record.Release.Key) + "shard"
 	b.mustDo(offer(record))
 	b.receivePart(shard)
 	b.receivePart("/m/f")

@@ -289,8 +289,8 @@ func (w *twoSites) state(r *rig) map[string]any {
 	w.forgive(w.files(r, "/"))
 	for _, x := range append(r.c.Releases("default", llm), r.c.Releases("default", llm+"n/")...) {
 		dir := x.Directory
-		files := w.files(r, release.FilesDir(dir, x.Id))
-		state[dir+x.Name] = fmt.Sprint(x.Id, x.Current, files, r.find(dir, x.Id).Tags)
+		files := w.files(r, release.FilesDir(dir, x.Key))
+		state[dir+x.Name] = fmt.Sprint(x.Id, x.Current, files, r.find(dir, x.Name).Tags)
 		w.forgive(files)
 	}
 	return state

@@ -47,9 +47,9 @@ func (r *rig) announce(x *messages.Release) *messages.LinkEntry {
 func TestLinkRelease_APeerCannotAddFilesToALocalRelease(t *testing.T) {
 	publishAfter := func(id string) (*rig, string) {
 		_, b := releaseRigs(t, true)
-		b.announce(&messages.Release{Name: "one", Id: id})
+		b.announce(&messages.Release{Name: "one", Key: id})
 		b.receiveEmpty(id, "foreign")
-		return b, b.published("one", 20).Id
+		return b, b.published("one", 20).Key
 	}
 	_, predicted := publishAfter(release.Hash("other"))
 	b, id := publishAfter(predicted)
@@ -61,7 +61,7 @@ func TestLinkRelease_TheFilesOfIncompleteReleasesAreFreedWithinTheBudget(t *test
 	_, b := releaseRigs(t, false)
 	var ids []string
 	for i := range 100 {
-		ids = append(ids, b.announce(&messages.Release{Name: fmt.Sprint(i), Id: release.Hash(ids...)}).Release.Id)
+		ids = append(ids, b.announce(&messages.Release{Name: fmt.Sprint(i), Key: release.Hash(ids...)}).Release.Key)
 	}
 	for i := range 30 * len(ids) {
 		b.receiveEmpty(ids[i/30], fmt.Sprintf("%0900d", i))
@@ -74,7 +74,7 @@ func TestLinkRelease_TheFilesOfIncompleteReleasesAreFreedWithinTheBudget(t *test
 
 func TestLinkRelease_ItsDirectoryIsListedWhileItArrives(t *testing.T) {
 	r := receivingRig(t)
-	r.announce(&messages.Release{Name: "one", Id: release.Hash("one")})
+	r.announce(&messages.Release{Name: "one", Key: release.Hash("one")})
 	require.NoError(t, r.c.View().Read(func(v *catalog.ViewReader) {
 		list := messages.NewQuery("default", &messages.ReleaseDirectoriesQuery{Prefix: "/m/"})
 		assert.Equal(t, []string{llm}, v.Query(list).ReleaseDirectories.Directories, "its bucket could be deleted")
@@ -104,7 +104,7 @@ func receivingRig(t *testing.T) *rig {
 
 func TestLinkRelease_TheLastOfferIsAwaitedEvenIfItIsOlder(t *testing.T) {
 	r := receivingRig(t)
-	x := &messages.Release{Name: "one", Id: release.Hash("one")}
+	x := &messages.Release{Name: "one", Key: release.Hash("one")}
 	newer := r.announce(x)
 	newer.Stamp.TimeUs = 2
 	r.verdictOn(newer)
@@ -137,10 +137,10 @@ func TestLinkRelease_AnEntryReadsTheFilesOfOneRelease(t *testing.T) {
 
 func TestLinkRelease_FilesOfAReleaseDoNotPassForRecords(t *testing.T) {
 	_, b := releaseRigs(t, false)
-	x := &messages.Release{Name: "one", Id: release.Hash("one")}
+	x := &messages.Release{Name: "one", Key: release.Hash("one")}
 	b.announce(x)
-	b.receiveEmpty(x.Id, ".@/names/one")
-	b.mustDo(enqueue(llm + ".@/files/" + x.Id + "/f"))
+	b.receiveEmpty(x.Key, ".@/names/one")
+	b.mustDo(enqueue(llm + ".@/files/" + x.Key + "/f"))
 	assert.Empty(t, b.queued(messages.LinkQueue_LINK_COPY, 0).Entries)
 }
 
@@ -162,12 +162,12 @@ func TestLinkRelease_ADeletionThatRaisesTheFloorRequestsAWalk(t *testing.T) {
 }
 
 func TestLinkRelease_AnEntryHasWhatItsPathNames(t *testing.T) {
-	r, x := receivingRig(t), &messages.Release{Name: "one", Id: release.Hash("one")}
+	r, x := receivingRig(t), &messages.Release{Name: "one", Key: release.Hash("one")}
 	for _, in := range []*messages.LinkEntry{
 		{Path: llm + "f", Release: x},
-		{Path: release.FilesDir(llm, x.Id) + "f", Release: x, Row: &messages.FileRow{Tier: 1}},
+		{Path: release.FilesDir(llm, x.Key) + "f", Release: x, Row: &messages.FileRow{Tier: 1}},
 		{Path: release.NamePath(llm, "one"), Row: &messages.FileRow{Tier: 1}},
-		{Path: release.NamePath(llm, "one"), Release: &messages.Release{Name: "one", Id: x.Id, Staged: "no hash"}},
+		{Path: release.NamePath(llm, "one"), Release: &messages.Release{Name: "one", Key: x.Key, Staged: "no hash"}},
 	} {
 		in.Stamp = &messages.LinkStamp{Link: 7, TimeUs: 1}
 		r.refusesFor("bad_field", offer(in))

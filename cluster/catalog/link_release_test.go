@@ -187,7 +187,7 @@ func TestLinkRelease_OtherContentWithTheSameChecksumsIsSent(t *testing.T) {
 	shipReleases(a, b)
 	stale := b.c.Version("default", llm+"w", 0).Extents
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
-	require.NotEqual(t, first.Id, a.published("one", 20).Id)
+	require.NotEqual(t, first.Key, a.published("one", 20).Key)
 	shipReleases(a, b)
 	assert.Equal(t, "one", b.latest())
 	assert.NotEqual(t, stale[0].String(), b.c.Version("default", llm+"w", 0).Extents[0].String())
@@ -195,7 +195,7 @@ func TestLinkRelease_OtherContentWithTheSameChecksumsIsSent(t *testing.T) {
 
 func TestLinkRelease_ArrivesAfterAFileOfItWasRefilled(t *testing.T) {
 	a, b := releaseRigs(t, false)
-	a.mustDo(a.putSame(release.FilesDir(llm, a.published("one", 20).Id)+"w", 20))
+	a.mustDo(a.putSame(release.FilesDir(llm, a.published("one", 20).Key)+"w", 20))
 	shipReleases(a, b)
 	assert.Equal(t, []string{"one"}, b.releaseNames())
 }

@@ -56,7 +56,8 @@ func TestLeases_OfDeletedReleasesDoNotPreventPublishing(t *testing.T) {
 	r.load(3*(model.MaxReleases+1), func(i int) *messages.Command {
 		name := fmt.Sprint(i / 3)
 		return []*messages.Command{
-			publishFrom("", llm, name), changeRelease(messages.ChangeRelease_LEASE, llm, name, leaseOf(0, 100)),
+			publishFrom("", llm, name, func(m *messages.ChangeRelease) { m.Message = name }),
+			changeRelease(messages.ChangeRelease_LEASE, llm, name, leaseOf(0, 100)),
 			changeRelease(messages.ChangeRelease_DELETE, llm, name),
 		}[i%3]
 	})

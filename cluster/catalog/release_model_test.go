@@ -127,7 +127,7 @@ func (m *releaseModel) step() {
 	case change.Action == messages.ChangeRelease_ACTIVATE:
 		require.Equal(m.t, m.files[r.Id], m.plain(dir))
 	case change.Action == messages.ChangeRelease_DELETE:
-		m.releases = slices.DeleteFunc(m.releases, func(x *messages.Release) bool { return x.Id == r.Id })
+		m.releases = slices.DeleteFunc(m.releases, func(x *messages.Release) bool { return x.Key == r.Key })
 	}
 	if len(m.stagings()) == 0 {
 		m.mustDo(limitFiles(1e6))

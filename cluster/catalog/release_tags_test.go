@@ -99,7 +99,6 @@ func TestTag_APublishChecksItsTagsAndItsReplacementFirst(t *testing.T) {
 	r.refusesFor("bad_field", publishFrom(from, llm, "c", tagged(false, append(ten, "x")...)))
 	r.refusesFor("tags_full", publishFrom(from, llm, "a", tagged(false, ten...), replacing(a, false)))
 	r.refusesFor(model.ReasonTagExists, publishFrom(from, llm, "c", tagged(false, "new", "best")))
-	r.refusesFor(model.ReasonTagExists, publishFrom(from, llm, "c", tagged(true, "c")))
 	r.refusesFor(model.ReasonNoRelease, publishFrom(from, llm, "c", replacing(a, false)))
 	r.refusesFor(model.ReasonReleaseExists, publishFrom(from, llm, "b", replacing(a, false)))
 	r.refusesFor("replaces_current", publishFrom(from, llm, "b", replacing(b, true)))
@@ -184,10 +183,12 @@ func TestTag_LinkedSitesAgreeAfterAConflict(t *testing.T) {
 func TestReleaseID_CannotBecomeANameEvenAfterItsReleaseIsGone(t *testing.T) {
 	a, b := releaseRigs(t, true)
 	id := a.published("one", 1).Id
+	shipReleases(a, b)
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	shipReleases(a, b)
 	for _, r := range []*rig{a, b} {
 		for _, dir := range []string{llm, "/m/", llm + "n/"} {
-			r.refusesFor("name_is_id", publishFrom(r.areaWith(dir, 2, "w"), dir, id))
+			r.refusesFor(model.ReasonIDBound, publishFrom(r.areaWith(dir, 2, "w"), dir, id))
 		}
 	}
 	unrelated := newRig(t)

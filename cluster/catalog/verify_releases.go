@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/releases"
@@ -16,8 +18,9 @@ import (
 func (a *audit) releaseFile(key, tenant, path string) {
 	place, _ := release.Parse(path)
 	c, dir, id := &a.c.state, place.Directory, place.Key
-	if place.Kind != release.KindFile || !c.Exists(releases.IDKey(tenant, dir, id)) && !c.Dropping(tenant, dir, id) &&
-		!c.ArrivesOverLink(tenant, dir, id) && c.Activation(tenant, dir).GetRelease().GetId() != id {
+	if place.Kind != release.KindFile || !c.Exists(releases.KeyRowAt(tenant, dir, id)) &&
+		!c.Dropping(tenant, dir, id) && !c.ArrivesOverLink(tenant, dir, id) &&
+		c.Activation(tenant, dir).GetRelease().GetKey() != id {
 		a.problem("file %q belongs to no release", key)
 	}
 }
@@ -27,11 +30,21 @@ func (a *audit) releaseRow(key, name, value string) {
 	a.chargedRow(key, value, row)
 	tenant, address, _ := strings.Cut(name, "\x00")
 	place, _ := release.Parse(address)
-	if id := c.IDRow(tenant, place.Directory, row.Release.GetId()); row.Release.GetName() != place.Key ||
+	if id := c.KeyRow(tenant, place.Directory, row.Release.GetKey()); row.Release.GetName() != place.Key ||
 		id.GetName() != place.Key || id.GetDeleted() != nil || c.DirRow(tenant, place.Directory) == nil {
-		a.problem("release %q has another name, no id row, or no directory row", key)
+		a.problem("release %q has another name, no key row, or no directory row", key)
 	}
-	for _, tag := range row.Release.GetTags() {
+	for _, x := range releases.OrderRows(tenant, place.Directory, row.Release) {
+		if !proto.Equal(x.Row, table.ReleaseOrder.Get(c, x.Name)) {
+			a.problem("release %q lacks an order row", key)
+		}
+	}
+	for _, ref := range append([]string{place.Key}, row.Release.GetTags()...) {
+		if c.Binding(tenant, place.Directory, ref) == nil {
+			a.problem("release %q has no binding of %q", key, ref)
+		}
+	}
+	for _, tag := range release.Refs(row.Release) {
 		if !slices.Contains(c.Tagged(tenant, place.Directory, tag), place.Key) {
 			a.problem("release %q is missing from the row of its tag %q", key, tag)
 		}
@@ -43,9 +56,30 @@ func (a *audit) releaseTagRow(key, value string) {
 	a.decode(key, value, row)
 	tenant, dir, tag := releases.SplitKey(key)
 	if len(row.Names) == 0 || slices.ContainsFunc(row.Names, func(name string) bool {
-		return !slices.Contains(a.c.state.NamedRelease(tenant, dir, name).GetTags(), tag)
+		return !slices.Contains(release.Refs(a.c.state.NamedRelease(tenant, dir, name)), tag)
 	}) {
 		a.problem("row %q names no release, or one without that tag", key)
+	}
+}
+
+func (a *audit) releaseOrderRow(key, name, value string) {
+	row := &messages.ReleaseOrderRow{}
+	a.decode(key, value, row)
+	tenant, dir, _ := releases.SplitKey(key)
+	rows := releases.OrderRows(tenant, dir, a.c.state.NamedRelease(tenant, dir, row.Name))
+	if !slices.ContainsFunc(rows, func(x releases.OrderRow) bool { return x.Name == name }) {
+		a.problem("row %q belongs to no release", key)
+	}
+}
+
+func (a *audit) bindingRow(key, value string) {
+	row := &messages.BindingRow{}
+	a.decode(key, value, row)
+	tenant, ref, dir := releases.SplitKey(key)
+	for _, stored := range row.Keys {
+		if r := a.c.state.ReleaseWithKey(tenant, dir, stored); r.GetId() != ref || r.GetDigest() != row.Digest {
+			a.problem("row %q leads to a release with another id or other content", key)
+		}
 	}
 }
 
@@ -56,9 +90,9 @@ func (a *audit) deletionsRow(key, value string) {
 	}
 }
 
-// releaseIDRow checks that a release has a name or a lease, and exactly the files of its digest.
-func (a *audit) releaseIDRow(key, value string) {
-	c, row, found := &a.c.state, &messages.ReleaseIDRow{}, &messages.Release{}
+// releaseKeyRow checks that a release has a name or a lease, and exactly the files of its digest.
+func (a *audit) releaseKeyRow(key, value string) {
+	c, row, found := &a.c.state, &messages.ReleaseKeyRow{}, &messages.Release{}
 	a.chargedRow(key, value, row)
 	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
 	tenant, dir, id := releases.SplitKey(key)
@@ -67,11 +101,13 @@ func (a *audit) releaseIDRow(key, value string) {
 		release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
 		return true
 	})
-	if r := c.FindRelease(tenant, dir, id); r == nil || r.Id != id || r.Deleted && len(row.Leases) == 0 {
+	if r := c.ReleaseWithKey(tenant, dir, id); r == nil || r.Key != id || r.Deleted && len(row.Leases) == 0 {
 		a.problem("release %q has neither a name nor a lease", key)
 	} else if !release.Intact(r, found) || c.Dropping(tenant, dir, id) {
 		a.problem("release %q has %d files with %s instead of %d with %s", key, found.Files, found.Digest, r.Files,
 			r.Digest)
+	} else if b := c.Binding(tenant, dir, r.Id); r.Id != release.ID(r) || !slices.Contains(b.GetKeys(), r.Key) {
+		a.problem("release %q has an id that is not its hash, or that does not lead to it", key)
 	}
 }
 
@@ -79,8 +115,11 @@ func (a *audit) releaseDirRow(key, value string) {
 	c, row := &a.c.state, &messages.ReleaseDirectoryRow{}
 	a.chargedRow(key, value, row)
 	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
-	if tenant, dir, _ := releases.SplitKey(key); c.CountReleases(tenant, dir) == 0 ||
-		row.Current != "" && c.NamedRelease(tenant, dir, row.Current) == nil {
+	tenant, dir, _ := releases.SplitKey(key)
+	if n := len(c.KeysBelow(releases.RecordKey(tenant, release.NamePath(dir, "")))); n == 0 || n != int(row.Releases) {
+		a.problem("row %q counts %d releases instead of %d", key, row.Releases, n)
+	}
+	if row.Current != "" && c.NamedRelease(tenant, dir, row.Current) == nil {
 		a.problem("row %q names the release %q, which is missing", key, row.Current)
 	}
 }

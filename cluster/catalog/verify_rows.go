@@ -51,12 +51,16 @@ func (a *audit) row(key, value string) {
 		a.chargedRow(key, value, &messages.BucketRow{})
 	case table.Releases.Prefix:
 		a.releaseRow(key, rest, value)
-	case table.ReleaseIDs.Prefix:
-		a.releaseIDRow(key, value)
+	case table.ReleaseKeys.Prefix:
+		a.releaseKeyRow(key, value)
 	case table.ReleaseDirs.Prefix:
 		a.releaseDirRow(key, value)
 	case table.ReleaseTags.Prefix:
 		a.releaseTagRow(key, value)
+	case table.ReleaseOrder.Prefix:
+		a.releaseOrderRow(key, rest, value)
+	case table.Bindings.Prefix:
+		a.bindingRow(key, value)
 	case table.CommitDeletions.Prefix:
 		a.deletionsRow(key, value)
 	case table.PrefixEvent:

@@ -30,18 +30,19 @@ func (m meter) sendRelease(dir string) {
 
 // receiveRelease replaces a directory by a release of the other cluster, and deletes that. Both are conflicts.
 func (m meter) receiveRelease(dir string) {
-	r := &messages.Release{Name: "a", Id: release.Hash("a")}
+	r := &messages.Release{Directory: dir, Name: "a", Key: release.Hash("a")}
 	record := &messages.LinkEntry{Path: release.NamePath(dir, r.Name), Release: r, Stamp: &messages.LinkStamp{
 		Link: 7, Epoch: 2, TimeUs: 1, Activation: &messages.LinkStamp{Link: 7, Epoch: 2, TimeUs: 1, Published: true},
 	}}
 	m.untilFinished(offer(record))
 	for n := range costlyFiles {
 		path := costlyPath(dir, n+costlyFiles/2)[len(dir):]
-		f := file(release.FilesDir(dir, r.Id)+path, 0)
+		f := file(release.FilesDir(dir, r.Key)+path, 0)
 		f.LinkStamp, f.Meta = link.ReleaseFileStamp(7, 1), m.c.Version("default", costlyPath(dir, n), 0).GetMeta()
 		m.apply(putFile(&messages.PutFile{File: f}))
 		release.AddFile(r, &messages.ListedFile{Path: path, Row: &messages.FileRow{Crc32C: f.Crc32C}})
 	}
+	r.Id = release.ID(r)
 	m.untilFinished(offer(record))
 	m.untilFinished(offer(&messages.LinkEntry{
 		Path: record.Path, Stamp: &messages.LinkStamp{Link: 7, Epoch: 3, TimeUs: 1, Origin: 9},

@@ -58,8 +58,8 @@ func BadField(set *messages.SetLifecycle) (field, mustBe string) {
 		case max(r.ExpireAfterSeconds, r.MoveAfterSeconds, r.GetKeepVersionsSeconds(), r.AbortUploadsAfterSeconds) >
 			model.MaxKeepSeconds:
 			return "age", "at most 100 years"
-		case r.KeepReleases > model.MaxReleases:
-			return "keep_releases", fmt.Sprintf("at most %d", model.MaxReleases)
+		case r.KeepReleases > model.MaxKeptReleases:
+			return "keep_releases", fmt.Sprintf("at most %d", model.MaxKeptReleases)
 		case len(r.Source) > model.MaxRuleSourceBytes:
 			return "source", fmt.Sprintf("at most %d bytes", model.MaxRuleSourceBytes)
 		}

@@ -1,6 +1,11 @@
 package model
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"strings"
+)
 
 // LatestRelease names the current release of a directory.
 const LatestRelease = "latest"
@@ -8,8 +13,12 @@ const LatestRelease = "latest"
 // Limits of releases.
 const (
 	MaxReleaseFiles          = 1_000_000
-	MaxAtomicFiles           = 10_000 // of a renamed directory
-	MaxReleases              = 1_000  // of one directory
+	MaxAtomicFiles           = 10_000               // of a renamed directory
+	MaxReleases              = 20_000               // of one directory
+	ManyReleases             = MaxReleases * 8 / 10 // from which publishers are warned
+	MaxKeptReleases          = 1_000                // the greatest value of keep_releases
+	MaxEqualReleases         = 100                  // of one directory that have the same id
+	MaxReleaseBranches       = 20                   // of which one release is the head
 	MaxReleaseNameBytes      = 128
 	MaxReleaseDirectoryBytes = 900
 	MaxLeases                = 100 // of one release that can be ended; further ones only expire
@@ -43,6 +52,10 @@ const (
 	ReasonPathConflict     = "path_conflict"     // conflict: a commit makes a path both a file and a folder
 	ReasonUnpublishedFiles = "unpublished_files" // conflict: a commit would lose plain files
 	ReasonNestedReleases   = "nested_releases"   // conflict: a commit is above a directory with releases
+	ReasonUnhashed         = "unhashed"          // conflict: a file lacks its SHA-256
+	ReasonExpectDigest     = "expect_digest"     // precondition_failed
+	ReasonNameUsed         = "name_used"         // conflict: the sender may not use an earlier name or tag again
+	ReasonIDBound          = "id_bound"          // conflict: an id or an upstream commit stands for other content
 	ReasonEmptyRelease     = "empty_release"     // conflict: a commit leaves no file
 )
 
@@ -66,6 +79,29 @@ func AsDirectory(path string) string {
 	return path + "/"
 }
 
+// DetailGone is set in an error with ReasonNoRelease if the directory has had a release with that ref.
+const DetailGone = "gone"
+
+// AddToDigest returns the digest of a release's files after one more file. The digest of no files is "". Paths are
+// relative, and must come in byte order. sum is the SHA-256 of the file. Source: docs/operations/releases.md "Ids".
+func AddToDigest(digest, path string, sizeBytes uint64, sum []byte) string {
+	next := sha256.Sum256(append(binary.BigEndian.AppendUint64([]byte(digest+"\x00"+path+"\x00"), sizeBytes), sum...))
+	return "sha256:" + hex.EncodeToString(next[:])
+}
+
+// CommitID returns the id of a release: 40 hex digits. parent is an id, or empty. The id covers the directory, which
+// ends with "/", because the same files in an inner or outer directory would give a path other content.
+func CommitID(directory, digest, parent, message string) string {
+	sum := sha256.Sum256([]byte(strings.Join([]string{"tiercel commit", directory, digest, parent, message}, "\x00")))
+	return hex.EncodeToString(sum[:20])
+}
+
+// IsReleaseDigest reports whether s has the form of a result of AddToDigest.
+func IsReleaseDigest(s string) bool {
+	sum, found := strings.CutPrefix(s, "sha256:")
+	return found && len(sum) == 2*sha256.Size && isHex(sum)
+}
+
 // IsReleaseID reports whether s has the form of a release's id or of an upstream commit: 40 lower-case hex digits.
 func IsReleaseID(s string) bool { return len(s) == 40 && isHex(s) }
 
@@ -84,7 +120,7 @@ func CheckReleaseName(name string) error {
 	switch {
 	case name == "" || len(name) > MaxReleaseNameBytes || strings.ContainsFunc(name, foreign):
 		return Errorf(CodeInvalidArgument, op,
-			`the name of a release must be 1 to %d of A-Z, a-z, 0-9 and "._-=+,"`, MaxReleaseNameBytes)
+			`the name of a release, tag or branch must be 1 to %d of A-Z, a-z, 0-9 and "._-=+,"`, MaxReleaseNameBytes)
 	case name == LatestRelease || name == "main" || name == "." || name == "..":
 		return Errorf(CodeInvalidArgument, op,
 			`%q cannot be the name of a release: "latest", "main", "." and ".." are reserved`, name)
@@ -94,10 +130,10 @@ func CheckReleaseName(name string) error {
 	return nil
 }
 
-// CheckReleaseTag returns invalid_argument unless a release may have this tag.
+// CheckReleaseTag returns invalid_argument unless a release may have this tag or branch.
 func CheckReleaseTag(tag string) error {
 	if IsReleaseID(strings.ToLower(tag)) {
-		return Errorf(CodeInvalidArgument, "check tag", "40 hex digits are an id or a commit; choose another tag")
+		return Errorf(CodeInvalidArgument, "check tag", "40 hex digits are an id or a commit; choose another name")
 	}
 	return CheckReleaseName(tag)
 }

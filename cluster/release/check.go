@@ -2,6 +2,8 @@ package release
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -20,13 +22,16 @@ func CheckChange(m *messages.ChangeRelease) error {
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH:
 		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
-			checkDescription(m.Message, m.Author), checkCommit(m), checkTags(m.Tags), checkReplaces(m))
+			checkDescription(m.Message, m.Author), checkCommit(m), checkTags(m.Tags), checkReplaces(m),
+			checkBranch(m), checkDigest(m.ExpectDigest))
+	case messages.ChangeRelease_HASH:
+		return cmp.Or(inDirectory, checkFrom(m.Directory, m.From), checkHashes(m.Hashes))
 	case messages.ChangeRelease_ACTIVATE:
 		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), checkTags(m.Tags))
 	case messages.ChangeRelease_TAG:
-		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), model.CheckReleaseTag(m.Tag))
+		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), model.CheckReleaseTag(RefOf(m)))
 	case messages.ChangeRelease_UNTAG:
-		return cmp.Or(inDirectory, model.CheckReleaseTag(m.Tag))
+		return cmp.Or(inDirectory, model.CheckReleaseTag(RefOf(m)))
 	case messages.ChangeRelease_LEASE:
 		if m.LeaseSeconds == 0 || m.LeaseSeconds > model.MaxLeaseSeconds {
 			return invalid("a lease lasts 1 to %d seconds; renew it to keep it longer", model.MaxLeaseSeconds)
@@ -41,6 +46,9 @@ func CheckChange(m *messages.ChangeRelease) error {
 		if m.From != "" && (!model.InPrivateStaging(m.From) || model.StagingOf(m.From) != m.From ||
 			model.Destination(m.From) != m.Directory) {
 			return invalid("only a private staging area of the directory can be requested by its address")
+		}
+		if m.Branch != "" {
+			inDirectory = cmp.Or(inDirectory, model.CheckReleaseTag(m.Branch))
 		}
 		if m.Name != "" {
 			return cmp.Or(inDirectory, model.CheckReleaseName(m.Name))
@@ -65,6 +73,37 @@ func checkTags(tags []string) (err error) {
 	return err
 }
 
+// RefOf returns the branch or the tag that a command moves, or "" if its condition is about the current release.
+func RefOf(m *messages.ChangeRelease) string { return cmp.Or(m.Branch, m.Tag) }
+
+func checkBranch(m *messages.ChangeRelease) error {
+	switch {
+	case m.Branch == "":
+		return nil
+	case !m.Inactive || m.Replaces != "" || m.Branch == m.Name || slices.Contains(m.Tags, m.Branch):
+		return invalid("a release on a branch is inactive, replaces none, and needs another name and other tags")
+	}
+	return model.CheckReleaseTag(m.Branch)
+}
+
+func checkDigest(digest string) error {
+	if digest != "" && !model.IsReleaseDigest(digest) {
+		return invalid(`expect_digest must be "sha256:" and 64 lower-case hex digits`)
+	}
+	return nil
+}
+
+// MaxHashes limits the files of one HASH.
+const MaxHashes = 100
+
+func checkHashes(hashes []*messages.FileHash) error {
+	malformed := func(h *messages.FileHash) bool { return len(h.GetSha256()) != sha256.Size }
+	if len(hashes) > MaxHashes || slices.ContainsFunc(hashes, malformed) {
+		return invalid("a command records at most %d hashes of %d bytes", MaxHashes, sha256.Size)
+	}
+	return nil
+}
+
 func checkReplaces(m *messages.ChangeRelease) error {
 	if m.Replaces != "" && (m.Commit || !model.IsReleaseID(m.Replaces)) {
 		return invalid("replaces must be the full id of a release, and a commit cannot replace one")
@@ -80,15 +119,21 @@ func checkDescription(message, author string) error {
 	return nil
 }
 
-// ValidRecord reports whether a record from another cluster can be stored.
+// ValidRecord reports whether a record from another cluster is well-formed.
 func ValidRecord(r *messages.Release) bool {
-	for i, tag := range r.Tags {
-		if i == model.MaxReleaseTags || model.CheckReleaseTag(tag) != nil || i > 0 && tag <= r.Tags[i-1] {
+	optional := func(hash string) bool { return hash == "" || model.IsReleaseID(hash) }
+	return validRefs(r.Tags, model.MaxReleaseTags) && validRefs(r.Branches, model.MaxReleaseBranches) &&
+		model.IsReleaseID(r.Key) && optional(r.Id) && optional(r.Staged) && optional(r.Parent) &&
+		len(r.PushedTo) <= model.MaxReleaseNameBytes && checkDescription(r.Message, r.Author) == nil
+}
+
+func validRefs(refs []string, limit int) bool {
+	for i, ref := range refs {
+		if i == limit || model.CheckReleaseTag(ref) != nil || i > 0 && ref <= refs[i-1] {
 			return false
 		}
 	}
-	return model.IsReleaseID(r.Id) && (r.Staged == "" || model.IsReleaseID(r.Staged)) &&
-		checkDescription(r.Message, r.Author) == nil
+	return true
 }
 
 // checkFrom checks the staging directory of a release, which may be empty.
@@ -125,11 +170,12 @@ func invalid(format string, args ...any) error {
 func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRelease {
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
-		Tags: m.Tags, Move: m.Move, Continues: continues,
+		Tags: m.Tags, Move: m.Move, Continues: continues, Undeletable: m.Undeletable,
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
 		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces
 		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
+		next.Branch, next.ExpectDigest = m.Branch, m.ExpectDigest
 	}
 	return next
 }

@@ -20,20 +20,20 @@ func Below(prefix string) string { return model.ReleasesDir + strings.TrimPrefix
 func Store(dir string) string { return Below(dir) + model.ReleaseSegment + "/" }
 
 // FilesDir returns the stored directory with the files of a release.
-func FilesDir(dir, id string) string { return Store(dir) + KindFile + "/" + id + "/" }
+func FilesDir(dir, key string) string { return Store(dir) + KindFile + "/" + key + "/" }
 
 // NamePath returns the address of a release. An empty name gives the prefix for all of a directory.
 func NamePath(dir, name string) string { return Store(dir) + KindName + "/" + name }
 
 // FilePath returns the stored path of a user's path or prefix, which must be within the release's directory.
 func FilePath(r *messages.Release, path string) string {
-	return FilesDir(r.Directory, r.Id) + strings.TrimPrefix(path, r.Directory)
+	return FilesDir(r.Directory, r.Key) + strings.TrimPrefix(path, r.Directory)
 }
 
 // Place is a parsed stored path.
 type Place struct {
 	Directory, Kind string
-	Key             string // the name for KindName, the id for KindFile
+	Key             string // the name for KindName, the release's key for KindFile
 	Relative        string // of KindFile: the file's path within the directory
 }
 

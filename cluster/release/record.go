@@ -3,7 +3,6 @@ package release
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -18,14 +17,22 @@ func Record(r *messages.Release) *messages.Release {
 		Name: r.Name, Id: r.Id, CreatedUnixMs: r.CreatedUnixMs, Files: r.Files, SizeBytes: r.SizeBytes,
 		Digest: r.Digest, Keep: r.Keep, Order: r.Order, Staged: r.Staged,
 		Message: r.Message, Author: r.Author, Tags: slices.Clone(r.Tags),
+		Key: r.Key, Parent: r.Parent, Branches: slices.Clone(r.Branches), PushedTo: r.PushedTo,
 	}
 }
 
+// Refs returns the tags and the branches of a release, which may be nil. They share one namespace.
+func Refs(r *messages.Release) []string { return slices.Concat(r.GetTags(), r.GetBranches()) }
+
 // AddFile adds a file to the totals and the digest of a release. Paths are relative, and must come in byte order.
 func AddFile(r *messages.Release, f *messages.ListedFile) {
-	buf := binary.BigEndian.AppendUint64([]byte(r.Digest+"\x00"+f.Path+"\x00"), f.Row.SizeBytes)
-	sum := sha256.Sum256(binary.BigEndian.AppendUint32(buf, f.Row.Crc32C))
-	r.Files, r.SizeBytes, r.Digest = r.Files+1, r.SizeBytes+f.Row.SizeBytes, "sha256:"+hex.EncodeToString(sum[:])
+	r.Files, r.SizeBytes = r.Files+1, r.SizeBytes+f.Row.SizeBytes
+	r.Digest = model.AddToDigest(r.Digest, f.Path, f.Row.SizeBytes, f.Row.SHA256())
+}
+
+// ID returns the id that a release must have.
+func ID(r *messages.Release) string {
+	return model.CommitID(r.Directory, r.Digest, r.Parent, r.Message)
 }
 
 // Intact reports whether the files that were added to found have the totals and the digest of a release.
@@ -39,41 +46,29 @@ func Hash(texts ...string) string {
 	return hex.EncodeToString(sum[:20])
 }
 
-// uniqueDigits of an id identify the release. The other 12 are check digits.
-const uniqueDigits = 28
-
-// NewID returns an id that begins like a Hash, and that IssuedBy recognizes even after its release is gone.
-func NewID(hash, cluster, tenant string) string {
-	return hash[:uniqueDigits] + Hash(hash[:uniqueDigits], cluster, tenant)[uniqueDigits:]
-}
-
-// IssuedBy reports whether ref is one of the ids that a cluster gives to the releases of a tenant.
-func IssuedBy(ref, cluster, tenant string) bool {
-	return model.IsReleaseID(ref) && ref == NewID(ref, cluster, tenant)
-}
-
 // Sort orders the releases of a directory, newest first.
 func Sort(releases []*messages.Release) {
 	slices.SortFunc(releases, func(a, b *messages.Release) int {
 		return cmp.Or(cmp.Compare(b.Order, a.Order), cmp.Compare(b.CreatedUnixMs, a.CreatedUnixMs),
-			strings.Compare(b.Name, a.Name))
+			strings.Compare(a.Name, b.Name))
 	})
 }
 
-// Surplus returns the oldest of the sorted releases that keep_releases deletes, or nil. A limit of 0 keeps all.
-func Surplus(releases []*messages.Release, limit uint32) *messages.Release {
-	if all := AllSurplus(releases, limit); len(all) > 0 {
-		return all[0]
+// History returns a release and its ancestors among the sorted releases of its directory. Where a parent was deleted,
+// it continues with the next older release of the same branch, or of none.
+func History(head *messages.Release, all []*messages.Release) []*messages.Release {
+	oldest := make(map[string]uint64, len(all)) // the order of each id
+	for _, r := range all {
+		oldest[r.Id] = r.Order
 	}
-	return nil
-}
-
-// AllSurplus returns all of the sorted releases that keep_releases deletes, oldest first.
-func AllSurplus(releases []*messages.Release, limit uint32) (all []*messages.Release) {
-	for i := len(releases) - 1; limit != 0 && i >= int(limit); i-- {
-		if r := releases[i]; !r.Current && !r.Keep && len(r.Tags) == 0 {
-			all = append(all, r)
+	history := []*messages.Release{head}
+	for _, r := range all {
+		order, stored := oldest[head.Parent]
+		deleted := head.Parent != "" && (!stored || order >= head.Order)
+		inLine := r.PushedTo == "" || r.PushedTo == head.PushedTo
+		if r.Order < head.Order && (r.Id == head.Parent || deleted && inLine) {
+			history, head = append(history, r), r
 		}
 	}
-	return all
+	return history
 }

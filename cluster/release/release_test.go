@@ -37,10 +37,28 @@ func TestCheckChange_RejectsBadNamesAndDirectories(t *testing.T) {
 }
 
 func TestPaths_LeadBackToThePathsOfUsers(t *testing.T) {
-	r := &messages.Release{Directory: "/m/llm/", Id: Hash("a")}
+	r := &messages.Release{Directory: "/m/llm/", Key: Hash("a")}
 	for _, path := range []string{"/m/llm/a", "/m/llm/d/", "/m/llm/d/.@/files/x/y"} {
 		assert.Equal(t, path, UserPath(FilePath(r, path)))
 	}
 	longest := "/" + strings.Repeat("d", model.MaxReleaseDirectoryBytes-2) + "/"
 	assert.NoError(t, model.CheckStoredPath(NamePath(longest, strings.Repeat("n", model.MaxReleaseNameBytes))))
+}
+
+func TestHistory_FollowsParentsAndSkipsDeletedOnes(t *testing.T) {
+	all := []*messages.Release{
+		{Order: 7, Id: "g", Parent: "f"}, // f was deleted
+		{Order: 5, Id: "e", Parent: "c", PushedTo: "dev"},
+		{Order: 4, Id: "d", Parent: "a"}, // after a rollback
+		{Order: 3, Id: "c", Parent: "b", PushedTo: "dev"},
+		{Order: 2, Id: "b", Parent: "a"},
+		{Order: 1, Id: "a"},
+	}
+	for i, want := range []string{"gda", "ecba"} {
+		got := ""
+		for _, r := range History(all[i], all) {
+			got += r.Id
+		}
+		assert.Equal(t, want, got)
+	}
 }

@@ -75,7 +75,7 @@ func aFailedPushChangesNothing(t *testing.T, p pusher) {
 	}
 	p.commit(413, "", smallLine("x", strings.Repeat("x", 11<<20)))
 	assert.Contains(t, p.do(400, "POST", "commit/main?create_pr=1", ""), "no pull requests")
-	assert.Contains(t, p.do(400, "POST", "commit/dev", ""), "no branches")
+	assert.Contains(t, p.do(404, "POST", "commit/dev", ""), "dev")
 
 	conn, err := net.Dial("tcp", strings.TrimPrefix(p.node, "http://"))
 	require.NoError(t, err)

@@ -45,12 +45,17 @@ func ListAffected(c *request.Call) error {
 	}
 	c.SetConsistencyHeader(reply.Unchecked)
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
+	ids := map[string]string{"": ""} // by the key of the release
 	for _, f := range reply.Files {
-		dir, id, path := releases.Locate(f.Path)
+		dir, key, path := releases.Locate(f.Path)
+		if _, known := ids[key]; !known && !reply.Unchecked {
+			r, _ := releases.Service{Store: c.Env.Gateway, Tenant: f.Tenant}.WithKey(c.Context(), dir, key)
+			ids[key] = r.GetId() // an unfinished release has none
+		}
 		out.Files = append(out.Files, api.AffectedFile{
 			Tenant: f.Tenant, Path: path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
 			State: contentStateName(f.State), VolumeIDs: f.Volumes,
-			Old: f.Old, Tier: int(f.Tier), ReleaseID: id, ReleaseDirectory: dir,
+			Old: f.Old, Tier: int(f.Tier), ReleaseID: ids[key], ReleaseDirectory: dir,
 		})
 	}
 	if reply.Next != "" {
@@ -77,8 +82,8 @@ func nameAffected(c *request.Call, warnings []api.Warning) {
 		for _, f := range reply.Files {
 			critical := model.Tier(f.Tier) != model.TierRebuildable
 			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
-				_, id, name := releases.Locate(f.Path)
-				if id != "" {
+				dir, _, name := releases.Locate(f.Path)
+				if dir != "" {
 					name += " in a release"
 				}
 				name += " of tenant " + f.Tenant

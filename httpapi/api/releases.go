@@ -17,16 +17,26 @@ const (
 type Release struct {
 	Directory string     `json:"directory"` // ends in "/"
 	Name      string     `json:"name"`
-	ID        string     `json:"id"` // 40 hex digits, unique to the publish
+	ID        string     `json:"id"` // 40 hex digits: model.CommitID
 	CreatedAt *Timestamp `json:"created_at"`
 	Files     int64      `json:"files"`
 	SizeBytes int64      `json:"size_bytes"`
-	Digest    string     `json:"digest"`  // "sha256:…" over the relative paths, sizes and checksums of the files
+	Digest    string     `json:"digest"`  // "sha256:…" over the relative paths, sizes and SHA-256s of the files
 	Current   bool       `json:"current"` // it was published or activated last
 	Keep      bool       `json:"keep"`    // lifecycle rules do not delete it
 	Message   string     `json:"message,omitempty"`
 	Author    string     `json:"author,omitempty"` // the principal that published it
 	Tags      []string   `json:"tags,omitempty"`   // further names; lifecycle rules do not delete a tagged release
+
+	Parent   string   `json:"parent,omitempty"`   // id of the release that was current, or the head of its branch
+	Branches []string `json:"branches,omitempty"` // of which it is the head; lifecycle rules do not delete a head
+	Warning  string   `json:"warning,omitempty"`  // only from a publish: the directory is near its limit of releases
+}
+
+// HashProgress is the response with status 202 to a PublishRequest with Progress. Nothing is published yet.
+type HashProgress struct {
+	HashedBytes int64 `json:"hashed_bytes"`
+	TotalBytes  int64 `json:"total_bytes"`
 }
 
 // ReleaseList has the releases of one directory, newest first.
@@ -48,6 +58,12 @@ type PublishRequest struct {
 	Message   string  `json:"message,omitempty"`  // truncated to 1,024 bytes
 	Inactive  bool    `json:"inactive,omitempty"` // the current release and the plain files stay as they are
 
+	ExpectDigest string `json:"expect_digest,omitempty"` // the digest that the release must have
+	// Branch makes the release inactive, and the head of this branch. IfCurrent is then about that head.
+	Branch string `json:"branch,omitempty"`
+	// Progress asks for a HashProgress every few seconds while files lack their SHA-256. Repeat the request then.
+	Progress bool `json:"progress,omitempty"`
+
 	Tags []string `json:"tags,omitempty"` // a repeat does not set them
 	Move bool     `json:"move,omitempty"` // take the tags from other releases
 	// Replaces is the id of the release that has the name. It is deleted, and the new one gets its tags and Keep.
@@ -60,6 +76,16 @@ type TagRequest struct {
 	Name      string `json:"name"`
 	Tag       string `json:"tag"`
 	Move      bool   `json:"move,omitempty"` // take the tag from another release
+	// IfCurrent, with Move, is the release that must have the tag. An empty name requires that none has.
+	IfCurrent *string `json:"if_current,omitempty"`
+}
+
+// BranchRequest makes a release the head of a branch.
+type BranchRequest struct {
+	Directory string `json:"directory"`
+	Name      string `json:"name"`
+	Branch    string `json:"branch"`
+	IfCurrent string `json:"if_current,omitempty"` // the present head; empty: the branch is new
 }
 
 // ActivateRequest asks for an existing release to become the current one.
@@ -95,6 +121,7 @@ type StagingRequest struct {
 	Directory string `json:"directory"`
 	// With Name, the request fails unless the caller could now publish a new release of that name under IfCurrent.
 	Name      string  `json:"name,omitempty"`
+	Branch    string  `json:"branch,omitempty"`
 	IfCurrent *string `json:"if_current,omitempty"`
 }
 

@@ -142,8 +142,8 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 		r.KeepVersionsSeconds = new(age("keep_versions_seconds", 0))
 	}
 	keep := f.Count("keep_releases")
-	f.Require(!f.Has("keep_releases") || keep >= 1 && keep <= model.MaxReleases,
-		`the field "keep_releases" must be a number from 1 to %d, or absent`, model.MaxReleases)
+	f.Require(!f.Has("keep_releases") || keep >= 1 && keep <= model.MaxKeptReleases,
+		`the field "keep_releases" must be a number from 1 to %d, or absent`, model.MaxKeptReleases)
 	r.KeepReleases = uint32(keep)
 	if f.Has("move_to_tier") {
 		r.MoveToTier = uint32(f.Tier("move_to_tier"))

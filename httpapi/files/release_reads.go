@@ -71,7 +71,7 @@ func listReleased(c *request.Call, ref string) error {
 	if err != nil {
 		return err
 	}
-	scope, dir := "release"+req.Delimiter, req.Prefix
+	scope, dir := "release "+ref+" "+req.Delimiter, req.Prefix
 	if dir == "" {
 		return parse.BadQuery("a release is listed with its directory as the prefix, such as prefix=/models/llm/")
 	}
@@ -97,7 +97,7 @@ func listReleased(c *request.Call, ref string) error {
 	if err != nil {
 		return err
 	}
-	if ref != model.LatestRelease && ref != r.Name && ref != r.Id {
+	if model.IsReleaseID(ref) && ref != r.Id && ref != r.Name {
 		return parse.BadQuery("the cursor belongs to a listing of the release %s", r.Name)
 	}
 	if dir != r.Directory && dir != req.Prefix { // the listing includes names that only begin with the prefix

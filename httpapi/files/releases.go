@@ -20,6 +20,8 @@ import (
 func Releases(c *request.Call) releases.Service {
 	return releases.Service{
 		Store: c.Env.Gateway, Tenant: c.Tenant(), Turns: c.Env.ReleaseTurns, StepTimeout: c.Env.Config.RequestTimeout,
+		HashTurns: c.Env.ScanTurns, Hashes: &c.Env.Hashes,
+		MayDelete: func(dir string) bool { return c.May(access.Destroy, access.Tree, dir) },
 	}
 }
 
@@ -29,6 +31,7 @@ func describeRelease(r *messages.Release) api.Release {
 		CreatedAt: render.OptionalTimestamp(r.GetCreatedUnixMs()), Files: int64(r.GetFiles()),
 		SizeBytes: int64(r.GetSizeBytes()), Digest: r.GetDigest(), Current: r.GetCurrent(), Keep: r.GetKeep(),
 		Message: r.GetMessage(), Author: r.GetAuthor(), Tags: r.GetTags(),
+		Parent: r.GetParent(), Branches: r.GetBranches(), Warning: releases.Warning(r),
 	}
 }
 
@@ -40,7 +43,7 @@ func answerRelease(c *request.Call, status int, r *messages.Release, err error) 
 	shown := describeRelease(r)
 	if !c.May(access.Inspect, access.Tree, shown.Directory) {
 		shown.Digest = "" // it would confirm a guess of the content
-		shown.Message, shown.Author, shown.Tags = "", "", nil
+		shown.Message, shown.Author, shown.Parent, shown.Tags, shown.Branches = "", "", "", nil, nil
 	}
 	return c.AnswerValueAs(status, shown)
 }
@@ -50,6 +53,12 @@ func requiredText(f *parse.Fields, key string) string {
 	text := f.Text(key)
 	f.Require(text != "", "the field %q is required", key)
 	return text
+}
+
+// optionalText returns a string field that is absent or not empty. An unset variable must not disable it silently.
+func optionalText(f *parse.Fields, key string) string {
+	f.Require(!f.Has(key) || f.Text(key) != "", "the field %q is empty; give it a value, or omit it", key)
+	return f.Text(key)
 }
 
 // requireParams returns an error unless the query has a value for each key.
@@ -69,20 +78,23 @@ func ifCurrent(f *parse.Fields) *string {
 	return new(f.Text("if_current"))
 }
 
-// Publish answers POST /releases: 201 with the release, also for a repeat.
+// Publish answers POST /releases: 201 with the release, also for a repeat, or 202 with its progress.
 func Publish(c *request.Call) error {
 	text, err := c.ReadJSON()
 	if err != nil {
 		return err
 	}
 	f := parse.FieldsOf(parse.DecodeJSON(text, parse.FieldsWithList("tags",
-		"directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive", "move", "replaces")))
+		"directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive", "move", "replaces",
+		"expect_digest", "branch", "progress")))
 	p := releases.Publication{
 		Directory: requiredText(f, "directory"), Name: requiredText(f, "name"), From: f.Text("from"),
 		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"), Inactive: f.Flag("inactive"),
 		Message: f.Text("message"), Author: c.Who.Name,
 		Tags: f.Texts("tags"), Move: f.Flag("move"), Replaces: f.Text("replaces"),
+		ExpectDigest: optionalText(f, "expect_digest"), Branch: optionalText(f, "branch"),
 	}
+	reports := f.Flag("progress")
 	f.Require(p.From != "" || !f.Has("from"), `the field "from" is empty; omit it to publish the present content`)
 	if f.Has("expect_files") {
 		p.ExpectFiles = new(f.Count("expect_files"))
@@ -96,6 +108,13 @@ func Publish(c *request.Call) error {
 	if p.Move || p.Replaces != "" { // a new tag needs only the right to publish
 		if err := c.Authorize(access.Destroy, access.Tree, model.AsDirectory(p.Directory)); err != nil {
 			return err
+		}
+	}
+	if reports {
+		// After an error, the publish names its cause, such as a lost file.
+		if hashing, err := Releases(c).Hash(c.BaseContext(), p.Directory, p.From); err == nil && !hashing.Done() {
+			return c.AnswerValueAs(fasthttp.StatusAccepted,
+				api.HashProgress{HashedBytes: int64(hashing.HashedBytes), TotalBytes: int64(hashing.TotalBytes)})
 		}
 	}
 	r, err := Releases(c).Publish(c.BaseContext(), p)
@@ -145,40 +164,6 @@ func KeepRelease(c *request.Call) error {
 	}
 	r, err := Releases(c).SetKeep(c.Context(), dir, name, keep)
 	return answerRelease(c, fasthttp.StatusOK, r, err)
-}
-
-// AuthorizeTag checks a change of a directory's tags. removes says that a release may lose one, after which a rule may
-// delete that release.
-func AuthorizeTag(c *request.Call, dir string, removes bool) error {
-	if err := c.Authorize(access.Publish, access.Tree, model.AsDirectory(dir)); err != nil || !removes {
-		return err
-	}
-	return c.Authorize(access.Destroy, access.Tree, model.AsDirectory(dir))
-}
-
-// TagRelease answers POST /releases/tags with the release.
-func TagRelease(c *request.Call) error {
-	f := c.ReadObject("directory", "name", "tag", "move")
-	dir, ref, tag, move := requiredText(f, "directory"), requiredText(f, "name"), requiredText(f, "tag"), f.Flag("move")
-	if f.Err != nil {
-		return f.Err
-	}
-	if err := AuthorizeTag(c, dir, move); err != nil {
-		return err
-	}
-	r, err := Releases(c).Tag(c.Context(), dir, ref, tag, move)
-	return answerRelease(c, fasthttp.StatusOK, r, err)
-}
-
-// UntagRelease answers DELETE /releases/tags?directory=&tag=: 204.
-func UntagRelease(c *request.Call) error {
-	if err := requireParams(c, "directory", "tag"); err != nil {
-		return err
-	}
-	if err := AuthorizeTag(c, c.Params["directory"], true); err != nil {
-		return err
-	}
-	return c.AnswerEmpty(Releases(c).Untag(c.Context(), c.Params["directory"], c.Params["tag"]))
 }
 
 // ListReleases answers GET /releases?directory=, newest first.
@@ -250,9 +235,9 @@ func DiffReleases(c *request.Call) error {
 
 // Stage answers POST /releases/staging: 201 with the path of a managed staging directory.
 func Stage(c *request.Call) error {
-	f := c.ReadObject("directory", "name", "if_current")
-	dir, name, condition := requiredText(f, "directory"), "", ifCurrent(f)
-	if f.Has("name") || condition != nil {
+	f := c.ReadObject("directory", "name", "branch", "if_current")
+	dir, name, branch, condition := requiredText(f, "directory"), "", optionalText(f, "branch"), ifCurrent(f)
+	if f.Has("name") || branch != "" || condition != nil {
 		name = requiredText(f, "name")
 	}
 	if f.Err != nil {
@@ -266,7 +251,8 @@ func Stage(c *request.Call) error {
 			return err
 		}
 	}
-	path, err := Releases(c).StageFor(c.Context(), dir, name, condition)
+	path, err := Releases(c).StageFor(c.Context(),
+		releases.Publication{Directory: dir, Name: name, Branch: branch, IfCurrent: condition})
 	if err != nil {
 		return err
 	}
@@ -332,7 +318,7 @@ func describeToReader(c *request.Call, release *messages.Release) api.Release {
 	r := describeRelease(release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
 		r.Files, r.SizeBytes, r.Digest = 0, 0, ""
-		r.Message, r.Author, r.Tags = "", "", nil
+		r.Message, r.Author, r.Parent, r.Tags, r.Branches = "", "", "", nil, nil
 	}
 	return r
 }

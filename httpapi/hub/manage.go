@@ -123,7 +123,7 @@ func (c call) deleteRepo() (err error) {
 		return err
 	}
 	for _, r := range slices.Backward(all) {
-		err := c.retry(func(ctx context.Context) error { return c.releases.Delete(ctx, dir, r.Id) })
+		err := c.retry(func(ctx context.Context) error { return c.releases.Delete(ctx, dir, r.Name) })
 		if err != nil && !isGone(err) {
 			return err
 		}
@@ -152,64 +152,6 @@ func (c call) deleteFiles() error {
 		}
 	}
 	return err
-}
-
-// createTag names the release of a revision.
-func (c call) createTag() error {
-	if err := c.authorizeChange(access.Publish); err != nil {
-		return err
-	}
-	var req struct{ Tag string }
-	if err := c.readAuditedJSON(&req); err != nil {
-		return err
-	}
-	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
-	if ref == mainRevision {
-		ref = model.LatestRelease
-	}
-	r, err := c.getRelease(c.directory(), ref)
-	switch {
-	case isGone(err):
-		return c.explainMissing(ref)
-	case err != nil:
-		return err
-	case slices.Contains(r.Tags, req.Tag):
-		return model.Errorf(model.CodeConflict, "tag", "the tag %s already exists", req.Tag)
-	}
-	err = c.retry(func(ctx context.Context) error {
-		_, err := c.releases.Tag(ctx, c.directory(), r.Id, req.Tag, false)
-		return err
-	})
-	if model.CodeOf(err) == model.CodeConflict && model.ReasonOf(err) != model.ReasonTagExists {
-		return invalid("%s", parse.MessageOf(err)) // exist_ok would hide a conflict
-	}
-	return c.AnswerEmpty(err)
-}
-
-func (c call) deleteTag() error {
-	if err := c.authorizeChange(access.Publish, access.Destroy); err != nil {
-		return err
-	}
-	attempts := 0
-	return c.AnswerEmpty(c.retry(func(ctx context.Context) error {
-		attempts++
-		switch err := c.releases.Untag(ctx, c.directory(), c.revision); {
-		case !isGone(err):
-			return err
-		case attempts > 1: // an earlier attempt may have succeeded
-			return nil
-		}
-		return notFound(c.Call, revisionNotFound, "%s has no tag %q; if that is the name of a release, use: "+
-			"tiercel release rm", c.repo, parse.Clip(c.revision))
-	}))
-}
-
-// createBranch tells libraries that main exists. They call it before a push with a revision.
-func (c call) createBranch() error {
-	if _, err := c.beginPush(c.revision); err != nil {
-		return err
-	}
-	return model.Errorf(model.CodeConflict, "create branch", "the branch main already exists")
 }
 
 // unsupported returns a handler that says what Tiercel lacks, and what to do instead.

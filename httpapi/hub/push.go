@@ -162,12 +162,15 @@ func (c call) commit() error {
 		return notFound(c.Call, entryNotFound, "%s", parse.MessageOf(err))
 	case model.ReasonIfCurrent:
 		return model.Errorf(model.CodePreconditionFailed, "commit",
-			"parent_commit is not the head of main; read the repository again, and repeat the change")
+			"parent_commit is not the head of the branch; read the repository again, and repeat the change")
 	}
 	if err != nil {
 		return cmp.Or(body.Failure(), c.nameUnpublished(err))
 	}
 	c.recordStep(c.nextStep(), r, nil)
+	if warning := releases.Warning(r); warning != "" {
+		c.HTTP.Response.Header.Set("X-HF-Warning", c.apiURL()+"; "+headerText(warning))
+	}
 	id := releases.CommitID(r)
 	c.AuditDetail = fmt.Sprintf("release %s (%s)", r.Name, id)
 	return c.AnswerValue(map[string]any{"success": true, "commitOid": id, "commitUrl": c.repoURL() + "/commit/" + id})

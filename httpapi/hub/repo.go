@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -103,59 +102,6 @@ func siblingsOf(
 		after = page.Next
 	}
 	return all, nil
-}
-
-// sendRefs answers with the tags and the chosen names of releases, and the current release as the branch "main".
-func (c call) sendRefs() error {
-	type ref struct {
-		Name   string `json:"name"`
-		Ref    string `json:"ref"`
-		Commit string `json:"targetCommit"`
-	}
-	all, err := c.allReleases()
-	if err != nil {
-		return err
-	}
-	refs := map[string][]ref{"branches": {}, "tags": {}, "converts": {}, "pullRequests": {}}
-	for _, r := range all {
-		names := r.Tags
-		if releases.HasOwnName(r) {
-			names = append([]string{r.Name}, names...)
-		}
-		for _, name := range names {
-			refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, releases.CommitID(r)})
-		}
-		if r.Current {
-			refs["branches"] = []ref{{mainRevision, "refs/heads/" + mainRevision, releases.CommitID(r)}}
-		}
-	}
-	return c.answer(refs)
-}
-
-// sendCommits answers with a release and the older ones, newest first.
-func (c call) sendCommits(newest *messages.Release) error {
-	all, err := c.releases.List(c.Context(), newest.Directory)
-	if err != nil {
-		return err
-	}
-	commit := func(r *messages.Release) map[string]any {
-		title, message, _ := strings.Cut(cmp.Or(r.Message, r.Name), "\n")
-		authors := []map[string]string{}
-		if r.Author != "" {
-			authors = append(authors, map[string]string{"user": r.Author})
-		}
-		return map[string]any{
-			"id": releases.CommitID(r), "title": title, "message": strings.TrimSpace(message), "date": createdAt(r),
-			"authors": authors,
-		}
-	}
-	commits := []map[string]any{commit(newest)}
-	for _, r := range all {
-		if r.Order < newest.Order {
-			commits = append(commits, commit(r))
-		}
-	}
-	return c.answer(commits)
 }
 
 // createdAt returns the time of a release in the only form that clients parse.

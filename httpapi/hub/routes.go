@@ -68,10 +68,10 @@ func init() {
 		{"POST", "commit", changes, call.commit},
 		{"POST", "tag", changes, call.createTag},
 		{"DELETE", "tag", changes, call.deleteTag},
-		{"POST", "branch", uploads, call.createBranch},
+		{"POST", "branch", changes, call.createBranch},
 
-		{"DELETE", "branch", rejected, unsupported("branches other than main", "use tags")},
-		{"POST", "discussions", rejected, unsupported("pull requests or discussions", "push to main")},
+		{"DELETE", "branch", changes, call.deleteBranch},
+		{"POST", "discussions", rejected, unsupported("pull requests or discussions", "push to a branch")},
 		{"PUT", "settings", rejected, unsupported("settings of repositories", "see 'tiercel access'")},
 		{"POST", "super-squash", rejected, unsupported("squashing", "delete commits with 'tiercel release rm'")},
 		{"POST", "/api/repos/move", rejected, unsupported("renaming of repositories", "push under the new name")},

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,16 +37,16 @@ func (c call) authorizeChange(ops ...*access.Operation) error {
 // authorizePush requires what a commit will need, so that no content is sent in vain.
 func (c call) authorizePush() error { return c.authorizeChange(access.Write, access.Activate) }
 
-// checkBranch rejects a push to anything but the branch main.
-func (c call) checkBranch(revision string) error {
+// branchOf returns the branch that a revision names, or "" for main. It rejects pull requests.
+func (c call) branchOf(revision string) (string, error) {
+	branch := strings.TrimPrefix(revision, "refs/heads/")
 	switch {
 	case c.HTTP.QueryArgs().GetBool("create_pr") || strings.HasPrefix(revision, "refs/pr/"):
-		return invalid("Tiercel has no pull requests; push to main, without create_pr")
-	case strings.TrimPrefix(revision, "refs/heads/") != mainRevision:
-		return invalid("Tiercel has no branches other than main, such as %q; push to main and name the commit with "+
-			"create_tag, or push to another repository", parse.Clip(revision))
+		return "", invalid("Tiercel has no pull requests; push to a branch or to main, without create_pr")
+	case branch == mainRevision:
+		return "", nil
 	}
-	return nil
+	return branch, model.CheckReleaseTag(branch)
 }
 
 // pending returns the objects that the caller has uploaded to the repository.
@@ -57,16 +58,21 @@ func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "push", format, args...)
 }
 
-// beginPush authorizes a step of a push, and returns the repository at its current release.
+// beginPush authorizes a step of a push, and returns the repository at the head of its branch.
 func (c call) beginPush(revision string) (commit.Repo, error) {
 	repo := commit.Repo{Releases: c.releases, Pending: c.pending()}
-	if err := cmp.Or(c.authorizePush(), c.checkBranch(revision)); err != nil {
+	var err error
+	repo.Branch, err = c.branchOf(revision)
+	if err := cmp.Or(c.authorizePush(), err); err != nil {
 		return repo, err
 	}
 	repo.Readable = c.May(access.CopyFrom, access.Tree, c.directory())
-	var err error
-	if repo.Current, err = c.getRelease(c.directory(), model.LatestRelease); isGone(err) {
-		return repo, c.explainMissing(model.LatestRelease)
+	head := cmp.Or(repo.Branch, model.LatestRelease)
+	switch repo.Current, err = c.getRelease(c.directory(), head); {
+	case isGone(err):
+		return repo, c.explainMissing(head)
+	case err == nil && repo.Branch != "" && !slices.Contains(repo.Current.Branches, repo.Branch):
+		return repo, invalid("%s is a tag or a commit, which cannot change; push to a branch", repo.Branch)
 	}
 	return repo, err
 }

@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/meters"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
 )
@@ -48,10 +49,11 @@ type Env struct {
 	Spooled   *Memory      // on disk, for the rest
 	anonymous *Memory      // for the bodies of requests without verified credentials
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
-	ScanTurns *credit.Pool // one for each stored file that a push reads in order to recognize it
+	ScanTurns *credit.Pool // one for each stored file that a push rereads, and for each publish that hashes
 
 	ReleaseTurns releases.Pool
 	Leases       *releases.Leases
+	Hashes       download.Hashes
 }
 
 // NewEnv applies the defaults of cfg and registers the metrics of requests.

@@ -315,6 +315,7 @@ func (w *contract) release() []string {
 	}
 	w.must("POST", "/releases", `{"directory":"/models/llm","name":"step-900"}`)
 	w.must("POST", "/releases/tags", `{"directory":"/models/llm","name":"step-900","tag":"best"}`)
+	w.must("POST", "/releases/branches", `{"directory":"/models/llm","name":"step-900","branch":"dev"}`)
 	w.must("POST", "/releases/activate", `{"directory":"/models/llm","name":"step-900"}`)
 	return nil
 }

@@ -9,20 +9,19 @@ import (
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
-// OfReleases reports whether a key is that of a release's id row, or of a directory with releases.
+// OfReleases reports whether a key is that of a release's key row, or of a directory with releases.
 func OfReleases(key string) bool {
-	return strings.HasPrefix(key, table.ReleaseIDs.Prefix) || strings.HasPrefix(key, table.ReleaseDirs.Prefix)
+	return strings.HasPrefix(key, table.ReleaseKeys.Prefix) || strings.HasPrefix(key, table.ReleaseDirs.Prefix)
 }
 
 // ReleasePlan returns when Expire acts on such a row.
 func (c *State) ReleasePlan(key string) (p lifecycle.Plan) {
-	if tenant, dir, id := releases.SplitKey(key); id == "" && c.surplusRelease(tenant, dir) != nil {
+	if tenant, dir, releaseKey := releases.SplitKey(key); releaseKey == "" && c.surplusRelease(tenant, dir) != nil {
 		p.RemoveAt = 1
-	} else if row := c.IDRow(tenant, dir, id); row.GetDeleted() != nil {
+	} else if row := c.KeyRow(tenant, dir, releaseKey); row.GetDeleted() != nil {
 		p.RemoveAt = releases.LeasedUntil(row)
 	}
 	return p
@@ -37,7 +36,13 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	if c.Activation(tenant, dir) != nil {
 		return nil
 	}
-	return release.Surplus(c.SpareOldestUnsent(tenant, dir, c.Releases(tenant, dir)), limit)
+	for i, r := range c.Surplus(tenant, dir, limit, 2) {
+		// The oldest release waits for its link, so that one arrives however fast newer ones are published.
+		if i > 0 || !c.Unsent(tenant, dir, r.Name) {
+			return c.NamedRelease(tenant, dir, r.Name)
+		}
+	}
+	return nil
 }
 
 // expireRelease acts on the deadline of a ReleasePlan. It returns about how many rows it has read or removed.
@@ -46,9 +51,9 @@ func (c *State) expireRelease(e core.Entry, key string) int {
 		c.Schedule(key)
 		return 0
 	}
-	tenant, dir, id := releases.SplitKey(key)
-	if id != "" {
-		r := c.FindRelease(tenant, dir, id)
+	tenant, dir, releaseKey := releases.SplitKey(key)
+	if releaseKey != "" {
+		r := c.ReleaseWithKey(tenant, dir, releaseKey)
 		c.NoteRemoval(e, tenant)
 		c.DropUnleased(tenant, r)
 		return int(r.Files)
@@ -57,8 +62,8 @@ func (c *State) expireRelease(e core.Entry, key string) int {
 	c.DispatchLinked(core.Entry{Index: e.Index, ByRule: true, Cmd: &messages.Command{
 		ProposedUnixMs: e.Cmd.ProposedUnixMs,
 		Kind: &messages.Command_ChangeRelease{ChangeRelease: &messages.ChangeRelease{
-			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_DELETE, Name: r.Id,
+			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_DELETE, Name: r.Name,
 		}},
 	}})
-	return int(r.Files) + model.MaxReleases/10 // each turn reads all records of the directory
+	return int(r.Files) + model.MaxKeptReleases/10 // each turn passes the releases that the rule keeps
 }

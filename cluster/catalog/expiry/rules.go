@@ -12,7 +12,6 @@ import (
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -76,7 +75,7 @@ func (c *State) EffectPage(tenant string, m *messages.EffectQuery) (*messages.Ef
 				return &messages.EffectPage{Effect: sum, Next: key}, nil
 			}
 			if dir, ok := strings.CutPrefix(key, releases.DirKey(tenant, "")); ok {
-				for _, r := range release.AllSurplus(c.Releases(tenant, dir), rules.For(dir).KeepReleases) {
+				for _, r := range c.Surplus(tenant, dir, rules.For(dir).KeepReleases, model.MaxReleases) {
 					sum.Versions = sum.Versions.Plus(r.Files, r.SizeBytes)
 				}
 				continue

@@ -177,7 +177,7 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 	l, tenant, dir := c.linkOf(a), a.Request.Tenant, a.Request.Directory
 	received, local := a.Kind == messages.ActivationRow_RECEIVED, c.linkEntry(l, dir+f.Path)
 	if f.Row != nil && !received {
-		c.nameContent(l, release.FilesDir(dir, a.Release.Id)+f.Path, f.Row)
+		c.nameContent(l, release.FilesDir(dir, a.Release.Key)+f.Path, f.Row)
 	}
 	switch {
 	case !replaces(a, local):

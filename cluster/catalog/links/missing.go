@@ -31,6 +31,9 @@ func (c *State) missingAt(l *End, path string) *messages.LinkEntry {
 	return in
 }
 
+// maxMissingReleases can be recorded beyond link.MaxMissing.
+const maxMissingReleases = 1_000
+
 // noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
 // alone says that the offer has no other entries, so that a release was found to be incomplete.
 func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
@@ -38,7 +41,7 @@ func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
 	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
 	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
 	if in.Release != nil {
-		most, outdated = most+model.MaxReleases, outdated && !alone
+		most, outdated = most+maxMissingReleases, outdated && !alone
 	}
 	if old == nil && l.Row.Missing >= most || outdated {
 		return
@@ -83,7 +86,7 @@ func filesDirOf(path string, r *messages.Release) string {
 	if !ok {
 		return ""
 	}
-	return release.FilesDir(place.Directory, r.GetId())
+	return release.FilesDir(place.Directory, r.GetKey())
 }
 
 // endIncomplete stops accepting the files of a release.
@@ -96,8 +99,8 @@ func (c *State) endIncomplete(l *End, stored string) {
 func (c *State) dropIncomplete(l *End, stored string) {
 	c.endArriving(l, stored)
 	place, _ := release.Parse(stored)
-	if tenant := l.Row.Scope.Tenant; !c.Exists(releases.IDKey(tenant, place.Directory, place.Key)) {
-		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Id: place.Key})
+	if tenant := l.Row.Scope.Tenant; !c.Exists(releases.KeyRowAt(tenant, place.Directory, place.Key)) {
+		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Key: place.Key})
 	}
 }
 
@@ -131,9 +134,9 @@ func (c *State) ReleaseDirectories(tenant string, m *messages.ReleaseDirectories
 }
 
 // ArrivesOverLink reports whether a link waits for the files of a release.
-func (c *State) ArrivesOverLink(tenant, dir, id string) bool {
+func (c *State) ArrivesOverLink(tenant, dir, key string) bool {
 	l := c.LinkOver(tenant, dir)
-	return l != nil && c.Exists(l.incompleteKey(release.FilesDir(dir, id)))
+	return l != nil && c.Exists(l.incompleteKey(release.FilesDir(dir, key)))
 }
 
 // arrived ends the wait of a path that has the change with this stamp.

@@ -144,7 +144,7 @@ func brief(state *messages.LinkEntry) *messages.LinkEntry {
 		state.Row = &messages.FileRow{SizeBytes: state.Row.SizeBytes}
 	}
 	if r := state.Release; r != nil {
-		state.Release = &messages.Release{Id: r.Id, SizeBytes: r.SizeBytes}
+		state.Release = &messages.Release{Key: r.Key, Parent: r.Parent, SizeBytes: r.SizeBytes}
 	}
 	return state
 }

@@ -207,6 +207,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 		file := link.Attributes(tenant, in)
 		file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
 		file.Encryption = source.Row.Encryption
+		file.Digests = file.Digests.WithSHA256(source.Row.Digests.GetSha256()) // no node has verified that of an offer
 		row := c.NewRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents

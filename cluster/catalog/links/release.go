@@ -81,13 +81,6 @@ func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Releas
 	}
 }
 
-// IssuedByPeer implements releases.Linker.
-func (c *State) IssuedByPeer(tenant, ref string) bool {
-	return slices.ContainsFunc(c.Links, func(l *End) bool {
-		return l.Row.Scope.Tenant == tenant && release.IssuedBy(ref, l.Row.Peer, tenant)
-	})
-}
-
 // nameContent stamps a file of a release with a name for its content. Rows that share their records get the same name,
 // by which the other cluster shares them, too.
 func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
@@ -124,12 +117,12 @@ func endsCurrent(r *messages.Release, stamp, floor *messages.LinkStamp) bool {
 }
 
 // noteDisplaced is called before an inactive release takes its address. If the current release or its tombstone is
-// there, the other cluster must still learn that none is current. That tombstone is named after the id of r.
+// there, the other cluster must still learn that none is current. That tombstone is named after the key of r.
 func (c *State) noteDisplaced(e core.Entry, l *End, r *messages.Release) {
 	old := c.NamedRelease(l.Row.Scope.Tenant, r.Directory, r.Name)
 	stamp := c.linkEntry(l, release.NamePath(r.Directory, r.Name)).Stamp
 	if endsCurrent(old, stamp, c.floorAt(l, r.Directory)) {
-		c.noteDeletedRelease(e, l, release.NamePath(r.Directory, r.Id), stamp, true)
+		c.noteDeletedRelease(e, l, release.NamePath(r.Directory, r.Key), stamp, true)
 	}
 }
 
@@ -162,24 +155,10 @@ func (c *State) stampRecord(l *End, path string, stamp *messages.LinkStamp) *mes
 	return row.GetRelease()
 }
 
-// SpareOldestUnsent marks the release of a directory that has waited longest for a link as kept. So that release can
-// arrive, however fast newer ones are published.
-func (c *State) SpareOldestUnsent(tenant, dir string, all []*messages.Release) []*messages.Release {
+// Unsent reports whether the record of a release waits for a link.
+func (c *State) Unsent(tenant, dir, name string) bool {
 	l := c.LinkOver(tenant, dir)
-	if l == nil {
-		return all
-	}
-	var oldest *messages.Release
-	var first uint64
-	for _, r := range all {
-		if p := c.pendingAt(l, release.NamePath(dir, r.Name)); p != nil && (oldest == nil || p.FirstChange < first) {
-			oldest, first = r, p.FirstChange
-		}
-	}
-	if oldest != nil {
-		oldest.Keep = true
-	}
-	return all
+	return l != nil && c.pendingAt(l, release.NamePath(dir, name)) != nil
 }
 
 // scheduleRetention schedules keep_releases again if a path is a record that has entered or left the queues.

@@ -1,6 +1,7 @@
 package links
 
 import (
+	"bytes"
 	"maps"
 
 	"tiercel/cluster/catalog/core"
@@ -24,11 +25,16 @@ func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 		c.Dropping(l.Row.Scope.Tenant, place.Directory, place.Key) {
 		return false
 	}
-	if c.Exists(releases.IDKey(l.Row.Scope.Tenant, place.Directory, place.Key)) ||
-		c.Activation(l.Row.Scope.Tenant, place.Directory).GetRelease().GetId() == place.Key {
-		return local.Lost && link.HasContent(local.Row, in)
+	if c.Exists(releases.KeyRowAt(l.Row.Scope.Tenant, place.Directory, place.Key)) ||
+		c.Activation(l.Row.Scope.Tenant, place.Directory).GetRelease().GetKey() == place.Key {
+		return local.Lost && hasHashedContent(local.Row, in)
 	}
-	return local.Lost || !link.HasContent(local.Row, in)
+	return local.Lost || !hasHashedContent(local.Row, in)
+}
+
+// hasHashedContent is link.HasContent for a file of a release. The peer's word for the content is not enough.
+func hasHashedContent(row *messages.FileRow, in *messages.LinkEntry) bool {
+	return link.HasContent(row, in) && bytes.Equal(row.SHA256(), in.Row.SHA256())
 }
 
 // maxSearchedReleases limits the releases in which an offered file is looked for.
@@ -42,14 +48,25 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 		return messages.LinkVerdict_LINK_DONE
 	}
 	paths := []string{place.Directory + place.Relative}
-	c.Ascend(releases.IDKey(tenant, place.Directory, ""), func(id, _ string) bool {
-		paths = append(paths, release.FilesDir(place.Directory, id)+place.Relative)
+	record, _ := c.Value(l.incompleteKey(release.FilesDir(place.Directory, place.Key)))
+	parent := c.FindRelease(tenant, place.Directory, c.missingAt(l, record).GetRelease().GetParent())
+	if parent != nil {
+		paths = append(paths, release.FilesDir(place.Directory, parent.Key)+place.Relative)
+	}
+	c.Ascend(releases.KeyRowAt(tenant, place.Directory, ""), func(key, _ string) bool {
+		paths = append(paths, release.FilesDir(place.Directory, key)+place.Relative)
 		return len(paths) <= maxSearchedReleases
 	})
 	for _, path := range paths {
 		same := c.FileAt(namespace.FileKey(tenant, path))
 		if !link.HasContent(same, in) || same.Tier != in.Row.Tier || same.ContentType != in.Row.ContentType ||
 			!maps.Equal(same.Meta, in.Row.Meta) || !same.Encryption.Satisfies(in.Row.Encryption) || c.Unreadable(same) {
+			continue
+		}
+		if len(same.SHA256()) == 0 { // the node hashes the plain file, and the offer is repeated
+			return messages.LinkVerdict_LINK_REUSE
+		}
+		if !hasHashedContent(same, in) {
 			continue
 		}
 		if c.CheckQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(same.Meta), Files: 1}) != nil {
@@ -75,7 +92,8 @@ func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) 
 		return refusal.New("no_link")
 	}
 	in := &messages.LinkEntry{
-		Path: file.Path, Stamp: file.LinkStamp, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C},
+		Path: file.Path, Stamp: file.LinkStamp,
+		Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, Digests: file.Digests},
 	}
 	res := &messages.CommandResult{Version: e.Index}
 	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
@@ -96,7 +114,7 @@ func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts
 	for i, in := range entries {
 		place, _ := release.Parse(in.Path)
 		if verdict := messages.LinkVerdict(verdicts[i]); place.Kind == release.KindFile &&
-			verdict != messages.LinkVerdict_LINK_DONE {
+			verdict != messages.LinkVerdict_LINK_DONE && verdict != messages.LinkVerdict_LINK_REUSE {
 			stored, wanted = release.FilesDir(place.Directory, place.Key), append(wanted, i)
 			fits = fits && verdict != messages.LinkVerdict_LINK_NO_QUOTA
 			more = more.Plus(c.ChargeFor(link.Attributes(tenant, in)))

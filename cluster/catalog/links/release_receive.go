@@ -29,8 +29,8 @@ func (c *State) receiveRecord(
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
-	owner, old := c.ReleaseWithID(tenant, dir, r.Id), c.NamedRelease(tenant, dir, r.Name)
-	if !alone || owner != nil && owner.Name != r.Name || c.Dropping(tenant, dir, r.Id) {
+	owner, old := c.ReleaseWithKey(tenant, dir, r.Key), c.NamedRelease(tenant, dir, r.Name)
+	if !alone || owner != nil && (owner.Name != r.Name || owner.Id != r.Id) || c.Dropping(tenant, dir, r.Key) {
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
 	if a := c.receiving(l, dir, in); a != nil {
@@ -45,9 +45,9 @@ func (c *State) receiveRecord(
 	case old == nil && c.CountReleases(tenant, dir) >= model.MaxReleases:
 		return messages.LinkVerdict_LINK_NO_QUOTA, ""
 	case old == nil:
-		a.NeededFiles = 3 // the record, the id row, and the row that names the current release
-	case old.Id != r.Id && link.MayHaveMissed(l.Row, in.Stamp, local.Stamp):
-		a.Loser = old.Id
+		a.NeededFiles = 3 // the record, the key row, and the row that names the current release
+	case old.Key != r.Key && link.MayHaveMissed(l.Row, in.Stamp, local.Stamp):
+		a.Loser = old.Key
 	}
 	return verdictOf(c.StartActivation(e, a))
 }
@@ -67,9 +67,11 @@ func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished 
 	switch reason := res.Details[model.DetailReason]; {
 	case res.Unfinished != "" || reason == "directory_busy":
 		return messages.LinkVerdict_LINK_BUSY, res.Unfinished
+	case reason == model.ReasonIDBound:
+		return messages.LinkVerdict_LINK_BOUND, ""
 	case res.Code == "":
 		return messages.LinkVerdict_LINK_DONE, ""
-	case reason == "directory_changed" || reason == "file_unreadable":
+	case reason == "directory_changed" || reason == "file_unreadable" || reason == model.ReasonUnhashed:
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
 	return messages.LinkVerdict_LINK_NO_QUOTA, ""
@@ -79,10 +81,10 @@ func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished 
 func (c *State) applyRecord(e core.Entry, l *End, a *activation) {
 	tenant, r := l.Row.Scope.Tenant, a.Release
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
-	if a.Offered.Activation == nil && old.GetId() != r.Id {
+	if a.Offered.Activation == nil && old.GetKey() != r.Key {
 		c.noteDisplaced(e, l, r)
 	}
-	if old != nil && old.Id != r.Id {
+	if old != nil && old.Key != r.Key {
 		if old.Current && a.Stamp == nil {
 			c.requestWalk(l)
 		}
@@ -115,7 +117,7 @@ func (c *State) receiveDeletedRelease(
 	case !link.Knew(in.Stamp, local.Stamp):
 		a := newActivation(l, messages.ActivationRow_RECEIVED, r)
 		a.Request.Action, a.Pass = messages.ChangeRelease_DELETE, messages.ActivationRow_SURVEY
-		a.Offered, a.Loser = in.Stamp, r.Id
+		a.Offered, a.Loser = in.Stamp, r.Key
 		return verdictOf(c.StartActivation(e, a))
 	}
 	c.applyDeletedRelease(e, l, in)

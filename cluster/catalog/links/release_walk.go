@@ -33,7 +33,7 @@ func (c *State) carrierOf(l *End, state *messages.LinkEntry) string {
 
 // queueAfterRelease queues what must follow a current release that has been sent: its locked plain files, because a
 // release carries no locks, and the deletions of its plain files, because a restored receiver has created them again.
-// It does nothing for other paths. If it pauses, it sets p.Cursor and returns the id of the release.
+// It does nothing for other paths. If it pauses, it sets p.Cursor and returns the key of the release.
 func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages.LinkPending) (unfinished string) {
 	place, isRecord := release.Parse(path)
 	tenant, dir := l.Row.Scope.Tenant, place.Directory
@@ -41,9 +41,9 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 		len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir)) {
 		return ""
 	}
-	id := c.NamedRelease(tenant, dir, place.Key).Id
+	key := c.NamedRelease(tenant, dir, place.Key).Key
 	for more := true; more; more = p.Cursor != "" {
-		files, next := c.Page(tenant, release.FilesDir(dir, id), p.Cursor)
+		files, next := c.Page(tenant, release.FilesDir(dir, key), p.Cursor)
 		for _, f := range files {
 			switch state := c.linkEntry(l, dir+f.Path); {
 			case state.Row.GetLock() != nil && c.carrierOf(l, state) == path:
@@ -54,7 +54,7 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 			}
 			if c.StepDone() {
 				p.Cursor = f.Path + "\x00"
-				return id
+				return key
 			}
 		}
 		p.Cursor = next
@@ -168,7 +168,7 @@ func (c *State) readReleaseFiles(l *End, q *messages.LinkQuery, page *messages.L
 	if r == nil {
 		return nil
 	}
-	files, _, next := c.List(scope.Tenant, release.FilesDir(place.Directory, r.Id), "", q.After, model.MaxListLimit)
+	files, _, next := c.List(scope.Tenant, release.FilesDir(place.Directory, r.Key), "", q.After, model.MaxListLimit)
 	size := 0
 	for i, f := range files {
 		if size >= link.MaxPageBytes {

@@ -28,7 +28,7 @@ type Survey struct {
 
 // chargedTables are the tables whose rows count for quotas, in key order.
 var chargedTables = []string{
-	table.PrefixBucket, table.PrefixCharge, table.ReleaseIDs.Prefix, table.ReleaseDirs.Prefix, table.Releases.Prefix,
+	table.PrefixBucket, table.PrefixCharge, table.ReleaseKeys.Prefix, table.ReleaseDirs.Prefix, table.Releases.Prefix,
 	table.PrefixMultipart, table.PrefixFile,
 }
 
@@ -165,7 +165,7 @@ func ChargeOfRow(row proto.Message) quota.Usage {
 		return quota.ChargeMultipart(row)
 	case *messages.BucketRow:
 		return quota.ChargeBucket(row)
-	case *messages.ReleaseRow, *messages.ReleaseIDRow, *messages.ReleaseDirectoryRow:
+	case *messages.ReleaseRow, *messages.ReleaseKeyRow, *messages.ReleaseDirectoryRow:
 		return quota.Usage{Files: 1}
 	}
 	return quota.Usage{}

@@ -1,14 +1,7 @@
 package refusal
 
 import (
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
-
-	"tiercel/cluster/license"
 	"tiercel/cluster/model"
-	"tiercel/messages"
 )
 
 // Reason names a kind of refusal. Reasons and facts are stored in session rows and so are part of the state. The
@@ -154,8 +147,7 @@ var refusals = map[Reason]refusal{
 		"{address} would become the address of a release, which would hide the plain files there; " +
 			"move them with 'tiercel mv', or choose a name with another address"},
 	model.ReasonReleaseExists: {model.CodeConflict,
-		"the release {release} exists with other content, or with files that were uploaded separately; " +
-			"choose another name, or delete it first"},
+		"the release {release} exists with other content; choose another name, or delete it first"},
 	model.ReasonStagedTier: {model.CodeConflict,
 		"{path} has tier {tier}, but a release of {directory} needs tier {needs_tier}; stage the files next to that " +
 			"directory ('tiercel put --release' and POST /releases/staging do), or change their tier first"},
@@ -169,18 +161,34 @@ var refusals = map[Reason]refusal{
 	"tags_contested": {model.CodeConflict,
 		"too many releases have these tags; move them one at a time with 'tiercel release tag --move'"},
 	model.ReasonTagExists: {model.CodeConflict,
-		"{release} is already the name, a tag or a short id of a release; choose another one, or move the tag with " +
-			"'tiercel release tag --move'"},
+		"{release} is already the name, a tag, a branch or a short id of a release; choose another one, or move the " +
+			"tag with 'tiercel release tag --move'"},
 	"tags_full": {model.CodeConflict,
 		"the release has {limit} tags, which is the limit; remove one with 'tiercel release untag'"},
 	"tag_remains": {model.CodeOverloaded,
 		"a linked cluster has given the tag {release} to many releases, and some still have it; repeat the request"},
 	"name_is_id": {model.CodeConflict,
-		"{release} is a release id of this cluster or of a linked one, so it cannot be a name; choose another one"},
+		"{release} is the id of a release, so it cannot be a name; choose another one"},
+	"not_an_import": {model.CodePermissionDenied,
+		"{release} looks like an upstream commit, and importing one needs the right to delete; choose another name"},
+	model.ReasonIDBound: {model.CodeConflict,
+		"{release} stands for other content in this directory, or in one above or below it, and that cannot change"},
+	model.ReasonNameUsed: {model.CodeConflict,
+		"{release} has meant another release of this directory, or of one above or below it, and using it again " +
+			"needs the right to delete that release; choose another name"},
+	"shared_id": {model.CodeConflict, "several releases have the id {release}; delete one by its name"},
+	"equal_releases_full": {model.CodeConflict,
+		"{limit} stored or leased releases have these files, this parent and this message; change the message"},
+	"branches_full": {model.CodeConflict,
+		"the release is the head of {limit} branches, which is the limit; push to one of them, or delete one"},
+	model.ReasonUnhashed: {model.CodeConflict,
+		"{directory} got new files while it was being hashed; publish again when all writers have finished"},
+	model.ReasonExpectDigest: {model.CodePreconditionFailed,
+		"the files do not have the expected digest, so nothing was published; somebody may have changed them"},
 	model.ReasonAmbiguousRef: {model.CodeConflict,
 		"{release} matches several releases; use a full id, which 'tiercel release ls DIR --output json' shows"},
 	model.ReasonNoEntry: {model.CodeNotFound,
-		"{path} cannot be deleted, because the current release does not have it; nothing was committed"},
+		"{path} cannot be deleted, because the parent commit does not have it; nothing was committed"},
 	"too_many_deletions": {model.CodeTooLarge,
 		"the commit deletes too many files with long paths or large metadata; delete folders, or make several commits"},
 	model.ReasonPathConflict: {model.CodeConflict,
@@ -200,7 +208,7 @@ var refusals = map[Reason]refusal{
 			"metadata, versioning, lifecycle rules, a link, or files to replace. Nothing was changed; " +
 			"'tiercel mv -r' moves the files one by one"},
 	model.ReasonIfCurrent: {model.CodePreconditionFailed,
-		"the current release is '{current}' (empty: there is none), which if_current excludes"},
+		"the current release of {ref} is '{current}' (empty: there is none), which if_current excludes"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
 		"{directory} has more than {limit} files, or too much metadata for one change; split the directory. " +
 			"Renames have a lower limit than releases"},
@@ -327,40 +335,3 @@ var refusals = map[Reason]refusal{
 	"uploads_full": {model.CodeOverloaded,
 		"the session has {uploads} uploads in progress; finish or abort some"},
 }
-
-// New returns the result for a reason. facts are pairs of name and value.
-func New(why Reason, facts ...string) *messages.CommandResult {
-	details := make(map[string]string, 1+len(facts)/2)
-	details[detailReason] = string(why)
-	for i := 0; i+1 < len(facts); i += 2 {
-		details[facts[i]] = facts[i+1]
-	}
-	return Explain(&messages.CommandResult{Code: string(refusals[why].code), Details: details})
-}
-
-func BadField(name string) *messages.CommandResult { return New("bad_field", "field", name) }
-
-func TooLarge(field string, limit uint64) *messages.CommandResult {
-	return New("too_large", "field", field, "limit", Decimal(limit))
-}
-
-// Explain adds the sentence to a refusal, because rows do not have it.
-func Explain(res *messages.CommandResult) *messages.CommandResult {
-	if res.Code == "" {
-		return res
-	}
-	if res.Details[detailReason] == "unlicensed" {
-		res.Message = license.Sentence(res.Details)
-		return res
-	}
-	text := refusals[Reason(res.Details[detailReason])].text
-	for _, name := range slices.Sorted(maps.Keys(res.Details)) {
-		text = strings.ReplaceAll(text, "{"+name+"}", res.Details[name])
-	}
-	res.Message = text
-	return res
-}
-
-func Signed(v int64) string { return strconv.FormatInt(v, 10) }
-
-func Decimal(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -95,7 +95,7 @@ func sourceOf(a *activation) string {
 	return cmp.Or(a.Request.From, a.Request.Directory)
 }
 
-func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory, a.Release.Id) }
+func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory, a.Release.Key) }
 
 // activate begins or continues a PUBLISH or an ACTIVATE.
 func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
@@ -110,7 +110,7 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 	}
 	switch {
 	case m.Continues == "":
-	case m.Continues == known.GetId() && (publishes || known.Current): // another entry has finished it
+	case m.Continues == known.GetKey() && (publishes || known.Current): // another entry has finished it
 		return &messages.CommandResult{Version: e.Index, Release: known}
 	case !publishes || m.Commit: // beginning again could undo a newer release, or would lack the deletions
 		return refusal.New(model.ReasonActivationEnded, "release", m.Name)
@@ -200,7 +200,7 @@ func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *
 	if res == nil {
 		c.SealStaging(tenant, a.Request.From)
 		c.StoreActivation(a)
-		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Id}
+		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Key}
 	}
 	c.removeActivation(a)
 	if res.Code != "" && a.Pass == messages.ActivationRow_COPY {

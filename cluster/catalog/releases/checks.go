@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -47,6 +48,9 @@ func (c *State) checkFile(
 	}
 	if a.Chunk > 0 {
 		return nil
+	}
+	if len(f.Row.SHA256()) == 0 {
+		return refusal.New(model.ReasonUnhashed, "directory", cmp.Or(m.From, m.Directory))
 	}
 	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {
 		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))
@@ -112,6 +116,9 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 	if a.Arrived != nil && !release.Intact(a.Release, a.Arrived) {
 		return sourceChanged(a)
 	}
+	if a.Arrived != nil {
+		return c.CheckBindings(m.Tenant, a.Release)
+	}
 	if m.Action != messages.ChangeRelease_PUBLISH {
 		return nil
 	}
@@ -121,22 +128,28 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 	if a.Release.Files == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", sourceOf(a))
 	}
-	if refused := cmp.Or(checkCount(m, a.Release), c.checkCurrent(m)); refused != nil {
+	a.Release.Id = release.ID(a.Release)
+	refused := cmp.Or(checkExpected(m, a.Release), c.checkCurrent(m), c.CheckBindings(m.Tenant, a.Release))
+	if refused != nil {
 		return refused
 	}
-	a.NeededFiles += 2 // the record and the id row
+	a.NeededFiles += 2 // the record and the key row
 	if !c.Exists(DirKey(m.Tenant, m.Directory)) {
 		a.NeededFiles++
 	}
 	return nil
 }
 
-func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {
-	if m.ExpectFiles == nil || *m.ExpectFiles == r.Files {
-		return nil
+// checkExpected checks the conditions expect_files and expect_digest.
+func checkExpected(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {
+	switch {
+	case m.ExpectFiles != nil && *m.ExpectFiles != r.Files:
+		return refusal.New(model.ReasonExpectFiles, "files", refusal.Decimal(r.Files), "expected",
+			refusal.Decimal(*m.ExpectFiles))
+	case m.ExpectDigest != "" && m.ExpectDigest != r.Digest:
+		return refusal.New(model.ReasonExpectDigest)
 	}
-	return refusal.New(model.ReasonExpectFiles, "files", refusal.Decimal(r.Files), "expected",
-		refusal.Decimal(*m.ExpectFiles))
+	return nil
 }
 
 // countFile accounts for a plain file that will be deleted.
@@ -183,12 +196,14 @@ func (c *State) peakRows(a *activation) int64 {
 	return int64(a.Release.Files) + records
 }
 
-// compareFile rejects a repeated publish unless the release is known to have the content of a file.
+// compareFile rejects a repeated publish unless the release has the content of a file.
 func (c *State) compareFile(a *activation, f *messages.ListedFile, pause func() bool) *messages.CommandResult {
 	m := a.Request
 	stored := &messages.ListedFile{Path: f.Path, Row: c.fileIn(a, release.FilesDir(m.Directory, a.Repeats), f)}
 	switch {
-	case stored.Row == nil || !sameRecords(stored.Row, f.Row) && !messages.EqualContent(stored.Row, f.Row):
+	case !messages.Differ(stored.Row, f.Row) && len(f.Row.SHA256()) == 0 && !f.Row.NeedsCustomerKey():
+		return refusal.New(model.ReasonUnhashed, "directory", sourceOf(a))
+	case messages.Differ(stored.Row, f.Row) || !bytes.Equal(stored.Row.SHA256(), f.Row.SHA256()):
 		return refusal.New(model.ReasonReleaseExists, "release", m.Name)
 	case m.From == "" || sameRecords(stored.Row, f.Row):
 		a.Chunk = 0
@@ -209,7 +224,7 @@ func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult 
 	if !consumed && found.Files != known.Files {
 		return refusal.New(model.ReasonReleaseExists, "release", m.Name)
 	}
-	if refused := checkCount(m, known); refused != nil {
+	if refused := checkExpected(m, known); refused != nil {
 		return refused
 	}
 	if consumed || m.From == "" {

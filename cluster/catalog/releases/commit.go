@@ -13,8 +13,8 @@ import (
 	"tiercel/messages"
 )
 
-// A commit is a publish whose source is a staging area on top of a base: the release that is current when it begins
-// (decision 77). Until it ends, no other release of the directory can become current or be deleted.
+// A commit is a publish whose source is a staging area on top of a base: the current release or the branch's head
+// when it begins (decision 77). Until it ends, that ref cannot move, and no release of the directory can be deleted.
 
 func baseOf(a *activation) string { return release.FilesDir(a.Request.Directory, a.Base) }
 
@@ -28,7 +28,10 @@ func (c *State) beginCommit(a *activation, deleted release.Deletions) *messages.
 	if next, _ := c.Seek(own + "\x00"); strings.HasPrefix(next, own) {
 		return refusal.New(model.ReasonNestedReleases, "directory", m.Directory)
 	}
-	a.Base = c.FindRelease(m.Tenant, m.Directory, model.LatestRelease).GetId()
+	a.Base = c.head(m).GetKey()
+	if a.Base == "" && m.Branch != "" {
+		return noRelease(m.Directory, "on the branch "+m.Branch)
+	}
 	for _, path := range deleted {
 		exists := c.Exists
 		if strings.HasSuffix(path, "/") {

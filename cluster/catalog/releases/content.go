@@ -107,7 +107,7 @@ func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f P
 		return
 	}
 	if c.ShareCharge(e, tenant, f.Row) {
-		c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Id)+f.Path), f.Row)
+		c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+f.Path), f.Row)
 	}
 	if f.Unchanged { // lifecycle rules must not expire a part of the new content early
 		f.Plain.AgesFromMs = c.Clock.RunningMs

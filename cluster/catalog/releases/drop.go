@@ -14,13 +14,13 @@ import (
 // Files that an activation needs stay, unless it is a received one that can still be cancelled.
 func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
 	a := c.Activation(tenant, r.Directory)
-	if a != nil && a.Release.Id == r.Id && a.Request.Action != messages.ChangeRelease_DELETE {
+	if a != nil && a.Release.Key == r.Key && a.Request.Action != messages.ChangeRelease_DELETE {
 		if a.Kind != messages.ActivationRow_RECEIVED || Committed(a) {
 			return
 		}
 		c.removeActivation(a)
 	}
-	if stored := release.FilesDir(r.Directory, r.Id); !c.Exhausted() {
+	if stored := release.FilesDir(r.Directory, r.Key); !c.Exhausted() {
 		c.dropFiles(tenant, stored, "", c.Exhausted)
 	} else if c.Has(namespace.FileKey(tenant, stored)) {
 		table.DroppedReleases.Put(c, rowName(tenant, stored), &messages.DroppedReleaseRow{})
@@ -28,8 +28,8 @@ func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
 }
 
 // Dropping reports whether files of a release are still being removed.
-func (c *State) Dropping(tenant, dir, id string) bool {
-	return table.DroppedReleases.Get(c, rowName(tenant, release.FilesDir(dir, id))) != nil
+func (c *State) Dropping(tenant, dir, key string) bool {
+	return table.DroppedReleases.Get(c, rowName(tenant, release.FilesDir(dir, key))) != nil
 }
 
 // continueDrop removes files of the first dropped release whose row has a name with this prefix.

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// changeLease takes, renews or ends a lease. Leases are in the id row of their release, so they add no rows.
+// changeLease takes, renews or ends a lease. Leases are in the key row of their release, so they add no rows.
 func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	r, refused := c.lookUp(m.Tenant, m.Directory, m.Name)
 	ending := m.Action == messages.ChangeRelease_END_LEASE
@@ -18,7 +18,7 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	} else if r == nil {
 		return refused
 	}
-	row, res := c.IDRow(m.Tenant, r.Directory, r.Id), &messages.CommandResult{}
+	row, res := c.KeyRow(m.Tenant, r.Directory, r.Key), &messages.CommandResult{}
 	id := cmp.Or(m.Lease, e.UniqueID())
 	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
 		return l.Id == id || c.Due(l.EndsMs)
@@ -30,7 +30,7 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 		}
 		res.Id, res.Release, row.Leases = id, r, addLease(row.Leases, id, ends)
 	}
-	c.SetRow(IDKey(m.Tenant, r.Directory, r.Id), row)
+	c.SetRow(KeyRowAt(m.Tenant, r.Directory, r.Key), row)
 	if r.Deleted {
 		c.DropUnleased(m.Tenant, r)
 	}
@@ -52,8 +52,8 @@ func addLease(leases []*messages.ReleaseLease, id, endsMs uint64) []*messages.Re
 	return append(leases, &messages.ReleaseLease{EndsMs: endsMs})
 }
 
-// LeasedUntil returns when the last lease in an id row ends. It is positive.
-func LeasedUntil(row *messages.ReleaseIDRow) uint64 {
+// LeasedUntil returns when the last lease in an key row ends. It is positive.
+func LeasedUntil(row *messages.ReleaseKeyRow) uint64 {
 	until := uint64(1)
 	for _, l := range row.GetLeases() {
 		until = max(until, l.EndsMs)
@@ -61,11 +61,12 @@ func LeasedUntil(row *messages.ReleaseIDRow) uint64 {
 	return until
 }
 
-// DropUnleased removes the files and the id row of a deleted release, unless a lease holds them.
+// DropUnleased removes the files and the key row of a deleted release, unless a lease holds them.
 func (c *State) DropUnleased(tenant string, r *messages.Release) {
-	if row := c.IDRow(tenant, r.Directory, r.Id); len(row.Leases) > 0 && !c.Due(LeasedUntil(row)) {
+	if row := c.KeyRow(tenant, r.Directory, r.Key); len(row.Leases) > 0 && !c.Due(LeasedUntil(row)) {
 		return
 	}
 	c.DropReleaseFiles(tenant, r)
-	c.removeCounted(tenant, IDKey(tenant, r.Directory, r.Id))
+	c.unbindKey(tenant, r)
+	c.removeCounted(tenant, KeyRowAt(tenant, r.Directory, r.Key))
 }

@@ -13,8 +13,7 @@ import (
 
 // checkNewName returns a refusal unless the directory of a command can get a further release with its name.
 func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult {
-	never := func(*messages.Release) bool { return false }
-	if refused := c.checkUnused(m.Tenant, m.Directory, m.Name, never); refused != nil {
+	if refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never), c.checkReuse(m, m.Name)); refused != nil {
 		return refused
 	}
 	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
@@ -45,15 +44,16 @@ func (c *State) checkAnnounced(m *messages.ChangeRelease) *messages.CommandResul
 	case c.NamedRelease(m.Tenant, m.Directory, m.Name) != nil:
 		return refusal.New("name_exists", "release", m.Name)
 	}
-	return cmp.Or(c.checkNewName(m), c.checkCurrent(m))
+	return cmp.Or(c.checkNewName(m), c.checkBranch(m, nil), c.checkCurrent(m))
 }
 
 // maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
 const maxSiblings = 100
 
-// checkAddress rejects a new name or tag if it would hide plain files (decision 81).
+// checkAddress rejects a new name or tag if it would hide plain files or releases (decision 81).
 func (c *State) checkAddress(tenant string, a release.Address) *messages.CommandResult {
-	if c.Has(namespace.FileKey(tenant, a.Prefix())) && c.tagOwner(tenant, a.Directory, a.Ref) == "" {
+	taken := c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
+	if taken && c.tagOwner(tenant, a.Directory, a.Ref) == "" {
 		return refusal.New("address_taken", "address", a.Prefix())
 	}
 	if c.Exists(DirKey(tenant, a.Directory)) {

@@ -130,31 +130,31 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		case known.Deleted:
 			return noRelease(m.Directory, m.Name)
 		case known.Current:
-			return c.checkRequestedTags(a, known)
+			return c.checkRequestedRefs(a, known)
 		}
-		return cmp.Or(c.checkCurrent(m), c.checkRequestedTags(a, known))
+		return cmp.Or(c.checkCurrent(m), c.checkRequestedRefs(a, known))
 	}
 	a.Release = &messages.Release{
-		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author,
+		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author, PushedTo: m.Branch,
+		Parent: cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
 	}
 	if m.From != "" {
 		a.Release.Staged = release.Hash(m.From)
 	}
-	// A link may have stored files under an id that its peer has guessed.
-	for a.Release.Id == "" || c.Has(namespace.FileKey(m.Tenant, storeOf(a))) {
-		hash := release.Hash(a.Release.Id, m.Directory, m.Name, c.ClusterRow.ClusterId,
+	// A link may have stored files under a key that its peer has guessed.
+	for a.Release.Key == "" || c.Has(namespace.FileKey(m.Tenant, storeOf(a))) {
+		a.Release.Key = release.Hash(a.Release.Key, m.Directory, m.Name, c.ClusterRow.ClusterId,
 			fmt.Sprint(c.ClusterRow.Generation, e.Index, e.Cmd.ProposedUnixMs))
-		a.Release.Id = release.NewID(hash, c.ClusterRow.ClusterId, m.Tenant)
 	}
 	ended := c.CheckStaging(m.Tenant, sourceOf(a))
 	if known != nil && known.Id != m.Replaces {
-		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Id
+		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Key
 		if ended != nil || m.Commit { // only the staging area identifies a commit
 			return c.endCompare(e, a)
 		}
 		return nil
 	}
-	if refused := cmp.Or(c.checkName(m, known), c.checkRequestedTags(a, known)); refused != nil {
+	if refused := cmp.Or(c.checkName(m, known), c.checkRequestedRefs(a, known)); refused != nil {
 		return refused
 	}
 	if ended == nil && m.Commit {
@@ -230,7 +230,9 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	if c.ShareCharge(e, m.Tenant, row) || m.From == "" {
 		c.SetRow(namespace.FileKey(m.Tenant, dir+f.Path), row)
 	}
-	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, c.SharedCopy(e, row))
+	stored := c.SharedCopy(e, row)
+	stored.Digests = stored.Digests.WithSHA256(f.Row.Digests.GetSha256()) // the plain file may lack it
+	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, stored)
 	AddNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
 	return nil
 }
@@ -271,7 +273,7 @@ func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	}
 }
 
-// finish makes the release visible and current, gives it its tags, and deletes the release that it replaces.
+// finish makes the release visible and current, gives it its refs, and deletes the release that it replaces.
 func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	tenant, r, created := a.Request.Tenant, a.Release, a.Request.Action == messages.ChangeRelease_PUBLISH
 	if a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND {
@@ -280,16 +282,16 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	}
 	known := c.NamedRelease(tenant, r.Directory, r.Name)
 	if created {
-		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, 1
-		if all := c.Releases(tenant, r.Directory); len(all) > 0 {
-			r.Order = all[0].Order + 1
+		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, c.DirRow(tenant, r.Directory).GetLastOrder()+1
+		r.Tags, r.Branches, r.Keep = known.GetTags(), known.GetBranches(), r.Keep || known.GetKeep()
+		if r.PushedTo != "" {
+			r.Branches = []string{r.PushedTo}
 		}
-		r.Tags, r.Keep = known.GetTags(), r.Keep || known.GetKeep()
 	} else {
 		r = known // its keep may have changed between the steps
 	}
 	if created || len(a.Request.Tags) > 0 {
-		c.takeTags(e, a)
+		c.takeRefs(e, a)
 		r.Tags = withTags(r.Tags, a.Request.Tags)
 		c.StoreRecord(e, tenant, r) // keeps the stamp of a replaced record, from which a link derives the next one
 	}
@@ -304,5 +306,8 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		c.Linker.FinishActivation(e, a)
 	}
 	r = c.NamedRelease(tenant, r.Directory, r.Name)
+	if created {
+		r.Siblings = uint32(c.CountReleases(tenant, r.Directory))
+	}
 	return &messages.CommandResult{Version: e.Index, Created: created, Release: r}
 }

@@ -35,19 +35,22 @@ func noRelease(path, ref string) *messages.CommandResult {
 // QueryRelease answers a ReleaseQuery.
 func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messages.Release, _ error) {
 	var refused *messages.CommandResult
-	if m.Directory == "" {
+	switch {
+	case m.Directory == "":
 		r, refused = c.resolveRelease(tenant, m.Prefix, m.Ref)
-	} else {
+	case m.Key != "":
+		r, refused = c.ReleaseWithKey(tenant, m.Directory, m.Key), noRelease(m.Directory, "with these files")
+	default:
 		r, refused = c.lookUp(tenant, m.Directory, m.Ref)
 	}
 	if r == nil {
 		return nil, refused.Err("find release")
 	}
-	c.hideLostTags(tenant, r.Directory, r)
+	c.hideLostRefs(tenant, r.Directory, r)
 	return r, nil
 }
 
-// recordPageBytes fit into one message. They hold all releases of a directory, unless most have long messages or tags.
+// recordPageBytes fit into one message.
 const recordPageBytes = 768 << 10
 
 // ReleasesPage answers a ReleasesQuery.
@@ -63,7 +66,7 @@ func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages
 	})
 	for _, r := range reply.Releases {
 		r.Current = r.Name == current
-		c.hideLostTags(tenant, m.Directory, r)
+		c.hideLostRefs(tenant, m.Directory, r)
 	}
 	a := c.Activation(tenant, m.Directory)
 	reply.Publishing = Committed(a) && a.Request.Action == messages.ChangeRelease_PUBLISH
@@ -71,7 +74,7 @@ func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages
 }
 
 // rowsPerPage keeps a page of the largest release rows within one message.
-const rowsPerPage = 200
+const rowsPerPage = 100
 
 // ReleaseRowsPage answers a ReleaseRowsQuery.
 func (c *State) ReleaseRowsPage(tenant string, m *messages.ReleaseRowsQuery) *messages.ReleaseRowsPage {
@@ -89,7 +92,7 @@ func (c *State) ReleaseRowsPage(tenant string, m *messages.ReleaseRowsQuery) *me
 // DirectoriesWithReleases returns the first directories with a prefix that have a release, even a deleted or an
 // unfinished one.
 func (c *State) DirectoriesWithReleases(tenant, prefix string, limit int) (dirs []string) {
-	root := table.ReleaseIDs.Prefix + rowName(tenant, "")
+	root := table.ReleaseKeys.Prefix + rowName(tenant, "")
 	for key, _ := c.Seek(root + prefix); strings.HasPrefix(key, root+prefix) && len(dirs) < limit; {
 		dir, _, _ := strings.Cut(key[len(root):], "\x00")
 		dirs = append(dirs, dir)

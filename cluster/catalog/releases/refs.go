@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/catalog/refusal"
-	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -20,9 +19,9 @@ func (c *State) NamedRelease(tenant, dir, name string) *messages.Release {
 	return r
 }
 
-// ReleaseWithID returns the release of a directory with exactly this id, which may be deleted, or nil.
-func (c *State) ReleaseWithID(tenant, dir, id string) *messages.Release {
-	row := c.IDRow(tenant, dir, id)
+// ReleaseWithKey returns the release of a directory with a key, which may be deleted, or nil.
+func (c *State) ReleaseWithKey(tenant, dir, key string) *messages.Release {
+	row := c.KeyRow(tenant, dir, key)
 	if r := row.GetDeleted(); r != nil {
 		r.Directory, r.Deleted = dir, true
 		return r
@@ -31,21 +30,28 @@ func (c *State) ReleaseWithID(tenant, dir, id string) *messages.Release {
 }
 
 // FindRelease returns the release of a directory with a name or an id, or the current one, or nil. Only its id finds a
-// deleted release. An id never finds a release that a link has delivered with that id as its name.
+// deleted release. Of several with the same id, it prefers the oldest one that has a name.
 func (c *State) FindRelease(tenant, dir, ref string) *messages.Release {
-	switch {
-	case ref == model.LatestRelease:
+	if ref == model.LatestRelease {
 		ref = c.CurrentName(tenant, dir)
-	case c.isID(tenant, dir, ref):
-		return c.ReleaseWithID(tenant, dir, ref)
 	}
-	return c.NamedRelease(tenant, dir, ref)
+	found := c.NamedRelease(tenant, dir, ref)
+	if found != nil || !model.IsReleaseID(ref) {
+		return found
+	}
+	for _, key := range c.Binding(tenant, dir, ref).GetKeys() {
+		if found = c.ReleaseWithKey(tenant, dir, key); !found.GetDeleted() {
+			break
+		}
+	}
+	return found
 }
 
-// isID reports whether ref is the id of a stored release, or any id of this cluster or of a linked one.
-func (c *State) isID(tenant, dir, ref string) bool {
-	return model.IsReleaseID(ref) && (release.IssuedBy(ref, c.ClusterRow.ClusterId, tenant) ||
-		c.Linker.IssuedByPeer(tenant, ref) || c.Exists(IDKey(tenant, dir, ref)))
+// sharesID reports whether another named release has the id of r.
+func (c *State) sharesID(tenant string, r *messages.Release) bool {
+	return slices.ContainsFunc(c.Binding(tenant, r.Directory, r.Id).GetKeys(), func(key string) bool {
+		return key != r.Key && c.KeyRow(tenant, r.Directory, key).GetDeleted() == nil
+	})
 }
 
 // matches returns releases of a directory that a client's ref can mean. There are several only if it is ambiguous.
@@ -62,30 +68,24 @@ func (c *State) matches(tenant, dir, ref string) (found []*messages.Release) {
 	if !model.IsShortID(ref) {
 		return found
 	}
-	for _, id := range c.completions(IDKey(tenant, dir, ""), ref) {
-		add(c.ReleaseWithID(tenant, dir, id))
+	ids, elsewhere := c.completions(tenant, dir, ref)
+	for _, id := range ids {
+		add(c.FindRelease(tenant, dir, id))
 	}
-	for _, commit := range c.completions(RecordKey(tenant, release.NamePath(dir, "")), ref) {
-		add(c.FindRelease(tenant, dir, commit))
+	if found != nil && (len(ids) > 1 || len(ids) == 1 && elsewhere) { // it has meant another release, which may be gone
+		found = append(found, found[0])
 	}
 	return found
 }
 
-// completions returns up to two texts of 40 hex digits that begin with a short id, and that follow root in a key.
-func (c *State) completions(root, short string) (full []string) {
-	end, _ := table.Successor(root + short)
-	c.AscendRange(root+short, end, func(key, _ string) bool {
-		if model.IsReleaseID(key[len(root):]) {
-			full = append(full, key[len(root):])
-		}
-		return len(full) < 2
-	})
-	return full
-}
-
 // lookUp returns the release of a directory that a client's ref means, or a refusal.
 func (c *State) lookUp(tenant, dir, ref string) (*messages.Release, *messages.CommandResult) {
-	return onlyMatch(c.matches(tenant, dir, ref), dir, ref)
+	found := c.matches(tenant, dir, ref)
+	r, refused := onlyMatch(found, dir, ref)
+	if found == nil && c.Binding(tenant, dir, ref) != nil {
+		refused.Details[model.DetailGone] = "true"
+	}
+	return r, refused
 }
 
 func onlyMatch(found []*messages.Release, path, ref string) (*messages.Release, *messages.CommandResult) {
@@ -119,7 +119,7 @@ func (c *State) directoryAbove(tenant, dir, ref string) string {
 }
 
 // deepestMatches returns the matches in the deepest directory of a path that has any. A directory that has releases but
-// no current one ends the search for the latest. The budget ends that for a short id, which scans names.
+// no current one ends the search for the latest. The budget ends that for a short id, which scans bindings.
 func (c *State) deepestMatches(tenant, path, ref string) []*messages.Release {
 	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
 		dir := path[:end+1]
@@ -136,9 +136,9 @@ func (c *State) deepestMatches(tenant, path, ref string) []*messages.Release {
 	return nil
 }
 
-// checkUnused rejects a new name or tag that already means a release, unless yields accepts that release.
+// checkUnused rejects a new name, tag or branch that already means a release, unless yields accepts that release.
 func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Release) bool) *messages.CommandResult {
-	if c.isID(tenant, dir, ref) {
+	if len(c.Binding(tenant, dir, ref).GetKeys()) > 0 {
 		return refusal.New("name_is_id", "release", ref)
 	}
 	if len(slices.DeleteFunc(c.matches(tenant, dir, ref), yields)) > 0 {

@@ -1,7 +1,10 @@
 package releases
 
 import (
+	"cmp"
+
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -26,7 +29,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
 		return c.changeLease(e, m)
 	case messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG:
-		return c.changeTag(e, m)
+		return c.changeRef(e, m)
+	case messages.ChangeRelease_HASH:
+		return c.recordHashes(m)
 	}
 	r := c.FindRelease(m.Tenant, m.Directory, m.Name)
 	if m.Action == messages.ChangeRelease_SET_KEEP {
@@ -45,6 +50,8 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	case a != nil:
 		return busy(a)
+	case m.Name != r.Name && m.Name == r.Id && c.sharesID(m.Tenant, r):
+		return refusal.New("shared_id", "release", r.Id)
 	default:
 		c.DeleteRelease(e, m.Tenant, r)
 	}
@@ -52,51 +59,87 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	return &messages.CommandResult{Version: e.Index, Release: r}
 }
 
-// checkCurrent checks the condition if_current.
-func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult {
-	current := c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)
-	if m.IfCurrent == nil || *m.IfCurrent == "" && current == nil {
-		return nil
+// recordHashes gives files the SHA-256 that they lack, unless they were replaced since a node has read them.
+func (c *State) recordHashes(m *messages.ChangeRelease) *messages.CommandResult {
+	for _, h := range m.Hashes {
+		key := namespace.FileKey(m.Tenant, cmp.Or(m.From, m.Directory)+h.Path)
+		if row := c.FileAt(key); row != nil && row.Version == h.Version && len(row.SHA256()) == 0 {
+			row.Digests = row.Digests.WithSHA256(h.Sha256)
+			c.SetRow(key, row)
+		}
 	}
-	if r, _ := c.lookUp(m.Tenant, m.Directory, *m.IfCurrent); r.GetCurrent() && *m.IfCurrent != model.LatestRelease {
-		return nil
-	}
-	return refusal.New(model.ReasonIfCurrent, "current", current.GetName())
+	return &messages.CommandResult{}
 }
 
-// StoreRecord stores the record and the id row of a release whose files are stored.
+// head returns the release that has the branch or the tag of a command, or else the current one. It may be nil.
+func (c *State) head(m *messages.ChangeRelease) *messages.Release {
+	if ref := release.RefOf(m); ref != "" {
+		return c.NamedRelease(m.Tenant, m.Directory, c.tagOwner(m.Tenant, m.Directory, ref))
+	}
+	return c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)
+}
+
+// checkCurrent checks the condition if_current.
+func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult {
+	head, expected := c.head(m), m.GetIfCurrent()
+	if m.IfCurrent == nil || expected == "" && head == nil {
+		return nil
+	}
+	ref := cmp.Or(release.RefOf(m), model.LatestRelease)
+	r, _ := c.lookUp(m.Tenant, m.Directory, expected)
+	if r != nil && expected != ref && r.Id == head.GetId() && (r.Key == head.Key || expected != r.Name) {
+		return nil
+	}
+	return refusal.New(model.ReasonIfCurrent, "ref", ref, "current", head.GetName())
+}
+
+// StoreRecord stores the record and the key row of a release whose files are stored.
 func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
 	address := release.NamePath(r.Directory, r.Name)
 	old := c.RecordRow(tenant, address)
-	c.indexTags(tenant, r, old.GetRelease().GetTags())
+	c.bind(tenant, r)
 	c.putCounted(tenant, RecordKey(tenant, address), &messages.ReleaseRow{
 		Release: release.Record(r), Version: e.Index, LinkStamp: old.GetLinkStamp(),
 	})
-	c.putCounted(tenant, IDKey(tenant, r.Directory, r.Id),
-		&messages.ReleaseIDRow{Name: r.Name, Leases: c.IDRow(tenant, r.Directory, r.Id).GetLeases()})
-	c.SetCurrent(e, tenant, r.Directory, c.CurrentName(tenant, r.Directory))
+	c.putCounted(tenant, KeyRowAt(tenant, r.Directory, r.Key),
+		&messages.ReleaseKeyRow{Name: r.Name, Leases: c.KeyRow(tenant, r.Directory, r.Key).GetLeases()})
+	c.indexRecord(e, tenant, r.Directory, old.GetRelease(), r)
 }
 
-// SetCurrent records which release of a directory is current; with an empty name, none. Every change of the records
-// ends with it, because that row has the deadline of keep_releases.
-func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
-	switch key := DirKey(tenant, dir); {
-	case !c.Has(RecordKey(tenant, release.NamePath(dir, ""))):
-		c.removeCounted(tenant, key)
-	case c.Exists(key) && name == c.CurrentName(tenant, dir):
-		c.Planner.Schedule(key)
-	default:
-		c.putCounted(tenant, key,
-			&messages.ReleaseDirectoryRow{Current: name, Version: e.Index, SinceUnixMs: e.Cmd.ProposedUnixMs})
+// indexRecord updates the rows that are derived from a record, after it has changed. Either record may be nil.
+func (c *State) indexRecord(e core.Entry, tenant, dir string, old, r *messages.Release) {
+	c.indexRefs(tenant, dir, old, r)
+	c.indexOrder(tenant, dir, old, r)
+	row := cmp.Or(c.DirRow(tenant, dir),
+		&messages.ReleaseDirectoryRow{Version: e.Index, SinceUnixMs: e.Cmd.ProposedUnixMs})
+	if old == nil {
+		row.Releases++
+	} else if r == nil {
+		row.Releases--
+	}
+	row.LastOrder = max(row.LastOrder, r.GetOrder())
+	c.putCounted(tenant, DirKey(tenant, dir), row)
+	if old != nil && r != nil { // the row, which has the deadline of keep_releases, may be unchanged
+		c.Planner.Schedule(DirKey(tenant, dir))
 	}
 }
 
-// DeleteRelease removes the name and the tags of a release, and its files unless a lease holds them.
+// SetCurrent records which release of a directory is current; with an empty name, none. It removes the row of a
+// directory that has lost its last release.
+func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
+	switch row := c.DirRow(tenant, dir); {
+	case row.GetReleases() == 0:
+		c.removeCounted(tenant, DirKey(tenant, dir))
+	case name != row.Current:
+		row.Current, row.Version, row.SinceUnixMs = name, e.Index, e.Cmd.ProposedUnixMs
+		c.SetRow(DirKey(tenant, dir), row)
+	}
+}
+
+// DeleteRelease removes the name and the refs of a release, and its files unless a lease holds them.
 func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) {
 	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
-	tags := r.Tags
-	r.Tags = nil
-	c.indexTags(tenant, r, tags)
+	c.indexRecord(e, tenant, r.Directory, r, nil)
 	c.retire(e, tenant, r)
 }
 
@@ -107,9 +150,9 @@ func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
 		current = ""
 	}
 	c.SetCurrent(e, tenant, r.Directory, current)
-	r.Current, r.Deleted, r.Tags = false, true, nil
-	row := c.IDRow(tenant, r.Directory, r.Id)
+	r.Current, r.Deleted, r.Tags, r.Branches = false, true, nil, nil
+	row := c.KeyRow(tenant, r.Directory, r.Key)
 	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs
-	c.SetRow(IDKey(tenant, r.Directory, r.Id), row)
+	c.SetRow(KeyRowAt(tenant, r.Directory, r.Key), row)
 	c.DropUnleased(tenant, r)
 }

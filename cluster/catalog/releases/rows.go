@@ -7,23 +7,24 @@ import (
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/quota"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
 // DirKey returns the key of a directory's row, which has the deadline of keep_releases.
 func DirKey(tenant, dir string) string { return table.ReleaseDirs.Prefix + rowName(tenant, dir) }
 
-// IDKey returns the key of a release's id row. An empty id gives the prefix for all of a directory.
-func IDKey(tenant, dir, id string) string { return table.ReleaseIDs.Prefix + idName(tenant, dir, id) }
+// KeyRowAt returns where the key row of a release is. An empty key gives the prefix for all of a directory.
+func KeyRowAt(tenant, dir, key string) string {
+	return table.ReleaseKeys.Prefix + memberName(tenant, dir, key)
+}
 
-func idName(tenant, dir, id string) string { return rowName(tenant, dir) + "\x00" + id }
+func memberName(tenant, dir, member string) string { return rowName(tenant, dir) + "\x00" + member }
 
-// SplitKey is the inverse of DirKey and IDKey.
-func SplitKey(key string) (tenant, dir, id string) {
-	tenant, dir, _ = strings.Cut(key[len(table.ReleaseIDs.Prefix):], "\x00")
-	dir, id, _ = strings.Cut(dir, "\x00")
-	return tenant, dir, id
+// SplitKey is the inverse of DirKey and KeyRowAt.
+func SplitKey(key string) (tenant, dir, member string) {
+	tenant, dir, _ = strings.Cut(key[len(table.ReleaseKeys.Prefix):], "\x00")
+	dir, member, _ = strings.Cut(dir, "\x00")
+	return tenant, dir, member
 }
 
 // RecordKey returns the key of the release with an address. So the rows are in the order in which links compare them.
@@ -36,9 +37,9 @@ func (c *State) DirRow(tenant, dir string) *messages.ReleaseDirectoryRow {
 	return table.ReleaseDirs.Get(c, rowName(tenant, dir))
 }
 
-// IDRow returns the id row of a release, or nil.
-func (c *State) IDRow(tenant, dir, id string) *messages.ReleaseIDRow {
-	return table.ReleaseIDs.Get(c, idName(tenant, dir, id))
+// KeyRow returns the key row of a release, or nil.
+func (c *State) KeyRow(tenant, dir, key string) *messages.ReleaseKeyRow {
+	return table.ReleaseKeys.Get(c, memberName(tenant, dir, key))
 }
 
 // RecordRow returns the row of the release with an address, or nil.
@@ -48,7 +49,7 @@ func (c *State) RecordRow(tenant, address string) *messages.ReleaseRow {
 
 // CountReleases returns the number of a directory's named releases.
 func (c *State) CountReleases(tenant, dir string) int {
-	return len(c.KeysBelow(RecordKey(tenant, release.NamePath(dir, ""))))
+	return int(c.DirRow(tenant, dir).GetReleases())
 }
 
 // putCounted stores one of these rows. Each counts as a file for the quota.

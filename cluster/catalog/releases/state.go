@@ -31,8 +31,6 @@ type Linker interface {
 	FinishActivation(core.Entry, *activation)
 	// NoteEditedRecord is called when a client has changed the record of an existing release.
 	NoteEditedRecord(e core.Entry, tenant string, r *messages.Release)
-	// IssuedByPeer reports whether ref is one of the release ids of a cluster with which the tenant has a link.
-	IssuedByPeer(tenant, ref string) bool
 }
 
 // New returns the state of an index, before any row is loaded.

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -14,37 +15,45 @@ import (
 
 // Tags are part of a release's record, so they travel with it. Linked clusters can give one tag to different releases.
 // All these records keep it, and tagOwner chooses among them, so clusters with equal records agree.
+//
+// A branch is stored and resolved like a tag. Unlike a tag, it follows the releases that are published on it, and moves
+// without the right to delete.
 
-// Tagged returns the sorted names of the releases whose records have a tag.
+// Tagged returns the sorted names of the releases whose records have a tag or a branch.
 func (c *State) Tagged(tenant, dir, tag string) []string {
-	return table.ReleaseTags.Get(c, idName(tenant, dir, tag)).GetNames()
+	return table.ReleaseTags.Get(c, memberName(tenant, dir, tag)).GetNames()
 }
 
 // tagOwner returns the name of the release that a tag means, or "". A release with the tag as its name hides it.
 func (c *State) tagOwner(tenant, dir, tag string) string {
 	names := c.Tagged(tenant, dir, tag)
+	if slices.Contains(names, tag) {
+		return tag
+	}
 	if len(names) == 0 || c.Exists(RecordKey(tenant, release.NamePath(dir, tag))) {
 		return ""
 	}
 	return names[len(names)-1]
 }
 
-// hideLostTags removes the tags that do not mean a release from the copy that a client gets.
-func (c *State) hideLostTags(tenant, dir string, r *messages.Release) {
-	r.Tags = slices.DeleteFunc(r.Tags, func(tag string) bool { return c.tagOwner(tenant, dir, tag) != r.Name })
+// hideLostRefs removes the tags and branches that do not mean a release from the copy that a client gets.
+func (c *State) hideLostRefs(tenant, dir string, r *messages.Release) {
+	lost := func(ref string) bool { return c.tagOwner(tenant, dir, ref) != r.Name }
+	r.Tags, r.Branches = slices.DeleteFunc(r.Tags, lost), slices.DeleteFunc(r.Branches, lost)
 }
 
-// indexTags updates the tag rows for a release that had the tags `old`.
-func (c *State) indexTags(tenant string, r *messages.Release, old []string) {
-	for _, tag := range slices.Concat(old, r.Tags) {
-		has := slices.Contains(r.Tags, tag)
-		if has == slices.Contains(old, tag) {
+// indexRefs updates the tag rows of a record. Either record may be nil.
+func (c *State) indexRefs(tenant, dir string, old, r *messages.Release) {
+	before, after := release.Refs(old), release.Refs(r)
+	for _, ref := range slices.Concat(before, after) {
+		has := slices.Contains(after, ref)
+		if has == slices.Contains(before, ref) {
 			continue
 		}
-		if names := setMember(c.Tagged(tenant, r.Directory, tag), r.Name, has); len(names) > 0 {
-			table.ReleaseTags.Put(c, idName(tenant, r.Directory, tag), &messages.ReleaseTagRow{Names: names})
+		if names := setMember(c.Tagged(tenant, dir, ref), cmp.Or(r, old).Name, has); len(names) > 0 {
+			table.ReleaseTags.Put(c, memberName(tenant, dir, ref), &messages.ReleaseTagRow{Names: names})
 		} else {
-			table.ReleaseTags.Delete(c, idName(tenant, r.Directory, tag))
+			table.ReleaseTags.Delete(c, memberName(tenant, dir, ref))
 		}
 	}
 }
@@ -60,31 +69,65 @@ func setMember(set []string, text string, member bool) []string {
 	return set
 }
 
-// changeTag applies a TAG or an UNTAG.
-func (c *State) changeTag(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
-	a, tagged := c.Activation(m.Tenant, m.Directory), c.Tagged(m.Tenant, m.Directory, m.Tag)
-	if a != nil && (a.Kind != messages.ActivationRow_UNLINKED || a.Release.Name == m.Tag || len(a.Request.Tags) > 0) {
-		return busy(a)
+// changeRef applies a TAG or an UNTAG.
+func (c *State) changeRef(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	r, refused := c.checkRefChange(m)
+	if refused != nil {
+		return refused
 	}
-	var r *messages.Release
-	if m.Action == messages.ChangeRelease_TAG {
-		var refused *messages.CommandResult
-		if r, refused = c.releaseToTag(m); refused != nil {
-			return refused
-		}
-	} else if len(tagged) == 0 {
-		return refusal.New(model.ReasonNoRelease, "path", m.Directory, "release", "with the tag "+m.Tag)
-	}
-	for i, name := range slices.DeleteFunc(tagged, func(name string) bool { return name == r.GetName() }) {
+	ref := release.RefOf(m)
+	for i, name := range setMember(c.Tagged(m.Tenant, m.Directory, ref), r.GetName(), false) {
 		if i > 1 && c.Exhausted() { // only a faulty peer gives one tag to so many releases
-			return refusal.New("tag_remains", "release", m.Tag)
+			return refusal.New("tag_remains", "release", ref)
 		}
-		c.setTag(e, m, c.NamedRelease(m.Tenant, m.Directory, name), m.Tag, false)
+		c.setRef(e, m, c.NamedRelease(m.Tenant, m.Directory, name), ref, false)
 	}
-	if r != nil && !slices.Contains(r.Tags, m.Tag) {
-		c.setTag(e, m, r, m.Tag, true)
+	if r != nil && !hasRef(r, m) {
+		c.setRef(e, m, r, ref, true)
 	}
 	return &messages.CommandResult{Version: e.Index, Release: r}
+}
+
+// hasRef reports whether a release, which may be nil, has the branch or the tag of a command.
+func hasRef(r *messages.Release, m *messages.ChangeRelease) bool {
+	if m.Branch != "" {
+		return slices.Contains(r.GetBranches(), m.Branch)
+	}
+	return slices.Contains(r.GetTags(), m.Tag)
+}
+
+// checkRefChange returns the release that a TAG names, and a refusal unless the TAG or UNTAG can be applied.
+func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *messages.CommandResult) {
+	ref, head := release.RefOf(m), c.head(m)
+	for _, a := range c.activationsOf(m.Tenant) { // their checks of names and refs must stay true
+		dir, requested := a.Request.Directory, requestedRefs(a)
+		if dir == m.Directory && (a.Kind != messages.ActivationRow_UNLINKED || len(requested) > 0) ||
+			release.Overlap(dir, m.Directory) && slices.Contains(append(requested, a.Release.Name), ref) {
+			return nil, busy(a)
+		}
+	}
+	if m.Action == messages.ChangeRelease_UNTAG {
+		switch {
+		case len(c.Tagged(m.Tenant, m.Directory, ref)) > 0 && (head == nil || hasRef(head, m)):
+			return nil, c.checkCurrent(m)
+		case m.Branch != "":
+			return nil, noRelease(m.Directory, "on the branch "+ref)
+		}
+		return nil, noRelease(m.Directory, "with the tag "+ref)
+	}
+	r, refused := c.lookUp(m.Tenant, m.Directory, m.Name)
+	switch {
+	case refused != nil:
+		return nil, refused
+	case r.Deleted:
+		return nil, noRelease(m.Directory, m.Name)
+	case r.Key != head.GetKey(): // otherwise it is a repeat
+		refused = c.checkCurrent(m)
+	}
+	if m.Branch != "" {
+		return r, cmp.Or(c.checkBranch(m, r), refused)
+	}
+	return r, cmp.Or(c.checkTags(m, r, m.Tag), refused)
 }
 
 // withTags returns the union of a sorted set and further tags.
@@ -92,53 +135,47 @@ func withTags(set, tags []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(set, tags))))
 }
 
-// maxTakenTags limits the records that takeTags edits. After a conflict in a link, two releases have the same tag.
+// maxTakenTags limits the records that takeRefs edits. After a conflict in a link, two releases have the same tag.
 const maxTakenTags = 2 * model.MaxReleaseTags
 
-// checkRequestedTags rejects an activation whose release cannot get the tags of the request. known is the stored
-// release of its name, or nil. The tags of the directory do not change until the activation ends.
-func (c *State) checkRequestedTags(a *activation, known *messages.Release) *messages.CommandResult {
-	m, taken := a.Request, 0
-	for _, tag := range m.Tags {
-		taken += len(c.Tagged(m.Tenant, m.Directory, tag))
+// requestedRefs returns the tags and the branch that an activation gives to its release.
+func requestedRefs(a *activation) []string {
+	if a.Request.Branch == "" {
+		return slices.Clone(a.Request.Tags)
 	}
-	switch {
-	case taken > maxTakenTags:
-		return refusal.New("tags_contested")
-	case slices.Contains(m.Tags, a.Release.Name):
-		return refusal.New(model.ReasonTagExists, "release", a.Release.Name)
-	}
-	return c.checkTags(m, known, m.Tags...)
+	return append([]string{a.Request.Branch}, a.Request.Tags...)
 }
 
-// takeTags removes the tags that an activation requests from all other releases.
-func (c *State) takeTags(e core.Entry, a *activation) {
+// checkRequestedRefs rejects an activation whose release cannot get the refs of the request. known is the stored
+// release of its name, or nil. The refs of the directory do not change until the activation ends.
+func (c *State) checkRequestedRefs(a *activation, known *messages.Release) *messages.CommandResult {
+	m, taken := a.Request, 0
+	for _, ref := range requestedRefs(a) {
+		taken += len(c.Tagged(m.Tenant, m.Directory, ref))
+	}
+	if taken > maxTakenTags {
+		return refusal.New("tags_contested")
+	}
+	return cmp.Or(c.checkTags(m, known, m.Tags...), c.checkBranch(m, known))
+}
+
+// takeRefs removes the refs that an activation requests from all other releases.
+func (c *State) takeRefs(e core.Entry, a *activation) {
 	m := a.Request
-	for _, tag := range m.Tags {
+	for _, tag := range requestedRefs(a) {
 		for _, name := range setMember(c.Tagged(m.Tenant, m.Directory, tag), a.Release.Name, false) {
-			c.StoreActivation(a) // keep_releases then waits, and does not read all records after each edit
-			c.setTag(e, m, c.NamedRelease(m.Tenant, m.Directory, name), tag, false)
+			c.StoreActivation(a) // keep_releases then waits, and is not planned again after each edit
+			c.setRef(e, m, c.NamedRelease(m.Tenant, m.Directory, name), tag, false)
 		}
 	}
 }
 
-func (c *State) setTag(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
-	r.Tags = setMember(r.Tags, tag, has)
+func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
+	r.Tags = setMember(r.Tags, tag, has && m.Branch == "")
+	r.Branches = setMember(r.Branches, tag, has && m.Branch != "")
 	c.StoreRecord(e, m.Tenant, r)
 	c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	c.NoteRemoval(e, m.Tenant)
-}
-
-// releaseToTag returns the release that a TAG names, and a refusal if it cannot have the tag.
-func (c *State) releaseToTag(m *messages.ChangeRelease) (*messages.Release, *messages.CommandResult) {
-	r, refused := c.lookUp(m.Tenant, m.Directory, m.Name)
-	switch {
-	case refused != nil:
-		return nil, refused
-	case r.Deleted:
-		return nil, noRelease(m.Directory, m.Name)
-	}
-	return r, c.checkTags(m, r, m.Tag)
 }
 
 // checkTags returns a refusal unless a command can give tags to a release. r is nil for a new release.
@@ -147,12 +184,35 @@ func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags .
 		return refusal.New("tags_full", "limit", strconv.Itoa(model.MaxReleaseTags))
 	}
 	for _, tag := range tags {
-		yields := func(owner *messages.Release) bool {
-			return owner.Name != tag && (owner.Id == r.GetId() || m.Move && slices.Contains(owner.Tags, tag))
+		if tag == r.GetName() { // it only exempts the release from keep_releases
+			continue
 		}
-		if refused := c.checkUnused(m.Tenant, m.Directory, tag, yields); refused != nil {
+		yields := func(owner *messages.Release) bool {
+			return owner.Name != tag && slices.Contains(owner.Tags, tag) && (m.Move || owner.Key == r.GetKey())
+		}
+		refused := c.checkUnused(m.Tenant, m.Directory, tag, yields)
+		if len(c.Tagged(m.Tenant, m.Directory, tag)) == 0 {
+			refused = cmp.Or(refused, c.checkReuse(m, tag))
+		}
+		if refused != nil {
 			return refused
 		}
 	}
 	return nil
 }
+
+// checkBranch returns a refusal unless a release can become the head of a command's branch, if it has one. r is nil for
+// a new release.
+func (c *State) checkBranch(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {
+	switch {
+	case m.Branch == "":
+		return nil
+	case len(withTags(r.GetBranches(), []string{m.Branch})) > model.MaxReleaseBranches:
+		return refusal.New("branches_full", "limit", strconv.Itoa(model.MaxReleaseBranches))
+	case hasRef(c.head(m), m):
+		return nil
+	}
+	return cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Branch, never), c.checkReuse(m, m.Branch))
+}
+
+func never(*messages.Release) bool { return false }

@@ -38,11 +38,13 @@ var (
 	Links            = declare[messages.LinkRow](PrefixLink, small)
 
 	Releases        = declare[messages.ReleaseRow]("R/", large)
-	ReleaseIDs      = declare[messages.ReleaseIDRow]("L/", large)
+	ReleaseKeys     = declare[messages.ReleaseKeyRow]("L/", large)
 	ReleaseDirs     = declare[messages.ReleaseDirectoryRow]("N/", large)
 	Activations     = declare[messages.ActivationRow]("Q/", small)
 	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
 	ReleaseTags     = declare[messages.ReleaseTagRow]("K/", large)
+	Bindings        = declare[messages.BindingRow]("8/", large)
+	ReleaseOrder    = declare[messages.ReleaseOrderRow]("9/", large)
 	CommitDeletions = declare[messages.CommitDeletionsRow]("W/", large)
 
 	Access       = declare[messages.AccessRow]("A/", large)

@@ -54,7 +54,7 @@ type Draft struct {
 func Apply(ctx context.Context, req Request) (*messages.Release, error) {
 	a := &Draft{
 		Request: req, timeout: req.Releases.StepTimeout, group: map[string][]byte{}, references: map[string]reference{},
-		commit: releases.Commit{Directory: req.Current.Directory, Author: req.Author},
+		commit: releases.Commit{Directory: req.Current.Directory, Branch: req.Branch, Author: req.Author},
 	}
 	if err := req.Reserve(groupBytes); err != nil {
 		return nil, err

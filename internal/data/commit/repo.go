@@ -26,7 +26,8 @@ const (
 type Repo struct {
 	Releases releases.Service
 	Pending  pending.Objects
-	Current  *messages.Release
+	Branch   string            // to which the caller pushes; empty: main
+	Current  *messages.Release // its head
 	// Readable means that the caller may copy every file of the repository. Otherwise, no lookup finds a file of a
 	// release.
 	Readable bool

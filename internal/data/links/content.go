@@ -211,7 +211,7 @@ func (s *Service) store(
 		}
 		switch outcomes = append(outcomes, outcome); {
 		case outcome.Error != "":
-		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C:
+		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C || !hasHash(p.Body, file.Digests.GetSha256()):
 			outcome.Error = "its content was damaged on the way"
 		default:
 			puts, written = append(puts, &messages.Put{File: file, Body: p.Body}), append(written, outcome)

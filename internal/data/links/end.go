@@ -96,9 +96,14 @@ func (e *end) report(ctx context.Context, report *messages.LinkReport) error {
 
 // complete repeats a change for as long as its only verdict is LINK_BUSY, and returns the verdicts.
 func (s *session) complete(ctx context.Context, e *end, change *messages.ChangeLink) ([]byte, error) {
+	return s.repeat(ctx, e, &messages.LinkCall{Kind: &messages.LinkCall_Change{Change: change}})
+}
+
+// repeat is complete for any call.
+func (s *session) repeat(ctx context.Context, e *end, call *messages.LinkCall) ([]byte, error) {
 	for {
-		answer, err := e.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Change{Change: change}})
-		if err != nil || !slices.Equal(answer.Verdicts, []byte{byte(messages.LinkVerdict_LINK_BUSY)}) {
+		answer, err := e.call(ctx, &messages.LinkCall{Kind: call.Kind})
+		if err != nil || !slices.Equal(answer.Verdicts, busy) {
 			return answer.GetVerdicts(), err
 		}
 		s.cfg.Env.Sleep(ctx, pollEvery)

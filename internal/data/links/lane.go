@@ -110,6 +110,8 @@ func (t *transfer) decided(verdict messages.LinkVerdict) bool {
 		t.done(noLock)
 	case messages.LinkVerdict_LINK_CURRENT:
 		t.done(isCurrent)
+	case messages.LinkVerdict_LINK_BOUND:
+		t.done(isBound)
 	default:
 		return false
 	}

@@ -100,7 +100,7 @@ func (l *lane) sendParts(ctx context.Context, t *transfer) error {
 		}
 	})
 	if err == nil {
-		_, err = l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: t.entry}})
+		_, err = l.repeat(ctx, l.to, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: t.entry}})
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 const (
 	incomplete = "not all files of the release have arrived; it is tried again"
+	isBound    = "its id or upstream commit stands for other content in the receiving cluster; delete the release"
 	isCurrent  = "the receiving cluster keeps this release until the next one has arrived"
 )
 

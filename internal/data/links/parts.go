@@ -122,7 +122,11 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 			proto.Reset(file) // the record of a link says nothing about the file
 			proto.Merge(file, link.Attributes(u.Tenant, entry))
-			return u.choose(ctx, stored)
+			parts, err := u.choose(ctx, stored)
+			if err != nil {
+				return nil, err
+			}
+			return parts, s.verifyParts(ctx, u, parts)
 		},
 	})
 	if err == nil {
@@ -149,6 +153,9 @@ func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined mult
 			return nil, err
 		}
 		joined, offset = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: row}), offset+row.SizeBytes
+	}
+	if len(u.entry.Row.Digests.GetSha256()) > 0 { // the next call lists the joined parts with their extents
+		return nil, errHashing
 	}
 	return joined, nil
 }

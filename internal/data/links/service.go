@@ -9,7 +9,9 @@ import (
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/download"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
 	"tiercel/messages"
 )
@@ -24,11 +26,10 @@ type Cluster interface {
 		ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool,
 	) (*messages.LinkPage, error)
 	ChangeLink(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error)
-	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	ReadAt(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte) error
-	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
 	PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error)
 	multipart.Store
+	releases.Store
 }
 
 // Config is what a Service needs.
@@ -48,6 +49,7 @@ type Config struct {
 type Service struct {
 	cfg    Config
 	opened openFiles
+	hashes download.Hashes
 }
 
 // New returns a service. The master supervises its sessions (package actors/master/link).

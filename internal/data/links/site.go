@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -60,6 +61,9 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 		if err = checkPieces(call.Ref, &messages.LinkPiece{Entry: k.Finish}); err == nil {
 			err = s.finish(ctx, call.Ref, k.Finish)
 		}
+		if errors.Is(err, errHashing) {
+			answer.Verdicts, err = busy, nil
+		}
 	default:
 		err = invalid("this node does not know the call; upgrade it")
 	}
@@ -84,6 +88,9 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 		return nil, err
 	}
 	verdicts := slices.Clone(result.GetVerdicts())
+	if s.hashReusable(ctx, ref.Tenant, change.GetOffer().GetEntries(), verdicts) {
+		return busy, nil
+	}
 	for _, i := range withheld {
 		verdicts = slices.Insert(verdicts, min(i, len(verdicts)), byte(messages.LinkVerdict_LINK_NO_LOCK))
 	}

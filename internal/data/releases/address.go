@@ -21,11 +21,13 @@ func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 		r, err := s.Get(ctx, a.Directory, a.Ref)
 		switch {
 		case err == nil:
-			if a.Reserved() || a.Ref == r.Name || slices.Contains(r.Tags, a.Ref) { // an abbreviated id is no address
+			if a.Reserved() || a.Ref == r.Name || slices.Contains(release.Refs(r), a.Ref) { // a short id is no address
 				return &Address{a, r}, nil
 			}
 		case !IsGone(err):
 			return nil, err
+		case messages.FromError(err).Details[model.DetailGone] != "": // plain files must not stand in for it
+			return &Address{Address: a}, nil
 		case a.Reserved():
 			page, err := messages.Ask(ctx, s.Store, s.Tenant,
 				&messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
@@ -51,7 +53,7 @@ func (l *Leases) HoldAddress(ctx context.Context, s Service, a *Address) error {
 }
 
 // CacheControl returns that header for a response from the release that ref has named, or "" unless ref is its id.
-// Names, tags and upstream commits can be given to other content.
+// Names, tags and branches can be given to other content.
 func CacheControl(r *messages.Release, ref string, authenticated bool) string {
 	switch {
 	case ref != r.GetId():

@@ -10,13 +10,15 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/internal/data/download"
 	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
 // Store is the cluster. *edge.Client implements it, and describes the methods.
 type Store interface {
-	messages.Querier
+	download.Gateway
+	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	ChangeRelease(ctx context.Context, change *messages.ChangeRelease) (*messages.CommandResult, error)
 	MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error)
@@ -28,6 +30,12 @@ type Service struct {
 	Tenant string
 	// Turns limits a node's reads that hold more than a page of files in memory. nil: no limit.
 	Turns Pool
+	// HashTurns limits the requests for which a node hashes files at a time. nil: no limit.
+	HashTurns Pool
+	// Hashes has the node's unfinished hashes. nil: each publish has its own.
+	Hashes *download.Hashes
+	// MayDelete reports whether the caller may delete the releases of a directory. nil: those of any.
+	MayDelete func(dir string) bool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
 	// Env provides the clock and randomness. nil: the real ones.
@@ -41,7 +49,9 @@ type Publication struct {
 	Directory, Name string
 	From            string  // the staging directory; empty: the directory's present content gets the name
 	ExpectFiles     *uint64 // nil: any number
-	IfCurrent       *string // name or id of the current release; empty: there must be none; nil: no condition
+	ExpectDigest    string  // a result of model.AddToDigest; empty: any
+	Branch          string  // the release is inactive, and becomes the head of this branch, which need not exist
+	IfCurrent       *string // a ref of the current release, or of the head of Branch; empty: none; nil: no condition
 	Keep            bool
 	Message, Author string // truncated to model.MaxReleaseMessageBytes and model.MaxReleaseAuthorBytes
 	Inactive        bool   // the current release and the plain files stay as they are
@@ -55,6 +65,11 @@ func (s Service) change(
 	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
 ) (*messages.CommandResult, error) {
 	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
+	switch action {
+	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
+		messages.ChangeRelease_TAG:
+		m.Undeletable = s.undeletable(m.Directory)
+	}
 	res, err := s.step(ctx, m)
 	for err == nil && res.GetUnfinished() != "" {
 		res, err = s.step(ctx, release.Continued(m, res.Unfinished))
@@ -66,26 +81,44 @@ func (s Service) change(
 	return res, err
 }
 
+// undeletable returns the deepest directory at or above dir whose releases the caller may not delete, or "".
+func (s Service) undeletable(dir string) string {
+	if s.MayDelete == nil || model.CheckReleaseDirectory(dir) != nil {
+		return ""
+	}
+	for ; dir != "/"; dir = dir[:strings.LastIndexByte(dir[:len(dir)-1], '/')+1] {
+		if !s.MayDelete(dir) {
+			return dir
+		}
+	}
+	return ""
+}
+
 // step logs one command.
 func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
-	if s.StepTimeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = s.env().Timeout(ctx, s.StepTimeout)
-		defer cancel()
-	}
+	ctx, cancel := s.stepContext(ctx)
+	defer cancel()
 	return s.Store.ChangeRelease(ctx, m)
 }
 
+func (s Service) stepContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.StepTimeout == 0 {
+		return ctx, func() {}
+	}
+	return s.env().Timeout(ctx, s.StepTimeout)
+}
+
 // Publish creates a release, makes the directory equal to it, makes it current, and removes the staged files. A repeat
-// returns the existing release, and does not change which one is current.
+// returns the existing release, and does not change which one is current. It first computes missing SHA-256s.
 //
 // Errors: conflict (release_exists, name_taken_above, staged_tier, releases_full, file_unreadable, directory_changed),
-// overloaded (directory_busy), precondition_failed (expect_files, if_current),
+// overloaded (directory_busy), precondition_failed (expect_files, expect_digest, if_current),
 // not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded, and those of Tag.
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
-	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{
+	res, err := s.publish(ctx, p.Directory, &messages.ChangeRelease{
 		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
-		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive,
+		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive || p.Branch != "",
+		Branch: p.Branch, ExpectDigest: p.ExpectDigest,
 		Author: truncate(p.Author, model.MaxReleaseAuthorBytes), Tags: p.Tags, Move: p.Move, Replaces: p.Replaces,
 	})
 	return res.GetRelease(), err
@@ -121,10 +154,43 @@ func (s Service) SetKeep(ctx context.Context, dir, ref string, keep bool) (*mess
 // Tag gives a release a further name, which exempts it from keep_releases. It succeeds if the release has the tag. With
 // move, it takes the tag from another release.
 //
-// Errors: conflict (tag_exists, tags_full, name_taken_above), overloaded (directory_busy).
+// Errors: conflict (tag_exists, tags_full, name_taken_above, name_used), overloaded (directory_busy).
 func (s Service) Tag(ctx context.Context, dir, ref, tag string, move bool) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_TAG, dir, &messages.ChangeRelease{Name: ref, Tag: tag, Move: move})
 	return res.GetRelease(), err
+}
+
+// MoveTag is Tag with move, if the release `from` has the tag; with an empty one, if none has. Otherwise the error has
+// model.ReasonIfCurrent.
+func (s Service) MoveTag(ctx context.Context, dir, ref, tag, from string) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_TAG, dir,
+		&messages.ChangeRelease{Name: ref, Tag: tag, Move: true, IfCurrent: &from})
+	return res.GetRelease(), err
+}
+
+// SetBranch makes a release the head of a branch, if the release `from` is its head. An empty one creates the branch.
+// It succeeds if the release is the head already.
+//
+// Errors: precondition_failed (if_current), and those of Tag.
+func (s Service) SetBranch(ctx context.Context, dir, ref, branch, from string) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_TAG, dir,
+		&messages.ChangeRelease{Name: ref, Branch: branch, IfCurrent: &from})
+	return res.GetRelease(), err
+}
+
+// DeleteBranch removes a branch, and leaves its releases. If there is none, the error has model.ReasonNoRelease.
+func (s Service) DeleteBranch(ctx context.Context, dir, branch string) error {
+	_, err := s.change(ctx, messages.ChangeRelease_UNTAG, dir, &messages.ChangeRelease{Branch: branch})
+	return err
+}
+
+// Warning returns what the publisher of a release must know about the limit of its directory, or "".
+func Warning(r *messages.Release) string {
+	if r.GetSiblings() < model.ManyReleases {
+		return ""
+	}
+	return fmt.Sprintf("%s has %d of at most %d releases; delete old ones with: tiercel lifecycle set %[1]s "+
+		"--keep-releases 100", r.Directory, r.Siblings, model.MaxReleases)
 }
 
 // Untag removes a tag. If no release has it, the error has model.ReasonNoRelease.
@@ -177,14 +243,14 @@ func parseLease(lease string) (uint64, error) {
 // Stage creates a managed staging directory for releases of dir, and returns its path, which ends with "/". It ends
 // when it is published, discarded, or idle for as long as an idle upload.
 func (s Service) Stage(ctx context.Context, dir string) (string, error) {
-	return s.StageFor(ctx, dir, "", nil)
+	return s.StageFor(ctx, Publication{Directory: dir})
 }
 
-// StageFor is Stage, but fails as Publish would now for a new release with this name and condition. It does not reserve
-// the name. An empty name checks nothing.
-func (s Service) StageFor(ctx context.Context, dir, name string, ifCurrent *string) (string, error) {
-	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
-		&messages.ChangeRelease{Name: name, IfCurrent: ifCurrent})
+// StageFor is Stage, but fails as Publish would now for a new release with the name, branch and condition of p. It does
+// not reserve the name. An empty name checks nothing.
+func (s Service) StageFor(ctx context.Context, p Publication) (string, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_STAGE, p.Directory,
+		&messages.ChangeRelease{Name: p.Name, Branch: p.Branch, IfCurrent: p.IfCurrent})
 	return res.GetDetails()["path"], err
 }
 

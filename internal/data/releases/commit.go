@@ -21,6 +21,7 @@ const (
 // Commit is a request for a release that has the files of the current one, minus Delete, plus the files of From.
 type Commit struct {
 	Directory string
+	Branch    string   // whose head takes the place of the current release; empty: none
 	From      string   // a staging area of Directory; empty: there are no new files
 	Delete    []string // relative paths of files, and of folders with "/" at their end
 	Parent    *string  // a ref of the release that must be current; empty: there must be none; nil: no condition
@@ -61,8 +62,11 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	if c.Key == "" || c.Parent == nil {
 		return s.commitAs(ctx, c, unique)
 	}
-	keyed := commitName(c.Key, *c.Parent, c.Author)
+	keyed := commitName(c.Key, *c.Parent, c.Author, c.Branch)
 	r, err := s.commitAs(ctx, c, keyed)
+	if model.ReasonOf(err) == model.ReasonNameUsed { // the earlier one was deleted
+		return s.commitAs(ctx, c, unique)
+	}
 	if model.ReasonOf(err) != model.ReasonReleaseExists {
 		return r, err
 	}
@@ -89,8 +93,9 @@ var generatedName = regexp.MustCompile(`^commit-[0-9a-f]{12}$`)
 func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages.Release, error) {
 	interruptions, mayHaveApplied := 0, false
 	for pause, waited := firstPause, time.Duration(0); ; pause, waited = min(2*pause, maxPause), waited+pause {
-		res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, c.Directory, &messages.ChangeRelease{
+		res, err := s.publish(ctx, c.Directory, &messages.ChangeRelease{
 			Commit: true, Name: name, From: c.From, Delete: c.Delete, IfCurrent: c.Parent,
+			Branch: c.Branch, Inactive: c.Branch != "",
 			Message: truncate(c.Message, model.MaxReleaseMessageBytes),
 			Author:  truncate(c.Author, model.MaxReleaseAuthorBytes),
 		})

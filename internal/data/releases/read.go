@@ -57,6 +57,11 @@ func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, e
 	return s.find(ctx, &messages.ReleaseQuery{Directory: dir, Ref: ref})
 }
 
+// WithKey returns the release with a key that Locate has returned.
+func (s Service) WithKey(ctx context.Context, dir, key string) (*messages.Release, error) {
+	return messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: dir, Key: key})
+}
+
 // Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
 // "/models/llm/" includes that directory, and "/models/llm" does not. It returns conflict if two of them have a release
 // of this name, unless path is the inner one.
@@ -208,9 +213,9 @@ func (c *cursor) take() *messages.ListedFile {
 	return f
 }
 
-// Locate returns the directory and the id of the release that has a stored path, and the path that users see. For any
+// Locate returns the directory and the key of the release that has a stored path, and the path that users see. For any
 // other path, it returns empty strings and that path.
-func Locate(stored string) (dir, id, path string) {
+func Locate(stored string) (dir, key, path string) {
 	place, _ := release.Parse(stored)
 	return place.Directory, place.Key, release.UserPath(stored)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // largeStore accepts every request. Its releases claim to have the most files.
-type largeStore struct{}
+type largeStore struct{ Store }
 
 func (largeStore) Query(_ context.Context, _ *messages.Query) (*messages.QueryReply, error) {
 	return &messages.QueryReply{Release: &messages.Release{Files: model.MaxAtomicFiles}}, nil

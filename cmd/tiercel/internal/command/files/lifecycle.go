@@ -201,8 +201,8 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	case err != nil:
 	case given("to-tier") && (rule.MoveToTier < 1 || rule.MoveToTier > 3):
 		err = cli.Usagef("--to-tier %d is not 1, 2 or 3", rule.MoveToTier)
-	case given("keep-releases") && (rule.KeepReleases < 1 || rule.KeepReleases > model.MaxReleases):
-		err = cli.Usagef("--keep-releases %d must be from 1 to %d", rule.KeepReleases, model.MaxReleases)
+	case given("keep-releases") && (rule.KeepReleases < 1 || rule.KeepReleases > model.MaxKeptReleases):
+		err = cli.Usagef("--keep-releases %d must be from 1 to %d", rule.KeepReleases, model.MaxKeptReleases)
 	case given("after") && !given("to-tier"):
 		err = cli.Usagef("--after needs --to-tier; to delete files by age, use --expire-after")
 	case rule == api.LifecycleRule{Prefix: rule.Prefix}:

@@ -26,7 +26,7 @@ read a release with --release. 'tiercel lifecycle set --keep-releases' deletes o
   tiercel release ls /models/llm
   tiercel release activate /models/llm step-800`,
 	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(),
-		tagCommand(), untagCommand(), cli.Writes(removeReleaseCommand()))
+		tagCommand(), untagCommand(), branchCommand(), unbranchCommand(), cli.Writes(removeReleaseCommand()))
 }
 
 func publishCommand() *cli.Command {
@@ -47,10 +47,15 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 		if c.Changed("from") && request.From == "" {
 			return cli.Usagef("--from is empty; name the staging directory, or omit the flag")
 		}
+		if c.Changed("branch") && request.Branch == "" {
+			return cli.Usagef("--branch is empty; name the branch, or omit the flag")
+		}
 		if c.Changed("expect-files") {
 			request.ExpectFiles = &files
 		}
-		release, err := c.Conn.Publish(c.Context(), request)
+		release, err := c.Conn.PublishReporting(c.Context(), request, func(p api.HashProgress) {
+			c.Notef("the server has hashed %s of %s", cli.Bytes(p.HashedBytes), cli.Bytes(p.TotalBytes))
+		})
 		if request.Inactive && !release.Current {
 			return c.Result(release, err, "published %s, which is not current\n", releaseText(release))
 		}
@@ -61,6 +66,7 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 	flags.Int64Var(&files, "expect-files", 0, "fail unless the release has exactly `N` files")
 	flags.BoolVar(&request.Keep, "keep", false, "exempt the release from lifecycle rules")
 	flags.StringVarP(&request.Message, "message", "m", "", "`TEXT` that describes the release")
+	flags.StringVar(&request.Branch, "branch", "", "publish on the branch `NAME`, and keep the current release")
 	flags.BoolVar(&request.Inactive, "inactive", false, "keep the current release and the plain files")
 	addIfCurrent(cmd)
 	cli.CompletePathFlag(cmd, "from")
@@ -84,8 +90,15 @@ func releaseText(r api.Release) string {
 }
 
 func publishedText(r api.Release) string {
+	warning := ""
+	if r.Warning != "" {
+		warning = "\nwarning: " + r.Warning
+	}
 	if r.Current {
-		return "published " + releaseText(r)
+		return "published " + releaseText(r) + warning
+	}
+	if len(r.Branches) > 0 {
+		return "published " + releaseText(r) + " on the branch " + strings.Join(r.Branches, ", ") + warning
 	}
 	return fmt.Sprintf("%s was published earlier and is not current; see 'tiercel release activate --help'",
 		releaseText(r))
@@ -115,6 +128,9 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 			}
 			if r.Keep {
 				state = append(state, "keep")
+			}
+			for _, branch := range r.Branches {
+				state = append(state, "head of "+branch)
 			}
 			title, _, _ := strings.Cut(r.Message, "\n")
 			commit := r.ID // as the hub shows it
@@ -158,7 +174,8 @@ func activateCommand() *cli.Command {
 		Use:   "activate PATH RELEASE",
 		Short: "Make an existing release the current one",
 		Long: `Makes RELEASE the current release of the directory PATH. The plain files of PATH become those of
-the release; files that are not in the release are deleted. No bytes are copied.`,
+the release; files that are not in the release are deleted. No bytes are copied. Use it to roll
+back, or to promote the head of a branch.`,
 		Example: `  tiercel release activate /models/llm step-800
   tiercel release activate /models/llm step-800 --if-current step-900`,
 	}, func(c *cli.Call) error {
@@ -199,10 +216,11 @@ func tagCommand() *cli.Command {
 		Example: "  tiercel release tag /models/llm latest v1.0\n  tiercel release tag /models/llm v2 best --move",
 	}, func(c *cli.Call) error {
 		release, err := c.Conn.TagRelease(c.Context(),
-			api.TagRequest{Directory: c.Args[0], Name: c.Args[1], Tag: c.Args[2], Move: move})
+			api.TagRequest{Directory: c.Args[0], Name: c.Args[1], Tag: c.Args[2], Move: move, IfCurrent: ifCurrent(c)})
 		return c.Result(release, err, "tagged %s as %s\n", releaseText(release), c.Args[2])
 	})
 	cmd.Flags().BoolVar(&move, "move", false, "take the tag from the release that has it")
+	cmd.Flags().String("if-current", "", "with --move, fail unless the release `NAME` has the tag")
 	return cmd
 }
 
@@ -215,6 +233,37 @@ func untagCommand() *cli.Command {
 	}, func(c *cli.Call) error {
 		err := c.Conn.UntagRelease(c.Context(), c.Args[0], c.Args[1])
 		return c.Result(map[string]string{"tag": c.Args[1]}, err, "removed the tag %s\n", c.Args[1])
+	})
+}
+
+func branchCommand() *cli.Command {
+	var from string
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "branch PATH RELEASE BRANCH",
+		Short: "Create or move a branch",
+		Long: `Makes RELEASE the head of a branch of the directory PATH. A release that is published on a branch
+changes neither the current release nor the plain files. Readers use the branch like a name, and
+'tiercel release activate PATH BRANCH' promotes it. Moving a branch needs --if-current.`,
+		Example: `  tiercel release branch /models/llm latest dev
+  tiercel release branch /models/llm v2 dev --if-current v3`,
+	}, func(c *cli.Call) error {
+		release, err := c.Conn.SetBranch(c.Context(),
+			api.BranchRequest{Directory: c.Args[0], Name: c.Args[1], Branch: c.Args[2], IfCurrent: from})
+		return c.Result(release, err, "the branch %s is at %s\n", c.Args[2], releaseText(release))
+	})
+	cmd.Flags().StringVar(&from, "if-current", "", "move the branch if the release `NAME` is its head")
+	return cmd
+}
+
+func unbranchCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:     "unbranch PATH BRANCH",
+		Short:   "Remove a branch",
+		Long:    "Removes a branch of the directory PATH. Its releases stay, but a lifecycle rule may delete them.",
+		Example: "  tiercel release unbranch /models/llm dev",
+	}, func(c *cli.Call) error {
+		err := c.Conn.DeleteBranch(c.Context(), c.Args[0], c.Args[1])
+		return c.Result(map[string]string{"branch": c.Args[1]}, err, "removed the branch %s\n", c.Args[1])
 	})
 }
 
@@ -236,6 +285,9 @@ or an id.`,
 				continue
 			}
 			err := c.Conn.DeleteRelease(c.Context(), r.Directory, r.ID)
+			if model.ReasonOf(err) == "shared_id" && r.Name == c.Args[1] {
+				err = c.Conn.DeleteRelease(c.Context(), r.Directory, r.Name)
+			}
 			if err == nil && r.Current && len(list.Releases) > 1 && !c.JSON && !c.Quiet {
 				defer c.Notef("no release is current now; 'tiercel release activate %s NAME' chooses one", r.Directory)
 			}

@@ -114,7 +114,7 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 			if failed.Err() != nil {
 				return failed.Err()
 			}
-			if f.ReleaseID != "" {
+			if f.ReleaseDirectory != "" {
 				done[i] = &dropped{f, false, "in a release of " + f.ReleaseDirectory}
 				return nil
 			}
@@ -127,7 +127,7 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 	}
 	err := group.Wait()
 	for _, f := range slices.DeleteFunc(done, func(f *dropped) bool { return f == nil }) {
-		d.inReleases = d.inReleases || f.ReleaseID != ""
+		d.inReleases = d.inReleases || f.ReleaseDirectory != ""
 		action := "keep (" + f.Kept + ")"
 		if f.Kept == "" {
 			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes

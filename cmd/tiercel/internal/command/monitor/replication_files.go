@@ -75,8 +75,8 @@ func formatAffected(f api.AffectedFile) (any, string) {
 }
 
 func affectedName(f *api.AffectedFile) string {
-	if f.ReleaseID != "" {
-		return f.Path + " (release " + f.ReleaseID + ")"
+	if f.ReleaseDirectory != "" {
+		return f.Path + " (release " + cmp.Or(f.ReleaseID, "of "+f.ReleaseDirectory) + ")"
 	}
 	if f.Old {
 		return f.Path + " (old version)"

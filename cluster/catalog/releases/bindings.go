@@ -1,0 +1,124 @@
+package releases
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// A binding remembers that a directory has had an id, a name or a tag, also after its release is gone (invariant 26).
+// A path can be read through the releases of any directory above it, so the rules cover inner and outer directories.
+
+func bindingName(tenant, dir, ref string) string { return tenant + "\x00" + ref + "\x00" + dir }
+
+// Binding returns the binding of a ref in exactly this directory, or nil.
+func (c *State) Binding(tenant, dir, ref string) *messages.BindingRow {
+	return table.Bindings.Get(c, bindingName(tenant, dir, ref))
+}
+
+// bind records the id, the name and the tags of a stored release. Branches are meant to move, so they have no bindings.
+func (c *State) bind(tenant string, r *messages.Release) {
+	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
+		old := c.Binding(tenant, r.Directory, ref)
+		row := &messages.BindingRow{Name: !model.IsReleaseID(ref), Keys: old.GetKeys()}
+		if !row.Name {
+			row.Digest = r.Digest
+		}
+		if ref == r.Id && !slices.Contains(row.Keys, r.Key) {
+			row.Keys = append(row.Keys, r.Key)
+		} else if old != nil {
+			continue
+		}
+		table.Bindings.Put(c, bindingName(tenant, r.Directory, ref), row)
+	}
+}
+
+// unbindKey records that the id of a release no longer leads to its rows.
+func (c *State) unbindKey(tenant string, r *messages.Release) {
+	row := c.Binding(tenant, r.Directory, r.Id)
+	row.Keys = slices.DeleteFunc(row.Keys, func(key string) bool { return key == r.Key })
+	table.Bindings.Put(c, bindingName(tenant, r.Directory, r.Id), row)
+}
+
+// boundAbove reports whether a directory that strictly contains dir has had a ref.
+func (c *State) boundAbove(tenant, dir, ref string) bool {
+	for end := 1; end < len(dir)-1; end++ {
+		if dir[end] == '/' && c.Binding(tenant, dir[:end+1], ref) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// boundBelow reports whether a directory that dir strictly contains has had a ref.
+func (c *State) boundBelow(tenant, dir, ref string) bool {
+	own := table.Bindings.Prefix + bindingName(tenant, dir, ref)
+	next, _ := c.Seek(own + "\x00")
+	return strings.HasPrefix(next, own)
+}
+
+// CheckBindings rejects a release whose id is not its hash, or whose id or upstream commit has meant other content.
+func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.CommandResult {
+	if r.Id != release.ID(r) {
+		return refusal.New(model.ReasonIDBound, "release", r.Id)
+	}
+	for _, ref := range []string{r.Id, r.Name} {
+		if !model.IsReleaseID(ref) {
+			continue
+		}
+		switch row := c.Binding(tenant, r.Directory, ref); {
+		case row != nil && row.Digest != r.Digest,
+			c.boundAbove(tenant, r.Directory, ref), c.boundBelow(tenant, r.Directory, ref):
+			return refusal.New(model.ReasonIDBound, "release", ref)
+		case len(row.GetKeys()) >= model.MaxEqualReleases && !slices.Contains(row.Keys, r.Key):
+			return refusal.New("equal_releases_full", "limit", strconv.Itoa(model.MaxEqualReleases))
+		}
+	}
+	return nil
+}
+
+// checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete. An upstream
+// commit means a release elsewhere, so binding it needs the same right.
+func (c *State) checkReuse(m *messages.ChangeRelease, ref string) *messages.CommandResult {
+	dir, own := m.Undeletable, m.Undeletable == m.Directory
+	switch {
+	case dir == "":
+		return nil
+	case own && model.IsReleaseID(ref):
+		return refusal.New("not_an_import", "release", ref)
+	case c.Binding(m.Tenant, dir, ref) != nil, c.boundAbove(m.Tenant, dir, ref),
+		own && c.boundBelow(m.Tenant, dir, ref):
+		return refusal.New(model.ReasonNameUsed, "release", ref)
+	case model.IsShortID(ref):
+		if ids, elsewhere := c.completions(m.Tenant, m.Directory, ref); len(ids) > 0 || elsewhere {
+			return refusal.New(model.ReasonNameUsed, "release", ref)
+		}
+	}
+	return nil
+}
+
+// completions returns up to two ids or upstream commits that a directory has had, and that begin with a short id.
+// elsewhere reports whether the short id may also have been a name, or have meant a release of an inner or outer
+// directory.
+func (c *State) completions(tenant, dir, short string) (ids []string, elsewhere bool) {
+	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
+		digits, other, _ := strings.Cut(rest, "\x00")
+		switch isID := model.IsReleaseID(short + digits); {
+		case c.Exhausted():
+			elsewhere = true
+			return false
+		case isID && other == dir:
+			ids = append(ids, short+digits)
+		case isID || digits == "":
+			elsewhere = elsewhere || release.Overlap(dir, other)
+		}
+		return len(ids) < 2
+	})
+	return ids, elsewhere
+}
