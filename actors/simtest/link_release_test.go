@@ -30,6 +30,22 @@ func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
 	})
 }
 
+func TestLinkRelease_PublishingFilesThatHaveArrivedSendsNoContent(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 21})
+	w.a.must(func(n *siteNode) error {
+		_, err := n.putBytes(model.PutRequest{Path: modelDir + "unhashed"}, make([]byte, largeBytes))
+		return err
+	})
+	w.inSync()
+	w.a.must(func(n *siteNode) error {
+		_, err := n.releases().Publish(n.ctx, releases.Publication{Directory: modelDir, Name: "one"})
+		return err
+	})
+	w.inSync()
+	require.Equal(t, "one", w.b.latest())
+	require.Equal(t, largeBytes, w.wan.content)
+}
+
 func TestLinkRelease_UpstreamCommitsAndMovedTagsResolveInTheOtherSite(t *testing.T) {
 	w, commit := newLinkedSites(t, linkParams{seed: 21, releases: true}), strings.Repeat("0a", 20)
 	for _, name := range []string{"one", commit} {

@@ -135,15 +135,15 @@ test("releases are compared, and one is activated unless another was published m
   await check("releases");
   await fill({ "From release": ["v2"] });
   await see("Both releases have the same files.");
-  await click("Activate", release("v1"));
+  await click("Roll back", release("v1"));
   await see("instead of v2", dialog());
   await publish("v3", { weights: "three" });
-  await click("Activate", dialog());
+  await click("Roll back", dialog());
   await dialog().getByRole("alert").waitFor();
   await click("Close", dialog());
   assert.equal(await content("/models/llm/weights"), "three");
   await see("Current", release("v3"));
-  await act("Activate", "Activate", {}, release("v1"));
+  await act("Roll back", "Roll back", {}, release("v1"));
   await see("Current", release("v1"));
   assert.equal(await content("/models/llm/weights"), "one");
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { card, check, click, fill, gone, open, page, row, see, signIn } from "./browser.js";
+import { act, card, check, click, dialog, fill, gone, open, page, row, see, signIn } from "./browser.js";
 import { api, nodes, put, tokens } from "./cluster.js";
 
 const tenant = "research";
@@ -143,6 +143,27 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
   await publish("/models/evil/large", "v2", { "README.md": "<div>".repeat(100_000) });
   await open("models", { tenant, repo: "evil/large" });
   await see("The card is too large");
+});
+
+test("the head of a branch is tagged and promoted, and then rolled back", async () => {
+  const directory = "/models/acme/candidate";
+  const served = (release) => api("GET", `/files${directory}/w?release=${release}`, undefined, headers);
+  await publish(directory, "v1", { w: "deployed" });
+  await post("/releases/tags", { directory, name: "v1", tag: "best" });
+  await put("/models/next/w", "candidate", headers);
+  await post("/releases", { directory, name: "v2", from: "/models/next/", branch: "dev" });
+  await open("models", { tenant, repo: "acme/candidate", revision: "dev" });
+  await see("branch dev");
+  await click("Tag", card("Release v2"));
+  await fill({ "Name of the tag": "best" });
+  await click("Tag", dialog());
+  await click("Move", dialog());
+  await see("v2 has the tag best.");
+  await act("Promote", "Promote");
+  assert.deepEqual([await served("best"), await served("latest")], ["candidate", "candidate"]);
+  await link("v1").click();
+  await act("Roll back", "Roll back");
+  assert.equal(await served("latest"), "deployed");
 });
 
 test("the URL of a commit leads a scoped token through the sign-in to its release", async () => {

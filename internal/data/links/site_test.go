@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"hash/crc32"
 	"maps"
 	"math"
@@ -273,5 +274,25 @@ func TestChange_SendsAgainWhatTheBudgetDidNotCover(t *testing.T) {
 		res, err := s.changeInSteps(t.Context(), change)
 		require.NoError(t, err)
 		assert.Equal(t, "abcde", string(res.Verdicts))
+	}
+}
+
+func (c *oneLink) ReadExtent(_ context.Context, _ *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
+	return append(dst, "abc"[from:to]...), nil
+}
+
+func TestServe_StoresAFileOnlyWithItsTrueSHA256(t *testing.T) {
+	for stated, stored := range map[string]int{"abc": 1, "abd": 0} {
+		whole, sum := onlyPart(7, "/m/f"), sha256.Sum256([]byte(stated))
+		whole.Part, whole.Entry.Row.Digests = false, &messages.Digests{Sha256: sum[:]}
+		c := &oneLink{parts: []*messages.ListedFile{{
+			Path: New(Config{}).upload(refOf(served), whole.Entry).part(0, 0, 0).Part.Part,
+			Row:  &messages.FileRow{SizeBytes: 3, Crc32C: whole.Crc32C, Extents: []*messages.Extent{{BodyBytes: 3}}},
+		}}}
+		_, err := c.serve(t, 7, storeCall(whole))
+		require.NoError(t, err)
+		assert.Len(t, c.files, stored)
+		_, err = c.serve(t, 7, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: whole.Entry}})
+		assert.Len(t, c.commands, stored, "%v", err)
 	}
 }

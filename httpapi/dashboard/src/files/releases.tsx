@@ -4,24 +4,67 @@ import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { bytes, count, plural, time, visible } from "../format";
-import { Action, Badge, Card, Loaded, Table, type Question } from "../ui";
+import { Action, Badge, Card, Field, Loaded, Table, type Question } from "../ui";
 
 type Release = Schema<"Release">;
 
 /** Activates the release only if the current one is still the one that the user saw. */
-const activate = (tenant: string, { directory, name, files }: Release, current?: Release): Question => ({
-  title: `Activate ${name}`,
+const activate = (tenant: string, verb: string, { directory, name, files }: Release, current?: Release): Question => ({
+  title: `${verb}: ${name}`,
   text:
     `Readers of "latest" get ${name}${current ? ` instead of ${current.name}` : ""}, and its ${plural(files, "file")} ` +
     `replace the content of ${visible(directory)}. Changes that are in no release can be restored only if the ` +
     "directory keeps versions.",
-  confirmLabel: "Activate",
+  confirmLabel: verb,
   danger: true,
   async run() {
     await call("post", "/releases/activate", { tenant, body: { directory, name, if_current: current?.name ?? "" } });
     return `The current release is ${name}.`;
   },
 });
+
+/** Adds a tag. If another release has it, a second question moves it, unless it has moved meanwhile. */
+const addTag = (tenant: string, { directory, name }: Release, releases: Release[]): Question => ({
+  title: `Tag ${name}`,
+  text: "Readers can use a tag like a name. Lifecycle rules do not delete a tagged release.",
+  body: <Field name="tag" label="Name of the tag" required />,
+  confirmLabel: "Tag",
+  async run(values) {
+    const tag = values("tag");
+    const owner = releases.find((other) => other.name !== name && other.tags?.includes(tag));
+    async function run() {
+      const body = { directory, name, tag, move: !!owner, if_current: owner?.name };
+      await call("post", "/releases/tags", { tenant, body });
+      return `${name} has the tag ${tag}.`;
+    }
+    if (!owner) return run();
+    const text = `Readers of ${tag} get ${name} instead of ${owner.name}.`;
+    return { title: `Move the tag ${tag}`, text, confirmLabel: "Move", danger: true, run };
+  },
+});
+
+/** The buttons that change refs. The releases are those of the directory, newest first. */
+export function RefActions({ tenant, release, releases }: { tenant: string; release: Release; releases: Release[] }) {
+  if (!may.at(release.directory, "publish")) return null;
+  const current = releases.find((other) => other.current);
+  const older = current && !release.branches && releases.indexOf(release) > releases.indexOf(current);
+  const verb = older ? "Roll back" : "Promote";
+  return (
+    <>
+      <Action run={() => addTag(tenant, release, releases)}>Tag</Action>
+      {!release.current && <Action run={() => activate(tenant, verb, release, current)}>{verb}</Action>}
+    </>
+  );
+}
+
+export const Refs = ({ release: { current, branches = [], tags = [] } }: { release: Release }) => (
+  <>
+    {current && <Badge state="current" />}
+    {[...branches.map((branch) => `branch ${branch}`), ...tags].map((ref) => (
+      <span class="tag">{ref}</span>
+    ))}
+  </>
+);
 
 /** Shows nothing for a directory without releases. */
 export function Releases({ tenant, directory }: { tenant: string; directory: string }) {
@@ -32,16 +75,16 @@ export function Releases({ tenant, directory }: { tenant: string; directory: str
   const current = releases.find((release) => release.current);
   const state = (release: Release) => (
     <span class="actions">
-      {release.current && <Badge state="current" />}
+      <Refs release={release} />
       {release.keep && <Badge state="kept" />}
     </span>
   );
   const actions = (release: Release) => {
-    const previous = releases[releases.indexOf(release) + 1];
+    const previous = releases.find(({ id }) => id === release.parent) ?? releases[releases.indexOf(release) + 1];
     return (
       <>
         {previous && <button onClick={() => compare({ from: previous.name, to: release.name })}>Changes</button>}
-        {may.write && !release.current && <Action run={() => activate(tenant, release, current)}>Activate</Action>}
+        <RefActions tenant={tenant} release={release} releases={releases} />
       </>
     );
   };
@@ -64,7 +107,7 @@ export function Releases({ tenant, directory }: { tenant: string; directory: str
             <Table
               label="List of releases"
               rows={releases}
-              rowKey={({ id }) => id}
+              rowKey={({ name }) => name}
               columns={[
                 ["Name", ({ name }) => name, "prose"],
                 ["State", state],

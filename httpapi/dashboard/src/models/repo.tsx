@@ -2,6 +2,7 @@ import { useGet, usePoll } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { Download } from "../files/download";
+import { RefActions, Refs } from "../files/releases";
 import { bytes, plural, time, visible } from "../format";
 import { go, href, param } from "../route";
 import {
@@ -33,7 +34,7 @@ const labelOf = (release: Release) =>
 
 function find(releases: Release[], revision: string) {
   if (["", "main", "latest"].includes(revision)) return releases.find(({ current }) => current) ?? releases[0];
-  const named = releases.find(({ id, name, tags = [] }) => [id, name, ...tags].includes(revision));
+  const named = releases.find(({ id, name, tags = [], branches = [] }) => [id, name, ...tags, ...branches].includes(revision));
   const begun = releases.filter((release) => commitOf(release).startsWith(revision));
   return named ?? (begun.length === 1 && revision.length >= 7 ? begun[0] : undefined);
 }
@@ -61,7 +62,7 @@ export function Repo(ref: RepoRef) {
             );
           return (
             <div class="stack" key={release.id}>
-              <Summary of={ref} release={release} />
+              <Summary of={ref} release={release} releases={releases} />
               <div class="repo">
                 <div class="stack">
                   {history}
@@ -95,13 +96,13 @@ function NoReleases(ref: RepoRef) {
   );
 }
 
-function Summary({ of, release }: Props) {
+function Summary({ of, release, releases }: Props & { releases: Release[] }) {
   const { tenant, kind } = of;
   return (
     <Card
       title={`Release ${labelOf(release)}`}
       about={`${time(release.created_at)} · ${plural(release.files, "file")} · ${bytes(release.size_bytes)}`}
-      actions={<Badge state={release.current ? "current" : "not_current"} />}
+      actions={<><Badge state={release.current ? "current" : "not_current"} /><RefActions tenant={of.tenant} release={release} releases={releases} /></>}
     >
       <Loaded of={usePoll(release.id, () => getInfo(of, release.id), 30_000)}>
         {(info) => (
@@ -147,10 +148,7 @@ function History({ of, releases, shown }: { of: RepoRef; releases: Release[]; sh
         <a href={pageOf(of, { revision: release.id })} aria-current={release === shown}>
           {labelOf(release)}
         </a>
-        {release.current && <Badge state="current" />}
-        {release.tags?.map((tag) => (
-          <span class="tag">{tag}</span>
-        ))}
+        <Refs release={release} />
       </span>
     </Noted>
   );
@@ -160,7 +158,7 @@ function History({ of, releases, shown }: { of: RepoRef; releases: Release[]; sh
         <Table
           label="List of releases"
           rows={releases}
-          rowKey={({ id }) => id}
+          rowKey={({ name }) => name}
           columns={[
             ["Name", describe, "prose"],
             ["Published", ({ created_at, author = "" }) => <Noted note={visible(author)}>{time(created_at)}</Noted>],
