@@ -42,6 +42,17 @@ func (t tree) release(dir, ref string) *messages.Release {
 	return r
 }
 
+// tagged returns the name of the release that has a tag, or else ref.
+func (t tree) tagged(dir, ref string) string {
+	owner := ""
+	for name, row := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(dir, "")) {
+		if slices.Contains(row.Release.Tags, ref) {
+			owner = max(owner, name)
+		}
+	}
+	return cmp.Or(owner, ref)
+}
+
 // editRecord may store the record of a release again.
 func (t tree) editRecord(r *messages.Release, fields string) {
 	t.may(t.recordKey(r.Directory, r.Name), fields, "version link_stamp")

@@ -372,7 +372,7 @@ func treeFrame[M interface{ GetTenant() string }](allow func(tree, M)) func(*fra
 
 func releaseFrame(allow func(tree, *messages.Release)) func(*frame) {
 	return treeFrame(func(t tree, m *messages.ChangeRelease) {
-		if r := t.release(m.Directory, m.Name); r != nil {
+		if r := t.release(m.Directory, cmp.Or(t.res.Release.GetKey(), t.tagged(m.Directory, m.Name))); r != nil {
 			allow(t, r)
 		}
 	})

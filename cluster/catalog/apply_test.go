@@ -132,7 +132,7 @@ func TestNew_HaltsOnRowsItCannotRead(t *testing.T) {
 		"unnamed session":      {"s/1", ""},
 		"damaged tenant":       {"t/x", "\xff"},
 		"applied":              {"a", "7"},
-		"unknown prefix":       {"9/1", ""},
+		"unknown prefix":       {"~/1", ""},
 		"unknown key":          {"zz", ""},
 		"newer cluster":        {"c", encode(t, &messages.ClusterRow{ClusterVersion: upgrade.Newest + 1})},
 	} {

@@ -21,6 +21,14 @@ func mayNotDelete(dir string, cmd *messages.Command) *messages.Command {
 	return cmd
 }
 
+// hash gives a file the SHA-256 that it lacks, as a node does before a publish.
+func (r *rig) hash(dir, path string) {
+	h := &messages.FileHash{Path: path, Version: r.c.Version("default", dir+path, 0).Version, Sha256: make([]byte, 32)}
+	r.mustDo(changeRelease(messages.ChangeRelease_HASH, "/any/", "", func(m *messages.ChangeRelease) {
+		m.From, m.Hashes = dir, []*messages.FileHash{h}
+	}))
+}
+
 func onBranch(branch string) releaseEdit {
 	return func(m *messages.ChangeRelease) { m.Branch, m.Inactive = branch, true }
 }

@@ -68,6 +68,7 @@ func TestEvict_SparesALargeFileThatAReleaseHolds(t *testing.T) {
 	f := file("/tmp/m/w", 60)
 	f.Tier = 3
 	r.mustDo(r.inSession(commitUpload(f, upload, 6)))
+	r.hash("/tmp/m/", "w")
 	r.mustDo(publishFrom("", "/tmp/m/", "a"))
 	r.pass(time.Second)
 	assert.Zero(t, r.mustDo(evict(1<<40)).Id, "an eviction freed nothing")

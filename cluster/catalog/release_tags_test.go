@@ -182,7 +182,7 @@ func TestTag_LinkedSitesAgreeAfterAConflict(t *testing.T) {
 
 func TestReleaseID_CannotBecomeANameEvenAfterItsReleaseIsGone(t *testing.T) {
 	a, b := releaseRigs(t, true)
-	id := a.published("one", 1).Id
+	id := a.published("one", 10).Id
 	shipReleases(a, b)
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
 	shipReleases(a, b)

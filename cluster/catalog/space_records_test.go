@@ -19,7 +19,7 @@ import (
 func (r *rig) copyOf(from, to string) *messages.Command {
 	row, _ := r.c.Stat("default", from)
 	f := file(to, row.GetSizeBytes())
-	f.Tier, f.Crc32C = max(1, row.GetTier()), row.GetCrc32C()
+	f.Tier, f.Crc32C, f.Digests = max(1, row.GetTier()), row.GetCrc32C(), row.GetDigests()
 	return putFile(&messages.PutFile{File: f, Shares: &messages.SharedContent{Path: from, VersionId: row.VersionID()}})
 }
 

@@ -98,6 +98,7 @@ func (m *pushModel) join(area, name string) {
 	if m.uploadIn != "" && len(m.parts) > 0 {
 		m.open(area, "")
 		m.mustDo(compose(file(area+name, contentBytes(m.shared)), m.parts...))
+		m.hash(area, name)
 		m.areas[area][name], m.uploadIn = m.shared, ""
 	}
 }

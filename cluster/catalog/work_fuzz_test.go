@@ -143,6 +143,7 @@ func (m meter) fill() {
 				put.File.Meta = map[string]string{"k": strings.Repeat("v", model.MaxMetaBytes-1)}
 			case "/m/copies/":
 				put.File.SizeBytes, put.Shares = extents, &messages.SharedContent{Path: "/large", VersionId: version}
+				put.File.Digests = large.File.Digests
 			}
 			m.must(putFile(put))
 		}

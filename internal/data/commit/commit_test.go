@@ -49,7 +49,7 @@ func newStore() *fakeStore {
 	s.repo = Repo{
 		Releases: releases.Service{Store: s, StepTimeout: time.Minute},
 		Pending:  pending.Of(s, env.Live{}, "", directory, &model.Principal{}),
-		Current:  &messages.Release{Directory: directory, Id: "current"}, Readable: true,
+		Current:  &messages.Release{Directory: directory, Id: "current", Key: "current"}, Readable: true,
 	}
 	s.files = map[string]*messages.FileRow{s.pendingPath(): rowOf(weights)}
 	return s
@@ -188,7 +188,7 @@ func TestApply_SkipsOnlyACommitWithoutEffect(t *testing.T) {
 }
 
 func TestApply_FindsAnObjectThatAConcurrentCommitHasPublished(t *testing.T) {
-	s, other := newStore(), &messages.Release{Directory: directory, Id: "other"}
+	s, other := newStore(), &messages.Release{Directory: directory, Id: "other", Key: "other"}
 	s.fails[s.pendingPath()] = model.Errorf(model.CodeNotFound, "copy", "freed")
 	s.older, s.pages = []*messages.Release{other}, map[string]*messages.ListReply{
 		"other":   {Next: "/2"},

@@ -62,7 +62,7 @@ func (l *Leases) Get(ctx context.Context, s Service, dir, ref string) (r *messag
 // Hold takes or renews the lease of a release if that is due. It fails only if the release is gone: a cluster that
 // cannot write a lease still serves reads.
 func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error {
-	held := l.entry(leaseKey{s.Tenant, r.Key})
+	held := l.entry(leaseKey{s.Tenant, r.Id})
 	_ = l.env.Wait(context.WithoutCancel(ctx), held.turn) // a renewal times out
 	defer func() { held.turn <- struct{}{} }()
 	now := l.env.Now()

@@ -25,7 +25,7 @@ func (s *shelf) Query(ctx context.Context, q *messages.Query) (*messages.QueryRe
 		name = s.latest
 	}
 	_, err := s.List(ctx, &messages.List{Release: name})
-	return &messages.QueryReply{Release: &messages.Release{Directory: "/m/", Name: name, Id: name}}, err
+	return &messages.QueryReply{Release: &messages.Release{Directory: "/m/", Name: name, Id: name, Key: name}}, err
 }
 
 func (s *shelf) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
