@@ -47,7 +47,7 @@ func (g *tripwire) Query(_ context.Context, q *messages.Query) (*messages.QueryR
 	case *messages.Query_Versioning:
 		reply.Versioning = &messages.VersioningRules{Rules: []*messages.VersioningRow{{Prefix: modelDir}}}
 	case *messages.Query_Stagings:
-		reply.Stagings = &messages.StagingsPage{Areas: []string{model.StagingAddress(modelDir, 1)}}
+		reply.Stagings = &messages.StagingsPage{Areas: []string{model.StagingAddress(modelDir, 1, jobAsOwner)}}
 	case *messages.Query_ReleaseDirectories:
 		reply.ReleaseDirectories = &messages.ReleaseDirectories{Directories: []string{modelDir}}
 	case *messages.Query_CurrentReleases: // without an id, so no metadata is read

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/batch"
@@ -34,11 +35,32 @@ var fileOperations = map[string]string{
 	`DELETE /files$F`:                 "$F delete DeleteObject",
 	`DELETE /files$F?version=1`:       "$F delete DeleteObject DeleteObjectVersion",
 	`GET /files?prefix=$D`:            "$D? read ListBucket",
-	`GET /files?prefix=$S`:            "$D* read ListBucket",
+	`GET /files?prefix=$S`:            "$D* read|write ListBucket",
 	`GET /files?prefix=$D&release=v1`: "$D* read ListBucket",
 	`GET /versions?prefix=$D`:         "$D? read ListBucketVersions",
 	`GET /versions?prefix=$D&at=now`:  "$D* read ListBucketVersions",
 	`GET /versions?path=$F`:           "$F read ListBucketVersions",
+
+	// $S is the caller's staging area, and $O that of somebody else.
+	`DELETE /files$Sf`:                      "$F delete|write DeleteObject",
+	`POST /batch/stat {"paths":["$Sf"]}`:    "$F read|write GetObject",
+	`POST /batch/stat {"paths":["$Of"]}`:    "$F read GetObject",
+	`GET /files?prefix=$O`:                  "$D* read ListBucket",
+	`DELETE /releases/staging?path=$O`:      "$D* write,admin",
+	`PUT /files$Of x`:                       "$F never",
+	`DELETE /files$Of`:                      "$F never",
+	`POST /uploads?path=$Of`:                "$F never",
+	`POST /copy {"from":"$G","to":"$Of"}`:   "$F never",
+	`POST /move {"from":"$G","to":"$Of"}`:   "$F never",
+	`POST /move {"from":"$Of","to":"$G"}`:   "$F never",
+	`POST /move {"from":"$E","to":"$O"}`:    "$F never",
+	`POST /move {"from":"$O","to":"$E"}`:    "$F never",
+	`POST /retier {"prefix":"$O","tier":2}`: "$F never",
+	`POST /releases {$R,"from":"$O"}`:       "$F never",
+
+	`POST /batch ` + fixtures.Line("$Of", "x"):                "$F never",
+	`POST /rollback {"steps":[{"path":"$Of","version":0}]}`:   "$F never",
+	`POST /uploads/$U/complete {"path":"$Of","size_bytes":1}`: "$F never",
 
 	`GET /cluster/placement/explain?path=$F`:  "$F read GetObject",
 	`POST /batch/stat {"paths":["$F"]}`:       "$F read GetObject",
@@ -147,8 +169,11 @@ var fileOperations = map[string]string{
 		"BypassGovernanceRetention",
 }
 
+var jobAsOwner = access.StagingOwner(&model.Principal{Name: "job", Tenant: "acme"})
+
 var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E", otherDir, "$G", otherFile,
-	"$S", model.StagingAddress(modelDir, 1), "$T", model.StagingAddress(otherDir, 1), "$U", uploadName+"-1",
+	"$S", model.StagingAddress(modelDir, 1, jobAsOwner), "$T", model.StagingAddress(otherDir, 1, jobAsOwner),
+	"$O", model.StagingAddress(modelDir, 1, model.StagingWriter("other")), "$U", uploadName+"-1",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
 	"$W", modelDir+"* write,publish PutObject DeleteObject copies", "$L", strings.Repeat("a", 64)+"-1-64",
 	"$H", strings.Repeat("a", 64),
@@ -186,7 +211,9 @@ func referenceAllows(needs string, grants []model.Grant, deny *denial) bool {
 			for action := range strings.SplitSeq(words[1], ",") {
 				ok = ok && slices.ContainsFunc(grants, func(g model.Grant) bool {
 					return (file == g.Prefix || strings.HasPrefix(file, strings.TrimSuffix(g.Prefix, "/")+"/")) &&
-						slices.Contains(g.Actions.Names(), action)
+						slices.ContainsFunc(g.Actions.Names(), func(a string) bool {
+							return slices.Contains(strings.Split(action, "|"), a)
+						})
 				})
 			}
 			some, all = some || ok, all && ok

@@ -36,7 +36,7 @@ type declaration struct {
 func storageRoutes() []declaration {
 	json := (*request.Call).ExpectJSON
 	return append([]declaration{
-		{"GET", "/files?prefix&delimiter&limit&cursor&release", request.NeedRead, files.List, nil},
+		{"GET", "/files?prefix&delimiter&limit&cursor&release", request.NeedLookup, files.List, nil},
 		{"PUT", "/files/{path:*}?*", request.NeedWrite, files.Put, files.ExpectPut},
 		{"GET", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
 		{"HEAD", "/files/{path:*}?*", request.NeedRead, files.Get, nil},

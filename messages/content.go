@@ -96,7 +96,7 @@ func DigestsOf(d model.Digests) *Digests {
 	}
 	return &Digests{
 		Md5: d.MD5, Parts: d.Parts, ChecksumAlgorithm: d.ChecksumAlgorithm, Checksum: d.Checksum, Crc64: d.CRC64,
-		Sha256: d.SHA256, PartsSha256: d.PartsSHA256, PartSizeBytes: d.Layout.SizeBytes, PartsPerSize: d.Layout.PerSize,
+		Sha256: d.SHA256, PartsSha256: d.PartsSHA256,
 	}
 }
 
@@ -105,7 +105,6 @@ func (x *Digests) Request() model.Digests {
 	return model.Digests{
 		MD5: x.GetMd5(), Parts: x.GetParts(), ChecksumAlgorithm: x.GetChecksumAlgorithm(), Checksum: x.GetChecksum(),
 		CRC64: x.GetCrc64(), SHA256: x.GetSha256(), PartsSHA256: x.GetPartsSha256(),
-		Layout: model.PartLayout{SizeBytes: x.GetPartSizeBytes(), PerSize: x.GetPartsPerSize()},
 	}
 }
 

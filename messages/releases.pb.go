@@ -847,7 +847,9 @@ type ChangeRelease struct {
 	Keep         bool     `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
 	Lease        uint64   `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
 	LeaseSeconds uint32   `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
-	Continues    string   `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
+	Writers      string   `protobuf:"bytes,71,opt,name=writers,proto3" json:"writers,omitempty"`                         // of STAGE without `from`: model.StagingWriters
+	StagingKey   string   `protobuf:"bytes,72,opt,name=staging_key,json=stagingKey,proto3" json:"staging_key,omitempty"` // likewise: returns the area that has this key and these writers, if there is one
+	Continues    string   `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"`                     // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
 	Message      string   `protobuf:"bytes,12,opt,name=message,proto3" json:"message,omitempty"`
 	Author       string   `protobuf:"bytes,13,opt,name=author,proto3" json:"author,omitempty"`      // of PUBLISH
 	Inactive     bool     `protobuf:"varint,14,opt,name=inactive,proto3" json:"inactive,omitempty"` // of PUBLISH: the current release and the plain files stay
@@ -965,6 +967,20 @@ func (x *ChangeRelease) GetLeaseSeconds() uint32 {
 		return x.LeaseSeconds
 	}
 	return 0
+}
+
+func (x *ChangeRelease) GetWriters() string {
+	if x != nil {
+		return x.Writers
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetStagingKey() string {
+	if x != nil {
+		return x.StagingKey
+	}
+	return ""
 }
 
 func (x *ChangeRelease) GetContinues() string {
@@ -1245,7 +1261,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x89\a\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xc4\a\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -1258,7 +1274,10 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x04keep\x18\b \x01(\bR\x04keep\x12\x14\n" +
 	"\x05lease\x18\t \x01(\x06R\x05lease\x12#\n" +
 	"\rlease_seconds\x18\n" +
-	" \x01(\rR\fleaseSeconds\x12\x1c\n" +
+	" \x01(\rR\fleaseSeconds\x12\x18\n" +
+	"\awriters\x18G \x01(\tR\awriters\x12\x1f\n" +
+	"\vstaging_key\x18H \x01(\tR\n" +
+	"stagingKey\x12\x1c\n" +
 	"\tcontinues\x18\v \x01(\tR\tcontinues\x12\x18\n" +
 	"\amessage\x18\f \x01(\tR\amessage\x12\x16\n" +
 	"\x06author\x18\r \x01(\tR\x06author\x12\x1a\n" +

@@ -1642,8 +1642,6 @@ type Digests struct {
 	Crc64             string                 `protobuf:"bytes,5,opt,name=crc64,proto3" json:"crc64,omitempty"`       // of an S3 part whose checksum has another algorithm: its CRC-64/NVME, in base64
 	Sha256            []byte                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	PartsSha256       []byte                 `protobuf:"bytes,7,opt,name=parts_sha256,json=partsSha256,proto3" json:"parts_sha256,omitempty"` // SHA-256 of the SHA-256s of the parts in which it was uploaded
-	PartSizeBytes     uint64                 `protobuf:"varint,8,opt,name=part_size_bytes,json=partSizeBytes,proto3" json:"part_size_bytes,omitempty"`
-	PartsPerSize      uint32                 `protobuf:"varint,9,opt,name=parts_per_size,json=partsPerSize,proto3" json:"parts_per_size,omitempty"` // model.PartLayout of those parts; 0 bytes: irregular
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1725,20 +1723,6 @@ func (x *Digests) GetPartsSha256() []byte {
 		return x.PartsSha256
 	}
 	return nil
-}
-
-func (x *Digests) GetPartSizeBytes() uint64 {
-	if x != nil {
-		return x.PartSizeBytes
-	}
-	return 0
-}
-
-func (x *Digests) GetPartsPerSize() uint32 {
-	if x != nil {
-		return x.PartsPerSize
-	}
-	return 0
 }
 
 // The retention and the legal hold of one version (cluster/lock).
@@ -5315,6 +5299,7 @@ type StagingRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         StagingRow_State       `protobuf:"varint,1,opt,name=state,proto3,enum=tiercel.v1.StagingRow_State" json:"state,omitempty"`
 	ActiveMs      uint64                 `protobuf:"varint,2,opt,name=active_ms,json=activeMs,proto3" json:"active_ms,omitempty"` // the last write or change of state, on the clock of ExpiryRow
+	Key           string                 `protobuf:"bytes,11,opt,name=key,proto3" json:"key,omitempty"`                           // ChangeRelease.staging_key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5361,6 +5346,13 @@ func (x *StagingRow) GetActiveMs() uint64 {
 		return x.ActiveMs
 	}
 	return 0
+}
+
+func (x *StagingRow) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 // activation row: Q/<tenant>\0<directory>. A PUBLISH or an ACTIVATE that needs more log entries.
@@ -6075,7 +6067,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\x9b\x02\n" +
+	"unreadable\"\xcd\x01\n" +
 	"\aDigests\x12\x10\n" +
 	"\x03md5\x18\x01 \x01(\fR\x03md5\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\x12-\n" +
@@ -6083,9 +6075,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bchecksum\x18\x04 \x01(\tR\bchecksum\x12\x14\n" +
 	"\x05crc64\x18\x05 \x01(\tR\x05crc64\x12\x16\n" +
 	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12!\n" +
-	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\x12&\n" +
-	"\x0fpart_size_bytes\x18\b \x01(\x04R\rpartSizeBytes\x12$\n" +
-	"\x0eparts_per_size\x18\t \x01(\rR\fpartsPerSize\"\xad\x01\n" +
+	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\"\xad\x01\n" +
 	"\n" +
 	"ObjectLock\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\"\n" +
@@ -6519,11 +6509,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"unfinished\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x01\n" +
 	"\n" +
 	"StagingRow\x122\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1c.tiercel.v1.StagingRow.StateR\x05state\x12\x1b\n" +
-	"\tactive_ms\x18\x02 \x01(\x04R\bactiveMs\"(\n" +
+	"\tactive_ms\x18\x02 \x01(\x04R\bactiveMs\x12\x10\n" +
+	"\x03key\x18\v \x01(\tR\x03key\"(\n" +
 	"\x05State\x12\t\n" +
 	"\x05ENDED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +

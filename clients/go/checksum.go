@@ -8,11 +8,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
-	"hash"
 	"hash/crc32"
 	"io"
-	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -87,73 +84,43 @@ func (s Source) hashesTo(ctx context.Context, want string) bool {
 	return err == nil && hex.EncodeToString(hash) == want
 }
 
-// statedHash computes a hash in the form in which a release states it (model.Digests.Stated).
-type statedHash struct {
-	want        string
-	layout      model.PartLayout // zero: the hash is that of the content
-	whole, part hash.Hash
-	parts       int
-	filled      uint64 // bytes of the current part
-}
-
-// newStatedHash returns nil if nothing is stated.
-func newStatedHash(stated string) *statedHash {
-	if stated == "" {
+// expectHash prepares the verification of a file of a release. The hash in a manifest overrides that of the response.
+func (d *download) expectHash(info *Info) error {
+	if d.c.release == "" {
 		return nil
 	}
-	want, layout, _ := strings.Cut(stated, ";")
-	h := &statedHash{want: want, whole: sha256.New(), part: sha256.New()}
-	_, _ = fmt.Sscanf(layout, "part=%d;grow=%d", &h.layout.SizeBytes, &h.layout.PerSize) // a bad one causes a mismatch
-	return h
-}
-
-// Write implements io.Writer.
-func (h *statedHash) Write(p []byte) (int, error) {
-	if h.layout.SizeBytes == 0 {
-		return h.whole.Write(p)
+	if d.at.Bytes == 0 {
+		d.hash = sha256.New()
 	}
-	for rest := p; len(rest) > 0; {
-		if h.filled == h.layout.Size(h.parts) {
-			h.endPart()
-		}
-		n := min(uint64(len(rest)), h.layout.Size(h.parts)-h.filled)
-		h.part.Write(rest[:n])
-		h.filled, rest = h.filled+n, rest[n:]
+	if d.c.manifest == nil {
+		return nil
 	}
-	return len(p), nil
-}
-
-func (h *statedHash) endPart() {
-	h.whole.Write(h.part.Sum(nil))
-	h.part.Reset()
-	h.parts, h.filled = h.parts+1, 0
+	listed, found := d.c.manifest.find(d.path)
+	if !found || listed.SizeBytes != info.SizeBytes {
+		return model.Errorf(model.CodeCorrupt, d.op, "the release has no such file of %d bytes", info.SizeBytes)
+	}
+	info.SHA256 = listed.SHA256
+	return nil
 }
 
 // verifyHash compares a complete download with the SHA-256 that its release states. If an earlier run has written a
 // part of it, it reads the sink.
-func (d *download) verifyHash(ctx context.Context) error {
-	h := d.hash
-	if d.inherited {
-		h = newStatedHash(d.info.SHA256)
-	}
-	if h == nil {
+func (d *download) verifyHash(ctx context.Context) (err error) {
+	if d.c.release == "" {
 		return nil
 	}
-	if held, readable := d.sink.(io.ReaderAt); readable && d.inherited {
-		for at := int64(0); at < d.at.Bytes; at += partBytes {
-			_, err := io.Copy(h, io.NewSectionReader(held, at, min(partBytes, d.at.Bytes-at)))
-			if err = cmp.Or(err, ctx.Err()); err != nil {
-				return err
-			}
+	var sum []byte
+	if !d.inherited {
+		sum = d.hash.Sum(nil)
+	} else if held, readable := d.sink.(io.ReaderAt); readable {
+		if sum, err = section(held, 0, d.at.Bytes).hash(ctx); err != nil {
+			return err
 		}
 	}
-	if h.filled > 0 {
-		h.endPart()
-	}
-	if got := hex.EncodeToString(h.whole.Sum(nil)); got != h.want {
+	if sum == nil || hex.EncodeToString(sum) != d.info.SHA256 {
 		return model.Errorf(model.CodeCorrupt, d.op,
-			"the content's SHA-256 is %s, but the release states %s; it was changed in transit or in the store",
-			got, h.want)
+			"the content's SHA-256 is %x, but the release states %s; it was changed in transit or in the store",
+			sum, cmp.Or(d.info.SHA256, "none"))
 	}
 	return nil
 }

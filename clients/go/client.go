@@ -70,7 +70,8 @@ const DefaultTimeout = time.Minute
 // Client is safe for concurrent use.
 type Client struct {
 	*core
-	release string // see InRelease
+	release  string   // see InRelease
+	manifest Manifest // of that release, if Verified has checked it
 }
 
 // core is the state that a Client shares with those that InRelease derives from it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"math"
 	"net/http"
@@ -106,7 +107,7 @@ type download struct {
 	info     Info // of the version at.ETag, once known
 	// inherited is true if at began with bytes from an earlier run, which may be damaged.
 	inherited bool
-	hash      *statedHash // nil if none is stated, or if inherited
+	hash      hash.Hash // SHA-256; nil outside of a release, or if inherited
 	restarts  int
 	progress  func(int64)
 	route     *route
@@ -247,8 +248,9 @@ func (d *download) begin(resp *http.Response) error {
 		info.SizeBytes, info.ChecksumCRC32C = total, d.info.ChecksumCRC32C
 	} else if resp.StatusCode != http.StatusOK {
 		return model.Errorf(model.CodeInternal, d.op, "asked for the whole file, the server answered %q", resp.Status)
-	} else {
-		d.hash = newStatedHash(info.SHA256)
+	}
+	if err := d.expectHash(&info); err != nil {
+		return err
 	}
 	d.info, d.at.ETag = info, info.ETag
 	return nil

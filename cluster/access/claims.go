@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"tiercel/cluster/access/policy"
@@ -27,10 +28,11 @@ var (
 // Claims is the payload of a verified JWT. Its numbers are json.Number.
 type Claims map[string]any
 
-// Subject returns the verified email address, or else the claim sub. It returns "" if sub is missing or too long.
+// Subject returns the verified email address, or else the claim sub. It returns "" if sub is missing, too long or
+// looks like the name of a session.
 func (c Claims) Subject() string {
 	sub, _ := c["sub"].(string)
-	if sub == "" || len(sub) > maxSubjectBytes {
+	if sub == "" || len(sub) > maxSubjectBytes || strings.HasPrefix(sub, chosenSubject) {
 		return ""
 	}
 	if email, _ := c.value("email").(string); email != "" && len(email) <= maxSubjectBytes {

@@ -94,17 +94,18 @@ const (
 	byBucketPolicy
 	bySessionPolicy
 	byACL
-	byPrivateStaging
+	byStaging
 )
 
 // Decide allows a request if its principal reaches the tenant, no bucket policy denies it, the policy of its session
-// allows it, and it is granted. Over S3, the bucket policy or an ACL can take the place of a grant.
+// allows it, and it is granted. Over S3, the bucket policy or an ACL can take the place of a grant. A change
+// in a staging area also needs the consent of its owner.
 func Decide(r *Request) Decision {
 	if !r.reachesTenant() {
 		return Decision{Explicit: true, cause: byTenant}
 	}
-	if model.InPrivateStaging(r.Path) && r.Like != &Stage.Like {
-		return Decision{Explicit: true, cause: byPrivateStaging}
+	if model.StagingOf(r.Path) != "" && !r.stagingAllows() {
+		return Decision{Explicit: true, cause: byStaging}
 	}
 	effect, bucket, action := r.bucketEffect()
 	switch {
@@ -112,7 +113,7 @@ func Decide(r *Request) Decision {
 		return Decision{Explicit: true, cause: byBucketPolicy, bucket: bucket, action: action}
 	case !r.sessionAllows():
 		return Decision{Explicit: true, cause: bySessionPolicy}
-	case r.missing() == 0:
+	case r.missing() == 0 || r.resumesStaging():
 		return Decision{Allowed: true}
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
 		r.PolicyByAdmin && r.missing() == model.ActionAdmin):
@@ -136,7 +137,11 @@ func (d Decision) Reason(r *Request) string {
 	switch {
 	case d.cause == byBucketPolicy && d.Allowed:
 		return "the policy of the bucket allows it"
-	case d.cause == byPrivateStaging:
+	case d.cause == byStaging && r.Like == &Stage.Like:
+		return "only its owner or an admin can discard this staging area"
+	case d.cause == byStaging && !model.InPrivateStaging(r.Path):
+		return `this staging area belongs to somebody else, who must name you in "writers" when opening it`
+	case d.cause == byStaging:
 		return "this staging area belongs to an unfinished push or fetch, and can only be discarded"
 	case d.cause == byACL:
 		return "the ACL public-read allows it"

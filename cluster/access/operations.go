@@ -41,6 +41,7 @@ func onBucket(actions model.Actions, name string) *Operation {
 var (
 	Inspect      = onObjects(model.ActionRead) // see that a directory, a rule or a release exists
 	Read         = onObjects(model.ActionRead, s3Get)
+	Describe     = onObjects(model.ActionRead, s3Get) // attributes and hashes, but no content
 	ReadVersion  = onObjects(model.ActionRead, s3Get, s3GetVersion)
 	List         = onBucket(model.ActionRead, "s3:ListBucket")
 	ListVersions = onBucket(model.ActionRead, "s3:ListBucketVersions")
@@ -48,7 +49,7 @@ var (
 	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")
 
 	Write       = onObjects(model.ActionWrite, s3Put)
-	Stage       = onObjects(model.ActionWrite) // each staged file is a Write
+	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
 	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target
 	CopyTo      = copying(model.ActionWrite, s3Put)

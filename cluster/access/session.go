@@ -19,6 +19,9 @@ const (
 	MaxSessionPolicyBytes = 2048
 )
 
+// chosenSubject begins a subject that the caller has chosen, so that it cannot pass for a verified identity.
+const chosenSubject = "session:"
+
 // Session is the content of a session token. It holds no rights, only the origin from which they are looked up.
 type Session struct {
 	Access  string `json:"a"`
@@ -66,7 +69,7 @@ func (s Session) Narrow(name, policy string, until time.Time) (Session, error) {
 			"a session with a policy cannot start another one; use the credentials that started it")
 	}
 	if s.Subject == "" && name != "" {
-		s.Subject = "session:" + name // the caller chose it, so it must not pass for a verified identity
+		s.Subject = chosenSubject + name
 	}
 	s.Access, s.Secret, s.Policy, s.Expires = "", "", policy, min(s.Expires, until.Unix())
 	return s, nil

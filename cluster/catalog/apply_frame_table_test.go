@@ -115,7 +115,7 @@ var frames = map[string]func(*frame){
 	"change_release/HASH":      treeFrame(tree.hashFiles),
 	"change_release/UNTAG":     treeFrame(tree.changeTag),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
-		t.may(t.key("S/", t.res.Details["path"]), "+")
+		t.may(t.key("S/", t.res.Details["path"]), "+ active_ms")
 	}),
 	"change_release/DISCARD": treeFrame(func(t tree, m *messages.ChangeRelease) {
 		t.endStaging(m.From)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
 	"strconv"
@@ -9,18 +10,53 @@ import (
 
 // S3 and fsspec clients can name only paths, so a staging area has an address in the form of a directory:
 //
-//	/models/llm/.staging-<id, 16 hex digits><checksum, 8 hex digits>/
+//	/models/llm/.staging-<id, 16 hex digits><writers, 24 hex digits each><checksum, 8 hex digits>/
 //
 // The checksum covers all that precedes it. A directory with a similar name, or with this name in another place, is
 // therefore an ordinary one. The checksum is no secret: the catalog accepts writes only for an area that is open.
+// So an address with other writers is that of no area, and an access decision needs only the path.
 const (
-	stagingMark     = "/.staging-"
-	stagingIDDigits = 16
-	stagingSumEnd   = stagingIDDigits + 8
+	stagingMark      = "/.staging-"
+	stagingIDDigits  = 16
+	writerDigits     = 24 // nobody can choose a name that has the hash of another
+	stagingSumDigits = 8
 )
 
 // MaxStagings limits the staging areas of a tenant.
 const MaxStagings = 2_000
+
+// MaxStagingGuests limits the writers of a staging area besides its owner. Each makes the staged paths longer.
+const MaxStagingGuests = 4
+
+// StagingWriters says who may change the files of a staging area: the hashes of the owner and of its guests, joined.
+// It is empty for an area that only the server writes.
+type StagingWriters string
+
+// AnyWriter stands for every principal.
+const AnyWriter StagingWriters = "000000000000000000000000"
+
+// StagingWriter returns the hash of one identity.
+func StagingWriter(identity ...string) StagingWriters {
+	return StagingWriters(fmt.Sprintf("%.*x", writerDigits/2, sha256.Sum256(fmt.Appendf(nil, "%q", identity))))
+}
+
+// Valid reports whether w can be part of an address.
+func (w StagingWriters) Valid() bool {
+	return len(w)%writerDigits == 0 && len(w) <= (1+MaxStagingGuests)*writerDigits && isHex(string(w))
+}
+
+// Owner returns the first writer, or "".
+func (w StagingWriters) Owner() StagingWriters { return w[:min(len(w), writerDigits)] }
+
+// Include reports whether one of the writers is the given one, or AnyWriter.
+func (w StagingWriters) Include(writer StagingWriters) bool {
+	for ; len(w) >= writerDigits; w = w[writerDigits:] {
+		if next := w[:writerDigits]; next == writer || next == AnyWriter {
+			return true
+		}
+	}
+	return false
+}
 
 // Values of DetailReason in errors about staging areas.
 const (
@@ -29,10 +65,16 @@ const (
 	ReasonStagingSealed = "staging_sealed" // conflict: the area is being published
 )
 
+// StagingPrefix returns the text with which the addresses of a directory's staging areas begin.
+func StagingPrefix(dir string) string { return dir + stagingMark[1:] }
+
 // StagingAddress returns the address of a staging area for a directory. Both end with "/".
-func StagingAddress(dir string, id uint64) string {
-	named := fmt.Sprintf("%s%s%016x", dir, stagingMark[1:], id)
-	return fmt.Sprintf("%s%08x/", named, crc32.ChecksumIEEE([]byte(named)))
+func StagingAddress(dir string, id uint64, writers ...StagingWriters) string {
+	named := fmt.Appendf(nil, "%s%016x", StagingPrefix(dir), id)
+	for _, w := range writers {
+		named = append(named, w...)
+	}
+	return fmt.Sprintf("%s%08x/", named, crc32.ChecksumIEEE(named))
 }
 
 // StagingOf returns the address of a staging area with which a path or a prefix begins, or "". The directories in which
@@ -45,14 +87,30 @@ func StagingOf(path string) string {
 		}
 		dir := path[:at+i+1]
 		at += i + len(stagingMark)
-		if len(path) <= at+stagingSumEnd {
-			return ""
+		digits := strings.IndexByte(path[at:], '/')
+		if digits < stagingIDDigits+stagingSumDigits {
+			continue
 		}
 		id, err := strconv.ParseUint(path[at:at+stagingIDDigits], 16, 64)
-		if area := path[:at+stagingSumEnd+1]; err == nil && area == StagingAddress(dir, id) {
+		writers := StagingWriters(path[at+stagingIDDigits : at+digits-stagingSumDigits])
+		if area := path[:at+digits+1]; err == nil && writers.Valid() && area == StagingAddress(dir, id, writers) {
 			return area
 		}
 	}
+}
+
+// stagingDigits returns the id and the writers in an address.
+func stagingDigits(area string) string {
+	return area[strings.LastIndex(area, stagingMark)+len(stagingMark) : len(area)-1-stagingSumDigits]
+}
+
+// WritersOf returns the writers of the staging area with whose address a path begins, or "".
+func WritersOf(path string) StagingWriters {
+	area := StagingOf(path)
+	if area == "" {
+		return ""
+	}
+	return StagingWriters(stagingDigits(area)[stagingIDDigits:])
 }
 
 // Destination returns the path that a staged file gets when it is published. It returns any other path unchanged.
@@ -61,28 +119,28 @@ func Destination(path string) string {
 	if area == "" {
 		return path
 	}
-	return area[:len(area)-len(stagingMark)-stagingSumEnd] + path[len(area):]
+	return area[:strings.LastIndex(area, stagingMark)+1] + path[len(area):]
 }
 
 // privateStagingBits are set in the id of a private staging area. The rest is random, or derived from an owner so that
-// every node finds the area. Clients can discard it, but can neither read nor write its files.
+// every node finds the area. Its owner can discard it, but no client can read or write its files.
 const privateStagingBits = 0xffff << 48
 
-// PrivateStaging returns the address of an owner's private staging area.
-func PrivateStaging(dir string, owner uint64) string {
-	return StagingAddress(dir, owner|privateStagingBits)
+// PrivateStaging returns the address of a private staging area.
+func PrivateStaging(dir string, id uint64, owner ...StagingWriters) string {
+	return StagingAddress(dir, id|privateStagingBits, owner...)
 }
 
 // OrdinaryStaging returns the address of a new staging area that is not private.
-func OrdinaryStaging(dir string, id uint64) string {
+func OrdinaryStaging(dir string, id uint64, writers ...StagingWriters) string {
 	if id >= privateStagingBits {
 		id >>= 1
 	}
-	return StagingAddress(dir, id)
+	return StagingAddress(dir, id, writers...)
 }
 
 // InPrivateStaging reports whether a path or a prefix begins with the address of a private staging area.
 func InPrivateStaging(path string) bool {
 	area := StagingOf(path)
-	return area != "" && strings.HasPrefix(area[len(area)-1-stagingSumEnd:], "ffff")
+	return area != "" && strings.HasPrefix(stagingDigits(area), "ffff")
 }

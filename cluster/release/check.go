@@ -10,6 +10,8 @@ import (
 	"tiercel/messages"
 )
 
+const maxStagingKeyBytes = 256
+
 // CheckChange returns invalid_argument for a malformed command.
 func CheckChange(m *messages.ChangeRelease) error {
 	if err := model.CheckTenant(m.GetTenant()); err != nil {
@@ -42,6 +44,10 @@ func CheckChange(m *messages.ChangeRelease) error {
 	case messages.ChangeRelease_STAGE:
 		if inDirectory == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
 			return invalid("%s cannot have staging areas", m.Directory)
+		}
+		if !model.StagingWriters(m.Writers).Valid() || len(m.StagingKey) > maxStagingKeyBytes {
+			return invalid("a staging area has at most %d writers besides its owner, and a key of at most %d bytes",
+				model.MaxStagingGuests, maxStagingKeyBytes)
 		}
 		if m.From != "" && (!model.InPrivateStaging(m.From) || model.StagingOf(m.From) != m.From ||
 			model.Destination(m.From) != m.Directory) {

@@ -102,7 +102,15 @@ func (p pusher) commit(status int, parent string, lines ...string) string {
 	return result.CommitOid + result.Error
 }
 
+// stagings returns all areas of the tenant. Only an admin sees those that the server has opened for itself.
 func (p pusher) stagings() []string {
+	if p.admin != nil {
+		var all struct {
+			Areas []string `json:"staging_areas"`
+		}
+		require.NoError(p.t, json.Unmarshal([]byte(p.admin.must("uploads", "--tenant", p.name, "-o", "json")), &all))
+		return all.Areas
+	}
 	var list struct{ Paths []string }
 	require.NoError(p.t, json.Unmarshal([]byte(p.do(200, "GET", "/api/v1/storage/releases/staging", "")), &list))
 	return list.Paths

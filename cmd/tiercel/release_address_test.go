@@ -1,7 +1,8 @@
 package main
 
 import (
-	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/httpapi/api"
 )
 
 // releaseBucket is the parent of a releaseShell's directory, through S3.
@@ -178,22 +180,75 @@ func (c *releaseShell) failedPublish() {
 	assert.Equal(c.t, files, c.fetch("v1"))
 }
 
-func (c *releaseShell) statedHash() {
-	good, forged := withCRC("good"), withCRC("evil")
-	files := fileTree{"small": good, "parts": good + strings.Repeat("x", 33<<20)}
-	c.publish("v1", files)
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.node})
-	proxy.ModifyResponse = func(resp *http.Response) error {
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		resp.Body = io.NopCloser(bytes.NewReader(bytes.Replace(body, []byte(good), []byte(forged), 1)))
-		return err
+// lying returns the address of a proxy that replaces texts, given in pairs, in queries, bodies and stated hashes.
+func (c *releaseShell) lying(inRequests, inResponses []string) string {
+	rewrite := func(body *io.ReadCloser, pairs []string) int64 {
+		text, _ := io.ReadAll(*body)
+		_ = (*body).Close()
+		changed := strings.NewReplacer(pairs...).Replace(string(text))
+		*body = io.NopCloser(strings.NewReader(changed))
+		return int64(len(changed))
 	}
-	forger := httptest.NewServer(proxy)
-	defer forger.Close()
-	dir := c.t.TempDir()
-	failure := c.run("get", c.dir+"@v1", dir, "--server", forger.URL).stderr
-	assert.Equal(c.t, 2, strings.Count(failure, "the release states"), failure)
-	assert.Empty(c.t, c.read(dir))
-	assert.True(c.t, files["parts"] == c.fetch("v1")["parts"])
+	s := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: c.node})
+			r.Out.URL.RawQuery = strings.NewReplacer(inRequests...).Replace(r.Out.URL.RawQuery)
+			if r.Out.Body != nil {
+				r.Out.ContentLength = rewrite(&r.Out.Body, inRequests)
+			}
+		},
+		ModifyResponse: func(r *http.Response) error {
+			const hash = api.HeaderSHA256
+			r.Header.Set(hash, strings.NewReplacer(inResponses...).Replace("=" + r.Header.Get(hash))[1:])
+			rewrite(&r.Body, inResponses)
+			return nil
+		},
+	})
+	c.t.Cleanup(s.Close)
+	return s.URL
+}
+
+func (c *releaseShell) verifiesID() {
+	t, good, evil := c.t, withCRC("good"), withCRC("evil")
+	hash := func(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+	files := fileTree{"d/w": good, "d/empty": "", "other": "x"}
+	id := c.publish("v1", files).Release.ID
+	other := c.publish("v2", fileTree{"d/w": evil}).Release.ID
+	swap := []string{id, other, id[:8], other[:8]}
+	for lie, server := range map[string]string{
+		"content":             c.lying(nil, []string{good, evil}),
+		"content and header":  c.lying(nil, []string{good, evil, "=" + hash(good), "=" + hash(evil)}),
+		"content and listing": c.lying(nil, []string{good, evil, hash(good), hash(evil)}),
+		"another release":     c.lying(swap, nil),
+		"the same, disguised": c.lying(swap, []string{other, id}),
+	} {
+		for _, args := range [][]string{
+			{c.dir, "--release", id}, {c.dir, "--release", id[:8]}, {c.dir + "/d", "--release", id},
+			{c.dir + "/d/w", "--release", id}, {c.dir + "@" + id}, {c.dir + "@" + id + "/d/w"},
+		} {
+			dir := t.TempDir()
+			out := c.run(append(append([]string{"get", "--server", server}, args...), dir)...)
+			assert.Regexp(t, "release states|do not have the id|cannot be verified", out.stderr, "%s: %s", lie, args)
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, ".tiercel-release.part")))
+			assert.Empty(t, c.read(dir), "%s: %s", lie, args)
+		}
+		assert.Empty(t, c.run("get", c.dir+"@"+id+"/d/w", "-", "--server", server).stdout, lie)
+		assert.NotZero(t, c.run("get", c.dir+"@"+id, c.write(fileTree{"d/w": evil}), "--server", server).status, lie)
+	}
+	assert.Equal(t, files, c.fetch(id))
+	assert.Equal(t, good, c.must("get", c.dir+"@"+id+"/d/w", "-", "--server", c.lying(nil, nil)))
+	assert.NotZero(t, c.run("get", c.dir+"@v1/d/w", "-", "--server", c.lying(nil, []string{good, evil})).status)
+
+	dir := c.write(fileTree{"d/w": good,
+		fmt.Sprintf(".tiercel-release.part/%.8x/d/w", sha256.Sum256([]byte(id+c.dir+"/"))): evil})
+	c.must("get", c.dir+"@"+id, dir)
+	assert.Equal(t, files, c.read(dir), "a leftover does not replace an intact file")
+
+	upstream := strings.Repeat("a", 40)
+	c.publish(upstream, files)
+	c.must("put", dir, c.dir+"-plain@"+id)
+	for _, source := range []string{c.dir + "@" + upstream, c.dir + "-plain@" + id} {
+		assert.Contains(t, c.run("get", source+"/d/w", "-").stderr, "--trust-server")
+		assert.Equal(t, good, c.must("get", source+"/d/w", "-", "--trust-server"))
+	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"io/fs"
@@ -112,7 +111,9 @@ func TestRelease(t *testing.T) {
 		"commands-read-an-address":         (*releaseShell).address,
 		"put-checks-before-it-uploads":     (*releaseShell).checksFirst,
 		"a-failed-publish-keeps-the-files": (*releaseShell).failedPublish,
-		"get-verifies-the-stated-hash":     (*releaseShell).statedHash,
+		"get-verifies-the-id":              (*releaseShell).verifiesID,
+		"concurrent-puts-stay-correct":     (*releaseShell).concurrentPuts,
+		"put-publishes-on-a-branch":        (*releaseShell).putOnBranch,
 		"only-changed-files-are-sent":      (*releaseShell).onlyChanged,
 		"a-failed-put-leaves-nothing":      (*releaseShell).failedPut,
 		"a-download-outlives-its-release":  (*releaseShell).outlives,
@@ -153,19 +154,10 @@ func (c *releaseShell) onlyChanged() {
 
 func (c *releaseShell) failedPut() {
 	source := c.write(fileTree{"small": "x", "large": strings.Repeat("x", 33<<20)})
-	ctx, interrupt := context.WithCancel(c.t.Context())
-	defer interrupt()
-	server := c.through(func(r *http.Request) bool {
-		if strings.HasSuffix(r.URL.Path, "/complete") {
-			interrupt()
-			return false
-		}
-		return true
-	})
-	var out lockedBuffer
-	assert.NotZero(c.t, (&cli.App{Stdout: &out, Stderr: &out}).Run(ctx, rootCommand(),
-		[]string{"put", source, c.dir, "--release", "a", "--jobs", "1", "--server", server}))
-	assert.Contains(c.t, out.String(), "was not published")
+	server := c.through(func(r *http.Request) bool { return !strings.HasSuffix(r.URL.Path, "/complete") })
+	out := c.run("put", source, c.dir, "--release", "a", "--jobs", "1", "--server", server)
+	assert.NotZero(c.t, out.status)
+	assert.Contains(c.t, out.stderr, "was not published")
 	assert.Empty(c.t, c.must("ls", "-r", strings.TrimSuffix(c.dir, "llm")))
 	assert.Contains(c.t, c.must("uploads"), "no uploads")
 
@@ -224,7 +216,7 @@ func (c *releaseShell) pythonState() {
 	assert.Equal(c.t, downloaded, c.read(dir))
 	c.publish("two", fileTree{"a": "2"})
 	c.must("get", c.dir, dir, "--release", "two")
-	assert.Equal(c.t, fileTree{"a": "2", ".tiercel/lock": ""}, c.read(dir))
+	assert.Equal(c.t, fileTree{"a": "2", ".tiercel/files": "{}", ".tiercel/lock": ""}, c.read(dir))
 }
 
 func (c *releaseShell) manage() {

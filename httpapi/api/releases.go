@@ -7,9 +7,7 @@ const LatestRelease = "latest"
 const (
 	HeaderRelease   = "X-Storage-Release"
 	HeaderReleaseID = "X-Storage-Release-Id"
-	// HeaderContentID is equal for two files of releases only if their content is.
-	HeaderContentID = "X-Storage-Content-Id"
-	// HeaderSHA256 has the verified hash of the whole file, if there is one (docs/api.md).
+	// HeaderSHA256 has the hash of the whole file, in hexadecimal.
 	HeaderSHA256 = "X-Storage-Sha256"
 )
 
@@ -123,9 +121,13 @@ type StagingRequest struct {
 	Name      string  `json:"name,omitempty"`
 	Branch    string  `json:"branch,omitempty"`
 	IfCurrent *string `json:"if_current,omitempty"`
+	// Writers names the other principals that may change the staged files, within their grants. "*" allows all.
+	Writers []string `json:"writers,omitempty"`
+	// Key makes the request return the caller's area with the same directory, key and writers, if there is one.
+	Key string `json:"key,omitempty"`
 }
 
-// StagingList has the staging areas of a tenant.
+// StagingList has the staging areas that the caller may discard.
 type StagingList struct {
 	Paths []string `json:"paths"`
 }

@@ -40,7 +40,7 @@ func Stat(c *request.Call) error {
 		return err
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		allowed := c.May(access.Read, access.File, path)
+		allowed := c.May(access.Describe, access.File, path)
 		c.AuditAccess(access.Read.Actions, path, false, allowed)
 		return !allowed
 	})
@@ -106,7 +106,7 @@ func detailsOf(ctx context.Context, gw backend.Gateway, tenant, path string) (d 
 		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier),
 		ETag:           string(parse.AppendETag(nil, row.VersionID(), row.VisibleCRC())),
 		ChecksumCRC32C: string(parse.AppendFileChecksum(nil, row)),
-		SHA256:         hex.EncodeToString(row.Digests.GetSha256()),
+		SHA256:         hex.EncodeToString(row.SHA256()),
 		PartsSHA256:    hex.EncodeToString(row.Digests.GetPartsSha256()),
 		ContentType:    model.DecodeContentType(row.ContentType), Meta: map[string]string{}, InDoubt: inDoubt(stat),
 	}

@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"strconv"
 
@@ -15,7 +16,6 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/download"
-	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 
@@ -89,10 +89,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 			err = sendVersion(c, ctx, src, &cond)
 		}
 		if err == nil && path != read.path { // a file of a release
-			c.HTTP.Response.Header.Set(api.HeaderContentID, releases.ContentID(stat.Row))
-			if stated := stat.Row.Digests.Request().Stated(); stated != "" {
-				c.HTTP.Response.Header.Set(api.HeaderSHA256, stated)
-			}
+			c.HTTP.Response.Header.Set(api.HeaderSHA256, hex.EncodeToString(stat.Row.SHA256()))
 		}
 		if !errors.Is(err, download.ErrVersionGone) {
 			return err

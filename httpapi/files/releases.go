@@ -102,7 +102,7 @@ func Publish(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	if err := authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From)); err != nil {
+	if err := authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From), p.ExpectDigest); err != nil {
 		return err
 	}
 	if p.Move || p.Replaces != "" { // a new tag needs only the right to publish
@@ -122,15 +122,25 @@ func Publish(c *request.Call) error {
 }
 
 // authorizePublish checks the directory of a new release, and its source, whose files the release takes away.
-func authorizePublish(c *request.Call, dir, from string) error {
+func authorizePublish(c *request.Call, dir, from, digest string) error {
 	if from == "" {
 		return c.Authorize(access.Publish, access.Tree, dir)
 	}
-	own := model.Destination(from) == dir && !model.InPrivateStaging(from)
-	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil || own {
+	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil {
 		return err
 	}
-	return c.Authorize(access.MoveFrom, access.Tree, from)
+	taking := access.MoveFrom
+	if model.Destination(from) == dir {
+		taking = access.Activate
+	}
+	if err := c.Authorize(taking, access.Tree, from); err != nil {
+		return err
+	}
+	if digest == "" && model.StagingOf(from) != "" && !access.OwnsStaging(c.Who, from) {
+		return model.Errorf(model.CodePermissionDenied, "publish",
+			"the owner of this staging area can still change it; approve its content with expect_digest")
+	}
+	return nil
 }
 
 // Activate answers POST /releases/activate with the release.
@@ -235,7 +245,13 @@ func DiffReleases(c *request.Call) error {
 
 // Stage answers POST /releases/staging: 201 with the path of a managed staging directory.
 func Stage(c *request.Call) error {
-	f := c.ReadObject("directory", "name", "branch", "if_current")
+	text, err := c.ReadJSON()
+	if err != nil {
+		return err
+	}
+	f := parse.FieldsOf(parse.DecodeJSON(text,
+		parse.FieldsWithList("writers", "directory", "name", "branch", "if_current", "key")))
+	writers, key := access.StagingWriters(c.Who, f.Texts("writers")), f.Text("key")
 	dir, name, branch, condition := requiredText(f, "directory"), "", optionalText(f, "branch"), ifCurrent(f)
 	if f.Has("name") || branch != "" || condition != nil {
 		name = requiredText(f, "name")
@@ -252,7 +268,7 @@ func Stage(c *request.Call) error {
 		}
 	}
 	path, err := Releases(c).StageFor(c.Context(),
-		releases.Publication{Directory: dir, Name: name, Branch: branch, IfCurrent: condition})
+		releases.Publication{Directory: dir, Name: name, Branch: branch, IfCurrent: condition}, writers, key)
 	if err != nil {
 		return err
 	}

@@ -50,10 +50,27 @@ func TestPolicy_ADenyHoldsOnEveryPath(t *testing.T) {
 	assert.Equal(t, []string{"writer /pail/shut/a"}, s.refused)
 }
 
+func sharedArea(dir string) string { return model.StagingAddress(dir, 1, model.AnyWriter) }
+
+func TestStaging_NoPolicyOpensTheAreaOfSomebodyElse(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(allow, "*", "*", "/*"))
+	file := model.StagingAddress("/pail/m/", 1, model.StagingWriter("owner"), model.StagingWriter("writer")) + "w"
+	s.want("", "writer", "PUT "+file, "")
+	for _, who := range []string{"", "reader", "admin"} {
+		for _, request := range []string{
+			"PUT $", "DELETE $", "PUT $?tagging", "PUT $?acl", "POST $?uploads", "PUT $?uploadId=1&partNumber=1",
+			"POST $?uploadId=1", "DELETE $?uploadId=1",
+		} {
+			s.want(forbidden, who, strings.Replace(request, "$", file, 1), "")
+		}
+	}
+}
+
 func TestPolicy_AStagedFileHasTheRulesOfItsDestination(t *testing.T) {
 	s := newSite(t)
 	s.setPolicy(says(deny, "*", "*", "/m/shut/*"), says(allow, "reader", "PutObject", "/m/config"))
-	for _, area := range []string{model.StagingAddress("/pail/m/", 1), model.StagingAddress("/pail/", 1) + "m/"} {
+	for _, area := range []string{sharedArea("/pail/m/"), sharedArea("/pail/") + "m/"} {
 		s.want(forbidden, "writer", "PUT "+area+"shut/a", "")
 		s.want(forbidden, "writer", "PUT /pail/copy", "", "X-Amz-Copy-Source: "+area+"shut/a")
 		s.want(forbidden, "reader", "PUT "+area+"weights", "")
@@ -62,7 +79,7 @@ func TestPolicy_AStagedFileHasTheRulesOfItsDestination(t *testing.T) {
 }
 
 func TestListUploads_ShowsAStagedUploadOnlyWithinItsArea(t *testing.T) {
-	s, area := newSite(t), model.StagingAddress("/pail/m/", 1)
+	s, area := newSite(t), sharedArea("/pail/m/")
 	s.want("", "writer", "POST "+area+"weights?uploads", "")
 	assert.NotContains(t, s.want("", "writer", "GET /pail?uploads", ""), "weights")
 	assert.Contains(t, s.want("", "writer", "GET /pail?uploads&prefix="+access.KeyOf("pail", area), ""), "weights")

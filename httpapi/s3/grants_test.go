@@ -38,8 +38,8 @@ func TestGrants_ListingsAndProbesShowNothingElse(t *testing.T) {
 	s.want("BucketAlreadyOwnedByYou", "app", "PUT /pail", "")
 	s.want(forbidden, "app", "HEAD /none", "")
 	s.want(forbidden, "app", "GET /pail?acl&prefix=open/", "")
-	s.want("", "app", "PUT "+model.StagingAddress("/pail/open/", 1)+"a", "")
-	s.want(forbidden, "app", "PUT "+model.StagingAddress("/pail/", 1)+"shut/a", "")
+	s.want("", "app", "PUT "+sharedArea("/pail/open/")+"a", "")
+	s.want(forbidden, "app", "PUT "+sharedArea("/pail/")+"shut/a", "")
 }
 
 func TestGrants_WriteAloneSetsNoLockAndOpensNothing(t *testing.T) {

@@ -257,7 +257,7 @@ func TestSession_CannotEscapeItsPolicy(t *testing.T) {
 	s.use("", narrow, "PUT /pail?acl", "", "X-Amz-Acl: private")
 	for _, line := range []string{
 		"GET /", "GET /pail/shut/a", "GET /pail?prefix=shut/", "GET /pail?versions&prefix=shut/", "PUT /other",
-		"POST /pail/shut/b?uploads", "PUT " + model.StagingAddress("/pail/", 1) + "shut/a",
+		"POST /pail/shut/b?uploads", "PUT " + sharedArea("/pail/") + "shut/a",
 	} {
 		s.use(forbidden, narrow, line, "")
 	}

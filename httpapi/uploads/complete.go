@@ -134,15 +134,14 @@ func (m *completion) choose(
 
 // digests returns the verified hashes of the file. It has PartsSHA256 only if each part has a SHA-256.
 func (m *completion) digests(parts multipart.Parts) model.Digests {
-	sum, sizes := sha256.New(), make([]uint64, len(parts))
-	for i, p := range parts {
+	sum := sha256.New()
+	for _, p := range parts {
 		if len(p.Row.Digests.GetSha256()) == 0 {
 			return model.Digests{SHA256: m.sha256}
 		}
 		sum.Write(p.Row.Digests.Sha256)
-		sizes[i] = p.Row.SizeBytes
 	}
-	return model.Digests{SHA256: m.sha256, PartsSHA256: sum.Sum(nil), Layout: model.LayoutOf(sizes)}
+	return model.Digests{SHA256: m.sha256, PartsSHA256: sum.Sum(nil)}
 }
 
 func errPartMissing(number int, why string) error {

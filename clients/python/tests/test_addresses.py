@@ -1,15 +1,20 @@
 """Releases through fsspec: their addresses, the upload of a local directory, and verified downloads."""
 
 import base64
+import hashlib
+import http.client
+import http.server
+import io
 import os
 import pathlib
 import pickle
 import tempfile
+import threading
 from unittest import mock
 
+import rig
 import tiercel
 from test_filesystem import Case
-from tiercel import _reading
 from tiercel._crc32c import Checksum
 
 
@@ -24,6 +29,7 @@ class WithLocal(Case):
         with self.c.release(self.d, name) as r:
             for path, data in files.items():
                 self.fs.pipe_file(r.url + path, data, **options)
+        return r.release
 
 
 class Addresses(WithLocal):
@@ -103,15 +109,68 @@ def with_crc(data: bytes) -> bytes:
     return data + base64.b64decode(checksum.text())[::-1]
 
 
-class StatedHashes(WithLocal):
-    def test_other_content_with_the_same_crc_is_rejected(self) -> None:
-        good, forged = with_crc(b"good" * 5), with_crc(b"evil" * 5)
-        for name, block_size, per_size in ("whole", None, 9), ("even", 8, 9), ("growing", 3, 2):
-            with mock.patch("tiercel._fs_file.PARTS_OF_A_SIZE", per_size):
-                self.publish(name, {"a": good}, block_size=block_size)
-            to = self.local / name
-            with mock.patch.object(_reading.Reading, "copy", lambda _, answer, sink: sink(forged)):
-                self.assertRaisesRegex(tiercel.Corrupt, "SHA-256", self.fs.get, f"{self.d}@{name}/a", f"{to}/a")
-                self.assertRaisesRegex(tiercel.Corrupt, "SHA-256", self.c.download_release, self.d, to)
-            self.c.download_release(self.d, to)  # it must not take the rejected part for a complete one
-            self.assertEqual(((to / "a").read_bytes(), self.fs.cat(f"{self.d}@{name}/a")), (good, good))
+class Liar(http.server.BaseHTTPRequestHandler):
+    """A proxy that replaces bytes in the responses, as the dict `lies` of its server says."""
+
+    def relay(self) -> None:
+        node = http.client.HTTPConnection(rig.shared().http)
+        node.request(self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)), self.headers)
+        got = node.getresponse()
+        headers = "".join(f"{name}: {value}\r\n" for name, value in got.getheaders())
+        response = f"HTTP/1.1 {got.status} X\r\nConnection: close\r\n{headers}\r\n".encode() + got.read()
+        node.close()
+        for old, new in self.server.lies.items():
+            response = response.replace(old, new)
+        self.wfile.write(response)
+
+    do_GET = do_HEAD = do_POST = do_DELETE = relay
+
+
+class Verification(WithLocal):
+    GOOD, EVIL = with_crc(b"good" * 5), with_crc(b"evil" * 5)
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.pin = self.publish("v1", {"d/a": self.GOOD, "d/é": b""}, block_size=8).id
+        self.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Liar)
+        threading.Thread(target=self.proxy.serve_forever).start()
+        self.addCleanup(self.proxy.server_close)
+        self.addCleanup(self.proxy.shutdown)
+
+    def reads(self, ref, lies, **options):
+        """Returns each way to download through the proxy. The last two use an address."""
+        self.proxy.lies, self.stream = lies, io.BytesIO()
+        server, d, to = f"127.0.0.1:{self.proxy.server_port}", self.d, self.local
+        fs = type(self.fs)(server, skip_instance_cache=True, spread=False, **options)
+        return [
+            lambda: fs.client.get(d + "/d/a", release=ref),
+            lambda: fs.client.download(d + "/d/a", self.stream, release=ref),
+            lambda: fs.client.download_release(d, to / "all", ref),
+            lambda: type(fs)(server, release=ref, patience=0, **options).get(d + "/d/*", f"{to}/glob/"),
+            lambda: fs.get(f"{d}@{ref}/", f"{to}/tree", recursive=True),
+            lambda: fs.cat(f"{d}@{ref}/d/a"),
+        ]
+
+    def installed(self):
+        return [p.read_bytes() for p in self.local.rglob("*") if p.is_file() and ".tiercel" not in p.parts]
+
+    def test_nothing_is_installed_if_the_server_lies(self) -> None:
+        good, evil = (hashlib.sha256(data).hexdigest().encode() for data in (self.GOOD, self.EVIL))
+        content = {self.GOOD: self.EVIL}
+        for lie in content, {**content, b": " + good: b": " + evil}, {**content, good: evil}:
+            for read in self.reads(self.pin[:8], lie)[:-2] + self.reads(self.pin, lie):
+                self.assertRaises(tiercel.Corrupt, read)
+            self.assertEqual((self.installed(), self.stream.getvalue()), ([], b""))
+        self.assertRaises(tiercel.Corrupt, self.reads("v1", content)[0])
+        for read in self.reads(self.pin, {}):
+            read()
+        self.assertEqual(sorted(self.installed()), [b""] * 3 + [self.GOOD] * 3)
+
+    def test_40_digits_that_are_not_the_id_need_trust(self) -> None:
+        self.publish("a" * 40, {"d/a": self.EVIL})
+        for read in self.reads("a" * 40, {}):
+            self.assertRaisesRegex(tiercel.PreconditionFailed, "trust_server", read)
+        for read in self.reads("a" * 40, {}, trust_server=True):
+            read()
+        self.c.put(plain := f"{self.d}-plain@{self.pin}/a", self.EVIL)
+        self.assertRaisesRegex(tiercel.NotFound, "trust_server", self.fs.cat, plain)

@@ -83,11 +83,23 @@ class MinimalGrants(unittest.TestCase):
         d = self.dir
         with self.assertRaises(tiercel.PermissionDenied), self.client("read,write").release(d, "v1"):
             self.fail("the block has run without the permission to publish")
-        with self.client("write,publish").release(d, "v1") as staging:
+        with self.client("write,publish").release(d, "v1", writers=["*"]) as staging:
             self.filesystem("write").pipe_file(staging.url + "icon@2x", b"x")
         self.assertEqual(self.filesystem("read").cat_file(d + "@v1/icon@2x"), b"x")
         for self.dir in (d + "@v1", d + "-other"):  # the directory of the next grant
             self.assertRaises(tiercel.PermissionDenied, self.filesystem("read").cat_file, d + "@v1/icon@2x")
+
+    def test_an_id_is_verified_only_with_the_right_to_read_the_whole_release(self):
+        d, owner = self.dir, self.client("write,publish")
+        with owner.release(d, "v1") as staging:
+            self.assertRaises(tiercel.PermissionDenied, self.client("write").put, staging.path + "planted", b"x")
+            owner.put(staging.path + "sub/a", b"a")
+        self.dir, pin = d + "/sub", staging.release.id
+        with self.assertRaisesRegex(tiercel.PermissionDenied, "trust_server"):
+            self.client("read").get(d + "/sub/a", release=pin)
+        self.assertEqual(self.filesystem("read", trust_server=True).cat_file(f"{d}@{pin}/sub/a"), b"a")
+        self.assertEqual(self.filesystem("read").cat_file(d + "@v1/sub/a"), b"a")
+        self.assertEqual(self.filesystem("read", release="v1").cat_file(d + "/sub/a"), b"a")
 
     def test_the_client(self):
         d, writer, reader = self.dir, self.client("write"), self.client("read")
@@ -101,7 +113,7 @@ class MinimalGrants(unittest.TestCase):
         self.assertRaises(tiercel.PermissionDenied, writer.get, d + "/one")
         self.client("delete").delete(d + "/one")
         self.assertEqual(self.stored(), ["large", "resumed"])
-        with self.client("write,publish").release(d, "v1") as staging:
+        with self.client("write,publish").release(d, "v1", writers=["*"]) as staging:
             writer.put(staging.path + "weights", b"w")
         self.assertEqual(reader.download_release(d, self.local / "release").files, 1)
 
@@ -118,7 +130,7 @@ class MinimalGrants(unittest.TestCase):
         self.assertEqual(self.stored(), [])
 
     def test_an_inner_release_is_never_mixed_into_an_outer_one(self):
-        d, client = self.dir, self.client("read,write,publish")
+        d, client = self.dir, self.client("read,write,delete,publish")
         for directory in (d + "/sub", d):
             client.put(d + "/sub/c", directory.encode())
             client.publish(directory, "v1")

@@ -53,6 +53,32 @@ class Releases(WithDirectory):
         c.publish(self.dir, "again")
         self.assertEqual(self.names(), ["again", "v1"])
 
+    def test_a_branch_is_published_moved_promoted_and_deleted(self) -> None:
+        c, v1 = self.c, self.publish("v1", V1)
+        c.set_branch(self.dir, "dev")
+        v2 = self.publish("v2", V2, branch="dev", message="größer", if_current="v1")
+        self.assertEqual((v2.current, v2.branches, v2.parent), (False, ("dev",), v1.id))
+        self.assertEqual([c.get(self.dir + "weights", release=r) for r in (None, v2.id)], [b"one", b"two"])
+        self.assertRaises(tiercel.PreconditionFailed, c.set_branch, self.dir, "dev", "v1")
+        self.assertEqual(c.activate(self.dir, "dev").id, v2.id)
+        self.assertEqual(c.set_branch(self.dir, "dev", "v1", if_current="v2").id, v1.id)
+        c.delete_branch(self.dir, "dev")
+        self.assertRaises(tiercel.NotFound, c.delete_branch, self.dir, "dev")
+
+    def test_only_the_expected_content_is_published(self) -> None:
+        with tempfile.TemporaryDirectory() as local:
+            pathlib.Path(local, "a").write_bytes(b"good")
+            digest = tiercel.release_digest(local)
+        self.assertRaises(tiercel.PreconditionFailed, self.publish, "v1", {"a": b"evil"}, expect_digest=digest)
+        self.assertEqual(self.publish("v1", {"a": b"good"}, expect_digest=digest).digest, digest)
+
+    def test_a_publish_waits_while_the_server_hashes(self) -> None:
+        self.c.put(self.dir + "a", b"xy")
+        send, early, progress = self.c._calls.json, [{"hashed_bytes": 1, "total_bytes": 2}], mock.Mock()
+        with mock.patch.object(self.c._calls, "json", lambda *args: early.pop() if early else send(*args)):
+            self.assertEqual(self.c.publish(self.dir, "v1", progress=progress).files, 1)
+        progress.assert_called_once_with(1, 2)
+
     def test_an_exception_discards_the_staged_files(self) -> None:
         with self.assertRaises(KeyboardInterrupt), self.c.release(self.dir, "v1") as r:
             self.c.put(r.path + "half", b"x")

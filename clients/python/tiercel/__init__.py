@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Any
 
+from ._manifest import release_digest
 from .arrays import ArrayFile
 from .client import Client
 from .errors import (
@@ -79,4 +80,5 @@ __all__ = [
     "Upload",
     "WriteFailed",
     "Writer",
+    "release_digest",
 ]

@@ -63,6 +63,7 @@ class Settings:
     allow_stale: bool = False
     spread: bool = True
     token_file: str = ""
+    trust_server: bool = False
 
 
 class Backoff:

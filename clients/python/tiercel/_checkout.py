@@ -2,8 +2,7 @@
 
 Files that differ are downloaded into `.tiercel/parts`. When all are there, the outdated files are removed first, and
 then the new ones are moved in. So a crash can leave a part of one release, but never a mix of two. `.tiercel/files`
-lists the files that downloads have written, which are the only ones that a later download may remove, with their
-content ids. A checksum alone does not show that a file is up to date: all Zarr chunks of one size have the same.
+lists the files that downloads have written, which are the only ones that a later download may remove.
 """
 
 from __future__ import annotations
@@ -18,28 +17,27 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path, PurePath
-from typing import Any, BinaryIO, Dict, Iterator, List, Optional
+from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Optional
 
-from . import _download, _reading
+from . import _download, _manifest
 from ._calls import Calls
-from ._crc32c import Checksum
-from ._sha256 import StatedHash
-from .errors import Conflict, Corrupt, InvalidArgument
+from ._manifest import Entry
+from .errors import Conflict, InvalidArgument
 from .types import Release
 
 STATE = ".tiercel"
 
 
 def checkout(calls: Calls, release: Release, local: str, threads: Optional[int]) -> None:
-    sizes, root = _list(calls, release), Path(local)
+    files, root = _list(calls, release), Path(local)
     parts, record = root / STATE / "parts", root / STATE / "files"
     _reject_links(root / STATE)
     with _locked(root / STATE), _locked_against_cli(root):
-        written: Dict[str, str] = json.loads(record.read_text()) if record.exists() else {}
-        others = set(_walk(root)) - sizes.keys()
+        written = set(json.loads(record.read_text()) if record.exists() else ())
+        others = set(_walk(root)) - files.keys()
         # Hidden files may stay, unless the release needs a directory there: a symbolic link would lead out of the root.
-        needed = {parent.as_posix() for name in sizes for parent in PurePath(name).parents}
-        foreign = sorted(name for name in others - written.keys() if "/." not in "/" + name or name in needed)
+        needed = {parent.as_posix() for name in files for parent in PurePath(name).parents}
+        foreign = sorted(name for name in others - written if "/." not in "/" + name or name in needed)
         if foreign:
             raise Conflict(
                 f"{local} has {len(foreign)} file(s) that are not part of the release {release.name}, such as "
@@ -47,15 +45,15 @@ def checkout(calls: Calls, release: Release, local: str, threads: Optional[int])
                 "or use 'tiercel get --release --delete'"
             )
         parts.mkdir(exist_ok=True)
-        fetch = _Fetch(calls, release, root, parts, written)
-        fetched = fetch.all(sizes, _default_threads(release) if threads is None else threads)
-        _save(record, {**written, **dict.fromkeys(fetched, "")})
-        for name in others & written.keys() | fetched.keys():
+        fetch = _Fetch(calls, release, root, parts)
+        fetched = fetch.all(files, _default_threads(release) if threads is None else threads)
+        _save(record, written | fetched.keys())
+        for name in others & written | fetched.keys():
             _remove(root, name)
         for name, part in fetched.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             part.replace(root / name)
-        _save(record, {name: _mark(root / name, content) for name, content in fetch.ids.items()})
+        _save(record, files)
         shutil.rmtree(parts)
 
 
@@ -67,46 +65,36 @@ def _reject_links(state: Path) -> None:
             raise Conflict(f"{path} is a symbolic link; remove it")
 
 
-def _mark(local: Path, content: str) -> str:
-    """Returns a content id with the file's modification time, which shows a local write that has kept the checksum."""
-    return f"{content} {local.stat().st_mtime_ns if local.is_file() else 0}"
-
-
 def _default_threads(release: Release) -> int:
     """Small files wait for round trips. Large ones keep a core busy each, and further threads only displace them."""
     large = release.size_bytes >= release.files * (64 << 20)
     return min(8, max(2, os.cpu_count() or 8)) if large else 8
 
 
-def _list(calls: Calls, release: Release) -> Dict[str, int]:
-    """Returns the sizes of the release's files by relative path."""
-    pages = calls.pages("/files", {"prefix": release.directory, "release": release.id})
-    sizes = {f["path"][len(release.directory) :]: f["size_bytes"] for page in pages for f in page["files"]}
-    if len(sizes) != release.files:
-        raise Corrupt(f"the release {release.name} has {release.files} files, but {len(sizes)} were listed")
-    for name in sizes:
+def _list(calls: Calls, release: Release) -> Dict[str, Entry]:
+    """Returns the release's files by relative path."""
+    files = {path[len(release.directory) :]: entry for path, entry in _manifest.fetch(calls, release).items()}
+    for name in files:
         path = PurePath(name)
-        if path.anchor or ".." in path.parts or any(parent.as_posix() in sizes for parent in path.parents):
+        if path.anchor or ".." in path.parts or any(parent.as_posix() in files for parent in path.parents):
             raise InvalidArgument(f"{release.directory}{name} cannot be a local path; read it with get(…, release=)")
     # A downloaded directory may have been published again, with our own bookkeeping in it.
-    return {name: size for name, size in sizes.items() if PurePath(name).parts[0] != STATE}
+    return {name: entry for name, entry in files.items() if PurePath(name).parts[0] != STATE}
 
 
 class _Fetch:
     """Downloads the files that differ. Complete parts of an interrupted download are used again."""
 
-    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path, written: Dict[str, str]) -> None:
+    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path) -> None:
         self._calls, self._release, self._root, self._parts = calls, release, root, parts
-        self._written = written
-        self.ids: Dict[str, str] = {}
         self._stopped = threading.Event()
         self._fetched: Dict[str, Path] = {}
 
-    def all(self, sizes: Dict[str, int], threads: int) -> Dict[str, Path]:
+    def all(self, files: Dict[str, Entry], threads: int) -> Dict[str, Path]:
         """Returns the parts by relative path."""
         pool = ThreadPoolExecutor(threads, thread_name_prefix="tiercel-download")
         try:
-            largest_first = sorted(sizes.items(), key=lambda file: -file[1])
+            largest_first = sorted(files.items(), key=lambda file: -file[1].size_bytes)
             for done in as_completed([pool.submit(self._one, *file) for file in largest_first]):
                 done.result()
         finally:
@@ -114,29 +102,20 @@ class _Fetch:
             pool.shutdown(cancel_futures=True)
         return self._fetched
 
-    def _one(self, name: str, size: int) -> None:
-        path = self._release.directory + name
-        with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
-            local, content = self._root / name, answer.headers["X-Storage-Content-Id"]
-        self.ids[name] = content
-        if self._written.get(name) == _mark(local, content) and self._intact(local, size, answer.headers):
+    def _one(self, name: str, entry: Entry) -> None:
+        if self._intact(self._root / name, entry):
             return
-        part = self._parts / hashlib.sha256((content + name).encode()).hexdigest()
-        if not self._intact(part, size, answer.headers):
+        path, part = self._release.directory + name, self._parts / hashlib.sha256(name.encode()).hexdigest()
+        if not self._intact(part, entry):
             with open(part, "wb") as file:
                 sink: Any = _Stoppable(file, self._stopped)
-                _download.to_file(self._calls, path, "/files" + path, sink, self._release.id)
+                _download.to_file(self._calls, path, "/files" + path, sink, self._release.id, entry.sha256)
         self._fetched[name] = part
 
-    def _intact(self, local: Path, size: int, headers: Any) -> bool:
-        if not local.is_file() or local.stat().st_size != size:
+    def _intact(self, local: Path, entry: Entry) -> bool:
+        if local.is_symlink() or not local.is_file() or local.stat().st_size != entry.size_bytes:
             return False
-        checksum, stated, buffer = Checksum(), StatedHash(headers), memoryview(bytearray(min(size, _reading.STEP)))
-        with open(local, "rb", buffering=0) as file:
-            while (n := file.readinto(buffer)) and not self._stopped.is_set():
-                checksum.update(buffer[:n])
-                stated.update(buffer[:n])
-        return checksum.text() == headers["X-Checksum-Crc32c"] and stated.matches()
+        return _manifest.entry_of(local, self._stopped.is_set) == entry
 
 
 class _Stoppable:
@@ -203,7 +182,7 @@ def _remove(root: Path, name: str) -> None:
             os.removedirs(path.parent)  # stops at the root, which holds STATE
 
 
-def _save(record: Path, ids: Dict[str, str]) -> None:
+def _save(record: Path, names: Iterable[str]) -> None:
     new = record.with_suffix(".new")
-    new.write_text(json.dumps(ids, sort_keys=True))
+    new.write_text(json.dumps(sorted(names)))
     new.replace(record)

@@ -1,23 +1,34 @@
-"""Reads content into memory or into a file, and verifies it."""
+"""Reads content into memory or into a file, and verifies it.
+
+A file of a release must have the argument `sha256`, or else the hash that the response states.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import io
 import os
+import shutil
+import tempfile
 import uuid
 from typing import Any, BinaryIO, Dict, Optional, Union
 
 from ._calls import Calls
 from ._crc32c import Checksum
 from ._reading import Reading
-from ._sha256 import StatedHash
 from .errors import Corrupt, InvalidArgument, PreconditionFailed
 from .types import FileInfo
 
 
 def content(
-    calls: Calls, target: str, start: int, end: Optional[int], if_match: Optional[str], release: Optional[str]
+    calls: Calls,
+    target: str,
+    start: int,
+    end: Optional[int],
+    if_match: Optional[str],
+    release: Optional[str],
+    sha256: str,
 ) -> bytes:
     if start < 0 or end is not None and end < 0:
         raise InvalidArgument(
@@ -45,9 +56,8 @@ def content(
             data = answer.data
     if not part:
         check(data, answer.headers["X-Checksum-Crc32c"], target)
-        stated = StatedHash(answer.headers)
-        stated.update(data)
-        stated.check(target)
+        if release:
+            _check_hash(target, hashlib.sha256(data), sha256, answer.headers)
     return data
 
 
@@ -58,16 +68,35 @@ def check(data: bytes, want: str, target: str) -> None:
         raise Corrupt(f"{target} arrived with the checksum {checksum.text()} instead of {want}")
 
 
+def _check_hash(path: str, got: Any, sha256: str, headers: Any) -> None:
+    if got.hexdigest() != (sha256 or headers.get("X-Storage-Sha256")):
+        raise Corrupt(f"{path} lacks the SHA-256 that its release states; it changed in transit or in the store")
+
+
+def spooled(calls: Calls, path: str, target: str, to: BinaryIO, release: Optional[str], sha256: str) -> FileInfo:
+    """Writes to a file object only after the verification."""
+    with tempfile.SpooledTemporaryFile(16 << 20) as file:
+        info = _copy(calls, path, target, file, release, sha256)
+        file.seek(0)
+        shutil.copyfileobj(file, to)
+    return info
+
+
 def to_file(
-    calls: Calls, path: str, target: str, to: Union[str, "os.PathLike[str]", BinaryIO], release: Optional[str]
+    calls: Calls,
+    path: str,
+    target: str,
+    to: Union[str, "os.PathLike[str]", BinaryIO],
+    release: Optional[str],
+    sha256: str,
 ) -> FileInfo:
     if not isinstance(to, (str, os.PathLike)):
-        return _copy(calls, path, target, to, release)
+        return _copy(calls, path, target, to, release, sha256)
     place = os.path.abspath(os.fspath(to))
     part = f"{place}.{uuid.uuid4().hex[:8]}.part"
     try:
         with open(part, "xb") as file:
-            info = _copy(calls, path, target, file, release)
+            info = _copy(calls, path, target, file, release, sha256)
         os.replace(part, place)
     except BaseException:
         with contextlib.suppress(FileNotFoundError):
@@ -76,21 +105,22 @@ def to_file(
     return info
 
 
-def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str]) -> FileInfo:
+def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str], sha256: str) -> FileInfo:
     """Writes the content to a file object. Every byte is of the version that was there at first."""
-    checksum = Checksum()
+    checksum, digest = Checksum(), hashlib.sha256()
 
     def write(data: Any) -> None:
         file.write(data)
         checksum.update(data)
-        stated.update(data)
+        if release:
+            digest.update(data)
 
     reading = Reading(calls, target, release, 0)
     with reading.open({}) as answer:
         info = FileInfo.of_headers(path, answer.size, answer.headers)
-        stated = StatedHash(answer.headers)
         reading.copy(answer, write)
     if not checksum.matches(info.checksum_crc32c):
         raise Corrupt(f"{path} arrived with the checksum {checksum.text()} instead of {info.checksum_crc32c}")
-    stated.check(path)
+    if release:
+        _check_hash(path, digest, sha256, answer.headers)
     return info

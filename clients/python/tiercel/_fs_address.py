@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
 import time
 from typing import Dict, NamedTuple, Optional, Tuple
 
+from ._manifest import Resolved
 from .client import Client
 from .errors import Conflict, NotFound
 
 RENEW_SECONDS = 60  # each request for an address renews the node's lease on its release
 REMEMBERED = 10_000  # addresses
+PINNED = re.compile(r"(.*?[^/])@([0-9a-f]{40})(?=/|$)", re.DOTALL)
 
 
 class View(NamedTuple):
@@ -65,6 +68,8 @@ class Addresses:
         found = self._client._calls.json("GET", "/releases", query={"directory": path, "address": "true"})["releases"]
         if not found:
             return View()
+        if (pin := PINNED.match(path)) and not self._client._calls.settings.trust_server:
+            return View(pin[2], pin[0], pin[1])  # the server cannot change what an id means
         directory = found[0]["directory"][:-1]
         ref = path[len(directory) + 1 :].partition("/")[0]
         if ref == "latest":
@@ -72,4 +77,4 @@ class Addresses:
                 f"@latest could change between two files; use {directory}@{found[0]['name']}, "
                 'or the option release="latest"'
             )
-        return View(found[0]["id"], f"{directory}@{ref}", directory)
+        return View(Resolved(found[0]["id"]), f"{directory}@{ref}", directory)

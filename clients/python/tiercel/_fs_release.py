@@ -8,6 +8,7 @@ import threading
 import weakref
 from typing import Dict, Iterator, List, Optional
 
+from ._manifest import Resolved
 from .client import Client
 from .errors import Conflict, NotFound
 
@@ -51,8 +52,8 @@ class Pins:
             lease.close()
             raise Conflict(f"both {release.directory} and {inner[0]} have a release {name}; open it by its id")
         weakref.finalize(self, _end, lease, os.getpid())
-        self.ids[release.directory] = release.id
-        return release.id
+        self.ids[release.directory] = release.id if release.id.startswith(name) else Resolved(release.id)
+        return self.ids[release.directory]
 
 
 def _end(lease: contextlib.ExitStack, pid: int) -> None:

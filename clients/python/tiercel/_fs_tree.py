@@ -5,14 +5,15 @@ from __future__ import annotations
 import contextlib
 import errno
 import posixpath
-from typing import Any, Dict, Iterable, Iterator, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from fsspec.asyn import AsyncFileSystem
 from fsspec.utils import stringify_path
 
-from ._fs_address import Addresses, View
+from ._fs_address import PINNED, Addresses, View
 from ._fs_paths import has_slash
 from ._fs_release import Pins
+from ._manifest import ADVICE, Manifest
 from .client import Client
 from .errors import Conflict, Corrupt, InvalidArgument, NotFound, RangeNotSatisfiable
 from .types import FileInfo
@@ -37,7 +38,11 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
     @contextlib.contextmanager
     def _view(self, path: str) -> Iterator[View]:
         with self._pins.release_of(path) as release:
-            yield View(release) if release else self._addresses.view(path)
+            view = View(release) if release else self._addresses.view(path)
+            pin = PINNED.match(path)
+            if pin and not release and view.root != pin[0] and not self.client._calls.settings.trust_server:
+                raise NotFound(f"{pin[1]} has no release {pin[2]}; if this is a plain path, {ADVICE}")
+            yield view
 
     def _for_one_call(self) -> Any:
         """Returns a copy in which each address keeps meaning the same release."""
@@ -100,10 +105,12 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
         deeper = [info["name"] for info in found if info["type"] == "directory" and maxdepth > 1]
         return found + [info for name in deeper for info in self._levels(name, maxdepth - 1)]
 
-    def _descendants(self, path: str) -> List[Info]:
+    def _files_below(self, path: str) -> List[Info]:
         with self._view(path) as view:
-            files = [_file(f, view) for f in self.client.list(view.real(path).rstrip("/") + "/", release=view.release)]
-        directories = set()
+            return [_file(f, view) for f in self.client.list(view.real(path).rstrip("/") + "/", release=view.release)]
+
+    def _descendants(self, path: str) -> List[Info]:
+        files, directories = self._files_below(path), set()
         for file in files:
             name = file["name"]
             while len(name := name.rpartition("/")[0]) > len(path) and name not in directories:
@@ -160,6 +167,45 @@ class Tree(AsyncFileSystem):  # type: ignore[misc]
             raise
         except RangeNotSatisfiable:
             return b""
+
+
+class VerifiedTree(Tree):
+    """Chooses the files of one download. In a release that an id names, the server can neither add nor hide one."""
+
+    @classmethod
+    def of(cls, fs: Tree) -> VerifiedTree:
+        copy = object.__new__(cls)
+        copy.__dict__.update(fs._for_one_call().__dict__)
+        return copy
+
+    def pinned(self, path: str) -> Tuple[View, Optional[Manifest]]:
+        """Returns the view of a path, and all files of its release if that is pinned by its id."""
+        with self._view(path) as view:
+            found = self.client._pinned(view.real(path), view.release)
+        return view, found.files if found else None
+
+    def info(self, path: str, **_: Any) -> Info:
+        name = self._strip_protocol(path)
+        view, files = (View(), None) if name == "/" else self.pinned(name)
+        if files is None:
+            return super().info(path)
+        is_file, prefix = view.real(name) in files, view.real(name) + "/"
+        if (has_slash(path) or not is_file) and any(file.startswith(prefix) for file in files):
+            return _directory(name)
+        if not is_file:
+            raise NotFound(f"there is no file or directory {name}")
+        return {"name": name, "type": "file"}
+
+    def _files_below(self, path: str) -> List[Info]:
+        view, files = self.pinned(path)
+        if files is None:
+            return super()._files_below(path)
+        return [{"name": view.shown(file), "type": "file"} for file in files if file.startswith(view.real(path) + "/")]
+
+    def _children(self, path: str) -> List[Info]:
+        if self.pinned(path)[1] is None:
+            return super()._children(path)
+        return [info for info in self._descendants(path) if posixpath.dirname(info["name"]) == path]
 
 
 def _checked(directory: str, listed: Iterable[Info]) -> List[Info]:

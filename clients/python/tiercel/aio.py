@@ -169,6 +169,12 @@ class AsyncClient:
     async def delete_release(self, directory: str, name: str, **options: Any) -> None:
         await self._run(self.sync.delete_release, directory, name, **options)
 
+    async def set_branch(self, directory: str, branch: str, release: str = "latest", **options: Any) -> Release:
+        return await self._run(self.sync.set_branch, directory, branch, release, **options)
+
+    async def delete_branch(self, directory: str, branch: str, **options: Any) -> None:
+        await self._run(self.sync.delete_branch, directory, branch, **options)
+
     async def release_diff(self, directory: str, old: str, new: str = "latest") -> List[Change]:
         return await self._run(self.sync.release_diff, directory, old, new)
 

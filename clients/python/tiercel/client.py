@@ -25,6 +25,7 @@ from . import _body, _download, _gather, _streams
 from ._calls import Calls, Settings
 from ._crc32c import Checksum
 from ._http import parse_servers
+from ._manifest import Manifests
 from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
 from .releases import Releases
@@ -51,10 +52,12 @@ class Client(Releases):
               Without it they are retried for `patience` seconds, and then raise StaleRead
     spread    send large transfers to several nodes, and read from those that hold the content. With False, or with
               TIERCEL_NO_SPREAD=true, only `servers` are used
+    trust_server  do not verify the files of a release against its id
     ca        file with the authority of the servers' certificates (PEM); without it, TIERCEL_TLS_CA
     certificate, key   files with this client's certificate; without them, TIERCEL_TLS_CERT and TIERCEL_TLS_KEY
 
-    Reads and listings take `release`: the name or id of a release, or "latest" for the current one.
+    Reads and listings take `release`: the name or id of a release, or "latest" for the current one. With an id, whole
+    files are verified against it. Ranges, and so `open`, are not.
     """
 
     def __init__(
@@ -67,12 +70,14 @@ class Client(Releases):
         patience: float = 60.0,
         allow_stale: bool = False,
         spread: Optional[bool] = None,
+        trust_server: bool = False,
         ca: Optional[str] = None,
         certificate: Optional[str] = None,
         key: Optional[str] = None,
     ) -> None:
         env = os.environ.get
         token_file = env("TIERCEL_TOKEN_FILE", "") if token is None and not env("TIERCEL_TOKEN") else ""
+        self._manifests = Manifests()
         self._calls = Calls(
             Settings(
                 servers=parse_servers(servers or env("TIERCEL_SERVER") or "http://127.0.0.1:8880"),
@@ -83,6 +88,7 @@ class Client(Releases):
                 patience=patience,
                 allow_stale=allow_stale,
                 spread=env("TIERCEL_NO_SPREAD", "").lower() not in ("1", "t", "true") if spread is None else spread,
+                trust_server=trust_server,
                 ca=ca or env("TIERCEL_TLS_CA"),
                 certificate=certificate or env("TIERCEL_TLS_CERT"),
                 key=key or env("TIERCEL_TLS_KEY"),
@@ -93,7 +99,7 @@ class Client(Releases):
         return self._calls.settings
 
     def __setstate__(self, settings: Settings) -> None:
-        self._calls = Calls(settings)
+        self._calls, self._manifests = Calls(settings), Manifests()
 
     def __repr__(self) -> str:
         return f"tiercel.Client({','.join(self._calls.settings.servers)!r})"
@@ -151,7 +157,7 @@ class Client(Releases):
             sent = Checksum()
             sent.update(content)
             headers["X-Checksum-Crc32c"] = sent.text()
-            if "/.staging-" in path:  # a repeated publish and a diff recognize equal files by a verified hash
+            if "/.staging-" in path:  # the server then need not read the file again before the publish
                 headers["Content-Digest"] = f"sha-256=:{base64.b64encode(hashlib.sha256(content).digest()).decode()}:"
             return Receipt.of(self._calls.json("PUT", _file(path), content, headers=headers))
         body, sent = _body.streamed(data)
@@ -260,7 +266,8 @@ class Client(Releases):
         release: Optional[str] = None,
     ) -> bytes:
         """Returns the content of a file, or its bytes from `start` up to `end`. See also download and open."""
-        return _download.content(self._calls, _file(path), start, end, if_match, release)
+        with self._expecting(path, release if start == 0 and end is None else None) as sha256:
+            return _download.content(self._calls, _file(path), start, end, if_match, release, sha256)
 
     def download(
         self, path: str, to: Union[str, "os.PathLike[str]", BinaryIO], *, release: Optional[str] = None
@@ -270,7 +277,10 @@ class Client(Releases):
         A broken connection is resumed where it broke, the checksum is compared, and a local path appears only when it
         is complete.
         """
-        return _download.to_file(self._calls, path, _file(path), to, release)
+        with self._expecting(path, release) as sha256:
+            if sha256 and not isinstance(to, (str, os.PathLike)):
+                return _download.spooled(self._calls, path, _file(path), to, release, sha256)
+            return _download.to_file(self._calls, path, _file(path), to, release, sha256)
 
     def open(self, path: str, mode: str = "rb", **options: Any) -> Any:
         """Opens a file as a seekable binary stream. "rb" reads by range requests, and takes `release`; "wb" stores

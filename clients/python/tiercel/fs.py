@@ -9,6 +9,7 @@ import os
 import posixpath
 import shutil
 import threading
+import uuid
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Dict, List, Optional, Tuple
@@ -23,14 +24,14 @@ from ._fs_file import Compressed, PartWriter, Reader, Text, exists_error
 from ._fs_local import Sources, check_sources
 from ._fs_paths import Pair, check_inside, goes_inside, is_list, pairs, select
 from ._fs_release import Pins
-from ._fs_tree import MARKER, Tree
+from ._fs_tree import MARKER, Tree, VerifiedTree
 from .aio import AsyncFile
 from .client import Client
 from .errors import InvalidArgument, NotFound, PermissionDenied, TooLarge
 
 THREADS = 8  # files that one call transfers at a time, unless the option batch_size is set
 PIECE = 1 << 20
-CLIENT_OPTIONS = ("token", "tenant", "timeout", "patience", "allow_stale", "spread", "ca", "certificate", "key")
+CLIENT_OPTIONS = "token tenant timeout patience allow_stale spread trust_server ca certificate key".split()
 
 
 class _Instances(type(Tree)):  # type: ignore[misc]
@@ -154,7 +155,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
         _report(callback, target.tell())
 
     def get_file(self, rpath: str, lpath: Any = None, callback: Any = None, outfile: Any = None, **_: Any) -> None:
-        info = self.info(rpath)
+        info = VerifiedTree.of(self).info(rpath)
         if info["type"] == "directory":
             return os.makedirs(lpath, exist_ok=True)
         if isinstance(lpath, (str, os.PathLike)) and outfile is None:
@@ -194,10 +195,21 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
         fs = self._for_one_call()
-        found = pairs(fs, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
+        tree = VerifiedTree.of(fs)
+        found = pairs(tree, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
         if not is_list(lpath):
             check_inside(LocalFileSystem._strip_protocol(lpath), found)
-        self._each(lambda p: fs.get_file(p.source, p.target), found, callback)
+        # The files of a release that an id names are installed only when all are verified.
+        pinned = [p for p in found if not p.is_directory and tree.pinned(p.source)[1]]
+        parts = {p: os.path.join(os.path.dirname(p.target), f".{uuid.uuid4().hex}.part") for p in pinned}
+        try:
+            self._each(lambda p: fs.get_file(p.source, parts.get(p, p.target)), found, callback)
+            for p, part in parts.items():
+                os.replace(part, p.target)
+        finally:
+            for part in parts.values():
+                with contextlib.suppress(OSError):
+                    os.unlink(part)
 
     def copy(
         self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, on_error: Any = None, **_: Any

@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import shlex
 import threading
-from typing import Any, Dict, Iterator, List, Optional, Union
+from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Union
 
-from . import _checkout
+from . import _checkout, _manifest
 from ._calls import Calls
-from .errors import Conflict, InvalidArgument, NotFound, TiercelError
+from .errors import Conflict, Corrupt, InvalidArgument, NotFound, TiercelError
 from .types import Change, Release
+
+_log = logging.getLogger("tiercel")
 
 
 class Staging:
     """The staging directory of a `with client.release(…)` block.
 
-    `path` is its path, and `url` the same for fsspec; both end with "/". Any process may write there until the block
-    ends. After the block, `release` is the published release.
+    `path` is its path, and `url` the same for fsspec; both end with "/". Processes of the same principal, and of
+    `writers`, may write there until the block ends. The block may set `expect_digest`, as in publish. After the block,
+    `release` is the published release.
     """
 
-    def __init__(self, path: str) -> None:
-        self.path = path
+    def __init__(self, path: str, expect_digest: Optional[str] = None) -> None:
+        self.path, self.expect_digest = path, expect_digest
         self.url = "tiercel:/" + path
         self.release: Optional[Release] = None
 
@@ -31,6 +35,7 @@ class Releases:
     """The methods of Client for releases."""
 
     _calls: Calls
+    _manifests: _manifest.Manifests
 
     @contextlib.contextmanager
     def release(
@@ -40,7 +45,12 @@ class Releases:
         *,
         if_current: Optional[str] = None,
         expect_files: Optional[int] = None,
+        expect_digest: Optional[str] = None,
         keep: bool = False,
+        branch: Optional[str] = None,
+        message: Optional[str] = None,
+        progress: Optional[Callable[[int, int], None]] = None,
+        writers: Sequence[str] = (),
         exist_ok: bool = False,
     ) -> Iterator[Staging]:
         """Creates a staging directory, and publishes it when the `with` block ends. The options are those of publish.
@@ -52,14 +62,17 @@ class Releases:
         `publish(directory, name, source=r.path)` publishes them. The error has that path in `details["staging"]`.
 
         In a distributed job one rank opens the block, sends `r.url` to the others, and waits for them before it leaves.
+        `writers` names up to four other principals that may write there, or "*" for all that may write to `directory`.
         """
+        guests = [writers] if isinstance(writers, str) else list(writers)
+        request = _request(directory, name, if_current=if_current, branch=branch, writers=guests)
         try:
-            area = self._calls.json("POST", "/releases/staging", _request(directory, name, if_current=if_current))
+            area = self._calls.json("POST", "/releases/staging", request)
         except Conflict as e:
             if not exist_ok or e.details.get("reason") != "name_exists":
                 raise
-            area = self._calls.json("POST", "/releases/staging", {"directory": directory})
-        staging = Staging(area["path"])
+            area = self._calls.json("POST", "/releases/staging", {"directory": directory, "writers": guests})
+        staging = Staging(area["path"], expect_digest)
         try:
             yield staging
         except BaseException:
@@ -67,13 +80,24 @@ class Releases:
             raise
         try:
             staging.release = self.publish(
-                directory, name, source=staging.path, if_current=if_current, expect_files=expect_files, keep=keep
+                directory,
+                name,
+                source=staging.path,
+                if_current=if_current,
+                expect_files=expect_files,
+                expect_digest=staging.expect_digest,
+                keep=keep,
+                branch=branch,
+                message=message,
+                progress=progress,
             )
         except TiercelError as e:
             if e.details.get("reason") in ("empty_directory", "no_staging"):
                 self._give_up("/releases/staging", path=staging.path)
                 raise
-            command = shlex.join(["tiercel", "release", "publish", directory, name, "--from", staging.path])
+            args = {"--from": staging.path, "--expect-digest": staging.expect_digest, "--branch": branch, "-m": message}
+            words = [word for flag, value in args.items() if value for word in (flag, value)]
+            command = shlex.join(["tiercel", "release", "publish", directory, name, *words])
             e.details["staging"] = staging.path
             e.message += (
                 "; the uploaded files are kept until they expire, so publish them, under another name if necessary, "
@@ -89,17 +113,39 @@ class Releases:
         source: Optional[str] = None,
         if_current: Optional[str] = None,
         expect_files: Optional[int] = None,
+        expect_digest: Optional[str] = None,
         keep: bool = False,
+        branch: Optional[str] = None,
+        message: Optional[str] = None,
+        progress: Optional[Callable[[int, int], None]] = None,
     ) -> Release:
         """Publishes a release and makes it current. It is safe to repeat the call.
 
         The files below `source` replace the content of the directory. Without `source`, the present content
         gets the name. Raises Conflict if the name exists with other content. Raises PreconditionFailed unless the
-        current release is `if_current` ("" for none) and there are `expect_files` files. `keep` exempts the release
-        from keep_releases.
+        current release is `if_current` ("" for none), there are `expect_files` files, and they have `expect_digest`
+        (see release_digest). `keep` exempts the release from keep_releases.
+
+        With `branch` the release becomes the head of that branch instead, and `if_current` is about its present head.
+        While the server computes missing SHA-256s, `progress` gets the hashed and the total bytes. By default they
+        are logged.
         """
         options = {"from": source, "if_current": if_current, "expect_files": expect_files, "keep": keep}
-        return Release.of(self._calls.json("POST", "/releases", _request(directory, name, **options)))
+        request = _request(directory, name, expect_digest=expect_digest, branch=branch, message=message, **options)
+        while "id" not in (answer := self._calls.json("POST", "/releases", {**request, "progress": True})):
+            (progress or _log_hashing)(answer["hashed_bytes"], answer["total_bytes"])
+        if answer.get("warning"):
+            _log.warning("%s", answer["warning"])
+        return Release.of(answer)
+
+    def set_branch(self, directory: str, branch: str, release: str = "latest", *, if_current: str = "") -> Release:
+        """Creates a branch at a release, or moves it if its head is `if_current`. `activate` promotes a branch."""
+        request = _request(directory, release, branch=branch, if_current=if_current)
+        return Release.of(self._calls.json("POST", "/releases/branches", request))
+
+    def delete_branch(self, directory: str, branch: str, *, missing_ok: bool = False) -> None:
+        """Removes a branch. Its releases stay."""
+        self._delete("/releases/branches", missing_ok, directory=directory, branch=branch)
 
     def releases(self, directory: str) -> List[Release]:
         """Returns the releases of a directory, newest first."""
@@ -112,8 +158,11 @@ class Releases:
 
     def delete_release(self, directory: str, name: str, *, missing_ok: bool = False) -> None:
         """Deletes a release. Readers that hold a lease can finish."""
+        self._delete("/releases", missing_ok, directory=directory, name=name)
+
+    def _delete(self, route: str, missing_ok: bool, **query: str) -> None:
         try:
-            self._calls.call("DELETE", "/releases", query={"directory": directory, "name": name}).close()
+            self._calls.call("DELETE", route, query=query).close()
         except NotFound as e:
             if not missing_ok and not e.maybe_done:
                 raise
@@ -157,6 +206,7 @@ class Releases:
 
         threading.Thread(target=renew, name="tiercel-lease", daemon=True).start()
         try:
+            _manifest.check_resolved(self._calls, directory, release, held)
             yield held
         finally:
             ended.set()
@@ -172,9 +222,9 @@ class Releases:
     ) -> Release:
         """Makes a local directory equal to one release, whatever is published or deleted meanwhile.
 
-        Only files that differ are transferred, and all checksums are compared. The directory changes only after all
-        files have arrived, and never holds files of two releases. Raises Conflict if it has other visible files than
-        those of this release and of an earlier download.
+        Only files that differ are transferred, and all are verified against the id. The directory changes only after
+        all files have arrived, and never holds files of two releases. Raises Conflict if it has other visible files
+        than those of this release and of an earlier download.
 
         `threads` files are fetched at a time. The default is 8, or one for each core (2 to 8) if the files are large.
         """
@@ -189,10 +239,30 @@ class Releases:
         ending.join(0.05)
         return held
 
+    def _pinned(self, path: str, release: Optional[str]) -> Optional[_manifest.Pinned]:
+        return self._manifests.get(self._calls, self.lease, path, release)
+
+    @contextlib.contextmanager
+    def _expecting(self, path: str, release: Optional[str]) -> Iterator[str]:
+        """Yields the SHA-256 that the id `release` implies for a file, or "" for a name or a plain file."""
+        pinned = self._pinned(path, release)
+        if pinned and path not in pinned.files:
+            raise NotFound(f"the release {release} has no file {path}")
+        try:
+            yield pinned.files[path].sha256 if pinned else ""
+        except NotFound as e:
+            if pinned and e.details.get("reason") != "no_release":  # zarr would return fill values
+                raise Corrupt(f"the server denies that the release {release} has {path}") from e
+            raise
+
     def _give_up(self, route: str, **query: str) -> None:
         """Deletes a lease or a staging directory. Both expire, so a failure must not hide the caller's result."""
         with contextlib.suppress(TiercelError):
             self._calls.call("DELETE", route, query=query).close()
+
+
+def _log_hashing(hashed_bytes: int, total_bytes: int) -> None:
+    _log.warning("publishing: the server has hashed %d of %d MiB", hashed_bytes >> 20, total_bytes >> 20)
 
 
 def _request(directory: str, name: str, **options: Any) -> Dict[str, Any]:

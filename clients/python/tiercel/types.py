@@ -135,6 +135,10 @@ class Release:
     digest: str
     current: bool
     keep: bool
+    message: str = ""
+    parent: str = ""  # the id of the previous release
+    tags: Tuple[str, ...] = ()
+    branches: Tuple[str, ...] = ()  # of which it is the head
 
     @classmethod
     def of(cls, wire: Mapping[str, Any]) -> Release:
@@ -148,6 +152,10 @@ class Release:
             wire["digest"],
             wire["current"],
             wire["keep"],
+            wire.get("message", ""),
+            wire.get("parent", ""),
+            tuple(wire.get("tags", ())),
+            tuple(wire.get("branches", ())),
         )
 
 

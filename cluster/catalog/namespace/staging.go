@@ -60,7 +60,9 @@ func (c *State) EndStagingsBelow(tenant, dir string) bool {
 		if i > 0 && c.Exhausted() {
 			return false
 		}
-		table.Stagings.Put(c, name, &messages.StagingRow{State: messages.StagingRow_ENDED, ActiveMs: c.Clock.RunningMs})
+		row := table.Stagings.Get(c, name)
+		row.State, row.ActiveMs = messages.StagingRow_ENDED, c.Clock.RunningMs
+		table.Stagings.Put(c, name, row)
 	}
 	return true
 }

@@ -23,7 +23,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		if refused := c.checkAnnounced(m); refused != nil {
 			return refused
 		}
-		return c.beginStaging(e, m.Tenant, m.Directory, m.From)
+		return c.beginStaging(e, m)
 	case messages.ChangeRelease_DISCARD:
 		return c.discardStaging(e, m.Tenant, m.From, m.ExpectFiles != nil)
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:

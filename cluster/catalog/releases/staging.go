@@ -16,9 +16,14 @@ import (
 // A staging area is open, sealed or ended (docs/design.md "Staging areas"). Its files are read like those of any
 // directory, by its address. SealStaging, ReopenStaging and EndStaging do nothing for any other directory.
 
-// beginStaging creates a staging area for dir. private is empty, or the address of an area that may exist already.
-func (c *State) beginStaging(e core.Entry, tenant, dir, private string) *messages.CommandResult {
-	area := cmp.Or(private, model.OrdinaryStaging(dir, e.UniqueID()))
+// beginStaging creates a staging area, unless the command has the key or the private address of one that exists.
+func (c *State) beginStaging(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	tenant := m.Tenant
+	if area := c.stagingWithKey(m); area != "" {
+		c.RenewStaging(tenant, area, c.Clock.RunningMs)
+		return &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
+	}
+	area := cmp.Or(m.From, model.OrdinaryStaging(m.Directory, e.UniqueID(), model.StagingWriters(m.Writers)))
 	res := &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
 	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
 		return cmp.Or(c.CheckStagingOpen(tenant, area), res)
@@ -30,13 +35,34 @@ func (c *State) beginStaging(e core.Entry, tenant, dir, private string) *message
 	if refused := c.CheckQuota(tenant, quota.Usage{Files: 1}); refused != nil {
 		return refused
 	}
-	c.setStaging(tenant, area, messages.StagingRow_OPEN)
+	table.Stagings.Put(c, namespace.StagingName(tenant, area),
+		&messages.StagingRow{State: messages.StagingRow_OPEN, ActiveMs: c.Clock.RunningMs, Key: m.StagingKey})
 	return res
 }
 
+// stagingWithKey returns the area that has the directory, the writers and the key of a command, or "". It may be
+// sealed: the sender then finds its files complete, and waits for the publish.
+func (c *State) stagingWithKey(m *messages.ChangeRelease) (found string) {
+	if m.StagingKey == "" {
+		return ""
+	}
+	root := namespace.StagingName(m.Tenant, "")
+	table.Stagings.Scan(c, root+model.StagingPrefix(m.Directory), "", func(name string, row *messages.StagingRow) bool {
+		if area := name[len(root):]; row.Key == m.StagingKey && row.State != messages.StagingRow_ENDED &&
+			string(model.WritersOf(area)) == m.Writers && model.Destination(area) == m.Directory {
+			found = area
+		}
+		return found == ""
+	})
+	return found
+}
+
+// setStaging changes the state of an area that has a row.
 func (c *State) setStaging(tenant, area string, state messages.StagingRow_State) {
-	row := &messages.StagingRow{State: state, ActiveMs: c.Clock.RunningMs}
-	table.Stagings.Put(c, namespace.StagingName(tenant, area), row)
+	name := namespace.StagingName(tenant, area)
+	row := table.Stagings.Get(c, name)
+	row.State, row.ActiveMs = state, c.Clock.RunningMs
+	table.Stagings.Put(c, name, row)
 }
 
 // CheckStaging refuses to publish or rename a directory in a staging area that is not open.

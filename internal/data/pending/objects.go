@@ -5,13 +5,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"hash"
 	"io"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
@@ -67,8 +66,7 @@ type Objects struct {
 
 // Of returns the objects of a principal in the repository with a directory.
 func Of(store Store, e env.Env, tenant, dir string, who *model.Principal) Objects {
-	owner := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", who.Tenant, who.Name, who.ID))
-	return Objects{store, e, tenant, model.PrivateStaging(dir, binary.BigEndian.Uint64(owner[:]))}
+	return Objects{store, e, tenant, model.PrivateStaging(dir, 0, access.StagingOwner(who))}
 }
 
 // Path returns where an object is stored.

@@ -241,21 +241,23 @@ func parseLease(lease string) (uint64, error) {
 }
 
 // Stage creates a managed staging directory for releases of dir, and returns its path, which ends with "/". It ends
-// when it is published, discarded, or idle for as long as an idle upload.
+// when it is published, discarded, or idle for as long as an idle upload. No client can write to it.
 func (s Service) Stage(ctx context.Context, dir string) (string, error) {
-	return s.StageFor(ctx, Publication{Directory: dir})
+	return s.StageFor(ctx, Publication{Directory: dir}, "", "")
 }
 
 // StageFor is Stage, but fails as Publish would now for a new release with the name, branch and condition of p. It does
-// not reserve the name. An empty name checks nothing.
-func (s Service) StageFor(ctx context.Context, p Publication) (string, error) {
-	res, err := s.change(ctx, messages.ChangeRelease_STAGE, p.Directory,
-		&messages.ChangeRelease{Name: p.Name, Branch: p.Branch, IfCurrent: p.IfCurrent})
+// not reserve the name. An empty name checks nothing. With a key, it returns an existing area of the same writers.
+func (s Service) StageFor(
+	ctx context.Context, p Publication, writers model.StagingWriters, key string,
+) (string, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_STAGE, p.Directory, &messages.ChangeRelease{
+		Name: p.Name, Branch: p.Branch, IfCurrent: p.IfCurrent, Writers: string(writers), StagingKey: key,
+	})
 	return res.GetDetails()["path"], err
 }
 
-// StagePrivately is Stage for files that the server writes and publishes. A client with only the action write could
-// otherwise add to them, or replace one that was verified.
+// StagePrivately is Stage for files that clients may not read either.
 func (s Service) StagePrivately(ctx context.Context, dir string) (string, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
 		&messages.ChangeRelease{From: model.PrivateStaging(model.AsDirectory(dir), s.env().Random())})

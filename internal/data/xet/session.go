@@ -40,7 +40,8 @@ type Session struct {
 func NewSession(objects pending.Objects, id string) *Session {
 	sum := sha256.Sum256([]byte(objects.Area + id))
 	s := &Session{objects: objects, index: IndexOf(objects), scratch: objects, root: fmt.Sprintf("%.16x/", sum)}
-	s.scratch.Area = model.PrivateStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]))
+	s.scratch.Area = model.PrivateStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]),
+		model.WritersOf(objects.Area))
 	return s
 }
 

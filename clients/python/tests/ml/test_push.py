@@ -25,14 +25,15 @@ def run(directory, server, transfer, calls, token="any", **settings):
 @pytest.mark.parametrize("transfer", ["lfs", "xet"])
 def test_every_call_with_a_token(tmp_path, transfer):
     file = str(tmp_path / "tokens.yaml")
-    create = [rig.BINARY, "token", "create", "--file", file, "--name", "w", "--role", "read-write", "--tenant", "acme"]
-    token = subprocess.run(create, check=True, capture_output=True, text=True).stdout.strip()
+    create = [rig.BINARY, "token", "create", "--file", file, "--tenant", "acme", "--name"]
+    token = subprocess.check_output([*create, "w", "--role", "read-write"], text=True).strip()
+    admin = subprocess.check_output([*create, "a", "--role", "admin"], text=True).strip()  # sees all staging areas
     with contextlib.closing(rig.Node("--auth-tokens", file)) as node:
         server = "http://" + node.http
         run(tmp_path, server, transfer, "commits rejections concurrent_commits folders libraries", token)
         if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
             url = server + "/api/v1/storage/releases/staging"
-            assert httpx.get(url, headers={"Authorization": "Bearer " + token}).json()["paths"] == []
+            assert httpx.get(url, headers={"Authorization": "Bearer " + admin}).json()["paths"] == []
 
 
 @pytest.mark.parametrize(

@@ -7,15 +7,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
-
-	tiercel "tiercel/clients/go"
-	"tiercel/httpapi/api"
 )
 
 // content identifies the content of a local file.
 type content struct {
-	info        fs.FileInfo
-	crc, sha256 string
+	info   fs.FileInfo
+	size   int64
+	sha256 string
 }
 
 // readContent reads a file to its end.
@@ -25,12 +23,7 @@ func readContent(ctx context.Context, f *os.File) (c content, err error) {
 		return c, err
 	}
 	hash := sha256.New()
-	c.crc, err = tiercel.ChecksumOf(io.TeeReader(io.LimitReader(f, c.info.Size()+1), hash))
+	c.size, err = io.Copy(hash, f)
 	c.sha256 = hex.EncodeToString(hash.Sum(nil))
 	return c, err
-}
-
-// resembles reports whether a stored file has the same size and CRC.
-func (c content) resembles(stored api.FileDetails) bool {
-	return c.info.Size() == stored.SizeBytes && c.crc == stored.ChecksumCRC32C
 }

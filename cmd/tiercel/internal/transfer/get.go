@@ -19,13 +19,14 @@ import (
 
 // GetOptions configures Get.
 type GetOptions struct {
-	Past     Past
-	Release  string // a name, an id or api.LatestRelease; empty: the plain files
-	Delete   bool   // with Release: delete local files that are not in it
-	Jobs     int
-	Fsync    bool // make files and their directories durable
-	Progress Progress
-	Stdout   io.Writer // for the target "-"
+	Past        Past
+	Release     string // a name, an id or api.LatestRelease; empty: the plain files
+	Delete      bool   // with Release: delete local files that are not in it
+	TrustServer bool   // do not verify a release against its id
+	Jobs        int
+	Fsync       bool // make files and their directories durable
+	Progress    Progress
+	Stdout      io.Writer // for the target "-"
 }
 
 // Get fetches the file at source, or all files below it, to the local dst. It returns an error for wrong usage
@@ -46,7 +47,9 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 			return Summary{}, err
 		}
 		defer end()
-		g.c, t.sum.Release = c.InRelease(release.ID), &release
+		if err := g.openRelease(run, source, release); err != nil {
+			return Summary{}, err
+		}
 	}
 	var err error
 	switch {
@@ -66,9 +69,10 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 }
 
 type getter struct {
-	c     *tiercel.Client
-	o     GetOptions
-	tally *tally
+	c        *tiercel.Client
+	o        GetOptions
+	tally    *tally
+	verified tiercel.Manifest // all files of the release, if they were checked against its id
 }
 
 // named fetches the file or directory at a name without a final slash.
@@ -134,8 +138,12 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 	return nil
 }
 
-// stream writes a file to w as it comes.
+// stream writes a file to w as it comes. A file of a release that was named by its id is verified first.
 func (g *getter) stream(ctx context.Context, file api.File, w io.Writer) {
+	if g.verified != nil {
+		g.tally.count(file.Path, file.SizeBytes, g.spool(ctx, file.Path, w))
+		return
+	}
 	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), &streamSink{w: w}, tiercel.Resume{},
 		g.o.Progress.Moved)
 	g.tally.count(file.Path, info.SizeBytes, err)
@@ -169,6 +177,9 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 		return err
 	}
 	defer root.Close()
+	if g.o.Release != "" {
+		return g.release(ctx, root, prefix)
+	}
 	entries := func(yield func(tiercel.Entry, error) bool) {
 		for e, err, ok := first, error(nil), true; ok; e, err, ok = next() {
 			g.o.Progress.Found(1, e.File.SizeBytes)
@@ -176,16 +187,6 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 				return
 			}
 		}
-	}
-	if g.o.Release != "" {
-		var files []api.File
-		for e, err := range entries {
-			if err != nil {
-				return err
-			}
-			files = append(files, e.File)
-		}
-		return g.release(ctx, root, prefix, files)
 	}
 	err = forEach(ctx, g.o.Jobs, entries, func(e tiercel.Entry) {
 		defer g.o.Progress.Done()

@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -18,23 +20,92 @@ import (
 // releasePart is the directory in the target in which the files of a release are collected until all have arrived.
 const releasePart = ".tiercel-release.part"
 
-// pythonState is the directory in which download_release of the Python client keeps its state. Its file pythonRecord
-// identifies the content of the local files.
-const (
-	pythonState  = ".tiercel"
-	pythonRecord = pythonState + "/files"
-)
+// pythonState is the directory in which download_release of the Python client keeps its state.
+const pythonState = ".tiercel"
+
+// TrustAdvice ends the message of an id that cannot be verified.
+const TrustAdvice = "add --trust-server to fetch the files as the server states them"
+
+// openRelease makes g read the release that the server has resolved. It verifies the id if the user gave one, or if all
+// files are listed anyway. No response can turn that off for a full id.
+func (g *getter) openRelease(ctx context.Context, source string, r api.Release) (err error) {
+	ref, op, dir := g.o.Release, "get "+source, model.AsDirectory(source)
+	g.c, g.tally.sum.Release = g.c.InRelease(r.ID), &r
+	byID := model.IsReleaseID(ref) || model.IsShortID(ref)
+	switch {
+	case g.o.TrustServer:
+		return nil
+	case !strings.HasPrefix(dir, r.Directory):
+		return model.Errorf(model.CodeCorrupt, op, "the server returned a release of %s", shown(r.Directory))
+	case !byID || strings.HasPrefix(r.ID, ref):
+	case !model.IsReleaseID(ref) && slices.Contains(slices.Concat(r.Tags, r.Branches, []string{r.Name}), ref):
+		g.tally.note("the server takes %s for a name, not for an id; only a full id rules that out", ref)
+		byID = false
+	default:
+		return model.Errorf(model.CodePreconditionFailed, op, "%s cannot be verified, because the server returned a "+
+			"release with another id; for an upstream commit, pin the id from 'tiercel release ls --output json', or %s",
+			ref, TrustAdvice)
+	}
+	if !byID && dir != r.Directory {
+		return nil
+	}
+	g.c, g.verified, err = g.c.Verified(ctx, r)
+	if byID && model.CodeOf(err) == model.CodePermissionDenied {
+		return model.Errorf(model.CodePermissionDenied, op,
+			"%s cannot be verified without the right to read all of %s; use such a token, or %s",
+			ref, shown(r.Directory), TrustAdvice)
+	}
+	return err
+}
+
+// spool writes a file to w after it has been verified, because a pipe cannot take bytes back.
+func (g *getter) spool(ctx context.Context, path string, w io.Writer) error {
+	f, err := os.CreateTemp("", "tiercel-")
+	if err != nil {
+		return fmt.Errorf("cannot create a temporary file for the verification; set TMPDIR: %w", err)
+	}
+	if os.Remove(f.Name()) != nil { // Windows cannot remove an open file
+		defer os.Remove(f.Name())
+	}
+	defer f.Close()
+	info, err := g.c.Get(ctx, path, &streamSink{w: f}, tiercel.Resume{}, g.o.Progress.Moved)
+	if err == nil {
+		_, err = io.Copy(w, io.NewSectionReader(f, 0, info.SizeBytes))
+	}
+	return err
+}
+
+// releasedBelow returns the files of the release below a prefix. There is at least one.
+func (g *getter) releasedBelow(ctx context.Context, prefix string) (files tiercel.Manifest, err error) {
+	if g.verified == nil {
+		files, err = g.c.Manifest(ctx, prefix)
+	}
+	for _, file := range g.verified {
+		if strings.HasPrefix(file.Path, prefix) {
+			files = append(files, file)
+		}
+	}
+	if err == nil && len(files) == 0 {
+		err = model.Errorf(model.CodeNotFound, "get "+prefix, "the release has no files there")
+	}
+	return files, err
+}
 
 // release makes root equal to the files of a release below prefix. It changes nothing in root, except for releasePart,
 // until it has all files.
-func (g *getter) release(ctx context.Context, root *os.Root, prefix string, files []api.File) error {
-	names, paths := map[string]bool{}, make([]string, len(files))
-	for i, file := range files {
+func (g *getter) release(ctx context.Context, root *os.Root, prefix string) error {
+	files, err := g.releasedBelow(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	names := map[string]bool{}
+	for _, file := range files {
 		name, err := localName(prefix, file.Path)
 		if err != nil {
 			return err
 		}
-		names[name], paths[i] = true, file.Path
+		names[name] = true
+		g.o.Progress.Found(1, file.SizeBytes)
 	}
 	unlock, err := lockDirectory(ctx, root)
 	if err != nil {
@@ -45,23 +116,25 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string, file
 	if err != nil {
 		return err
 	}
-	stored, err := statByPath(ctx, g.c, paths)
-	if err != nil {
-		return err
-	}
 	// Each release has its own subdirectory, so that leftovers of another one are never installed.
 	staging := filepath.Join(releasePart, fmt.Sprintf("%.8x", sha256.Sum256([]byte(g.tally.sum.Release.ID+prefix))))
-	_ = forEach(ctx, g.o.Jobs, each(files), func(file api.File) {
+	_ = forEach(ctx, g.o.Jobs, each(files), func(file api.FileDetails) {
 		defer g.o.Progress.Done()
 		name, _ := localName(prefix, file.Path) // checked above
 		staged := filepath.Join(staging, name)
-		if holds(ctx, root, staged, stored[file.Path]) || holds(ctx, root, name, stored[file.Path]) {
-			g.tally.unchanged()
-			g.o.Progress.Moved(file.SizeBytes)
-			return
+		if !holds(ctx, root, staged, file) {
+			// install would put any leftover in place, even over an intact file.
+			if err := root.RemoveAll(staged); err != nil {
+				g.tally.fail(file.Path, err)
+				return
+			}
+			if !holds(ctx, root, name, file) {
+				g.file(ctx, root, api.File{Path: file.Path, SizeBytes: file.SizeBytes, ETag: file.ETag}, staged)
+				return
+			}
 		}
-		_ = root.Remove(staged) // it may be read-only; g.file reports any other problem
-		g.file(ctx, root, file, staged)
+		g.tally.unchanged()
+		g.o.Progress.Moved(file.SizeBytes)
 	})
 	if g.tally.failed() || ctx.Err() != nil {
 		g.tally.note("the files in %s are unchanged; repeat the command to continue with those in %s",
@@ -150,7 +223,6 @@ func (g *getter) install(root *os.Root, staging string, names, extra []string) e
 		if _, err := root.Lstat(staged); os.IsNotExist(err) {
 			continue // the file was in place already
 		}
-		_ = root.Remove(pythonRecord) // it is out of date now, and usually absent
 		if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 			return err
 		}

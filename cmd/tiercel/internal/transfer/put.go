@@ -35,7 +35,10 @@ type PutOptions struct {
 	Progress Progress
 	Stdin    io.Reader // for the source "-"
 
-	IfCurrent *string // of PutRelease, as in api.PublishRequest
+	// Of PutRelease, as in api.PublishRequest.
+	IfCurrent       *string
+	Branch, Message string
+	Hashing         func(api.HashProgress) // called while the server computes SHA-256s
 }
 
 // Put stores sources, files and whole directories, at dst. The error is

@@ -2,28 +2,22 @@ package transfer
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
 
-// discardTimeout bounds the removal of a staging directory after a failure. If it fails, the directory expires.
-const discardTimeout = 5 * time.Second
-
-// PutRelease stores the local directory source in a staging directory, and publishes it as a release of dst. Files that
-// the previous release has are copied on the server. If any file fails, it publishes nothing and discards the rest.
-// If only the publish fails, the files stay, and the error has the command that publishes them.
+// PutRelease stores the local directory source in a staging area, and publishes exactly that as a release of dst.
+// Files that the previous release has are copied on the server. After an interruption the area stays, and the same call
+// resumes with it. If a file is rejected, the area is discarded. If only the publish fails, the files stay, and the
+// error has the command that publishes them.
 func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string, o PutOptions) (Summary, error) {
 	if err := checkSources([]string{source}, dst); err != nil {
 		return Summary{}, err
@@ -31,11 +25,36 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 	if info, err := os.Stat(source); source == "-" || err == nil && !info.IsDir() {
 		return Summary{}, usagef("a release is a directory, and %s is not one", shown(source))
 	}
+	// Concurrent puts of one name by one owner share the area. If that goes wrong, each repeats in a separate area.
+	for key := "put " + name; ; key = "" {
+		r := &publisher{dir: remoteTarget(source, dst) + "/", name: name, key: key, putter: putter{
+			c: c, o: o, clashes: newClashes(c), staged: true,
+		}}
+		if sum, err := r.run(ctx, source); !r.disturbed || key == "" || ctx.Err() != nil {
+			return sum, err
+		}
+	}
+}
+
+// publisher is the state of one attempt of PutRelease. The paths dir and staging end in "/".
+type publisher struct {
+	putter
+	dir, name, staging string
+	key                string          // finds the staging area again; empty: the attempt cannot be resumed
+	base               *tiercel.Client // reads the release whose files are reused; nil: none
+	repeat             bool            // base has the name of the new release
+	unreadable         bool            // the token may not read dir
+	resumed            bool            // the staging area has files of an earlier run
+	disturbed          bool            // the area has ended, or does not have the local files
+
+	mu       sync.Mutex
+	manifest tiercel.Manifest // the local files that were read so far, under their staged paths
+}
+
+func (r *publisher) run(ctx context.Context, source string) (Summary, error) {
 	run, t := newTally(ctx)
 	defer t.stop(nil)
-	r := &publisher{dir: remoteTarget(source, dst) + "/", name: name, putter: putter{
-		c: c, o: o, tally: t, clashes: newClashes(c), staged: true,
-	}}
+	r.tally = t
 	items, err := r.walk(source)
 	if err != nil || t.sum.FailedFiles > 0 {
 		return t.summary(ctx), err
@@ -47,48 +66,71 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 		return Summary{}, err
 	}
 	r.stage(run, items)
-	if t.sum.FailedFiles == 0 && (run.Err() == nil || t.sum.Files+t.sum.Unchanged == int64(len(items))) {
-		release, err := c.Publish(run, api.PublishRequest{
-			Directory: r.dir, Name: name, From: r.staging, ExpectFiles: new(int64(len(items))), IfCurrent: o.IfCurrent,
-		})
-		if err != nil {
-			return Summary{}, r.kept(err, len(items))
-		}
-		t.sum.Release = &release
-		ctx = context.WithoutCancel(ctx) // an interruption comes too late now
-	}
-	// After a publish this finds nothing, unless the release existed already.
-	r.discard(ctx)
 	t.sum.Receipt = nil
+	switch {
+	case t.sum.FailedFiles == 0 && t.sum.Files+t.sum.Unchanged+t.sum.Resumed == int64(len(items)):
+		if err := r.publish(run); err != nil {
+			return Summary{}, err
+		}
+		ctx = context.WithoutCancel(ctx) // an interruption comes too late now
+	case r.key != "" && (ctx.Err() != nil || t.stopped != nil):
+		t.note("the uploaded files are kept; repeat the command to resume, or free them with: tiercel uploads abort %s",
+			shellWord(r.staging))
+		return t.summary(ctx), nil
+	default:
+		// A write conflicts with an area that is sealed or has ended, and with the files and parts of another run.
+		r.disturbed = run.Err() == nil && slices.ContainsFunc(t.sum.Failed, func(f Failure) bool {
+			return f.Code == model.CodeConflict
+		})
+	}
+	r.discard(ctx) // after a publish this finds nothing, unless the release existed already
 	return t.summary(ctx), nil
 }
 
-// publisher is the state of one PutRelease. The paths dir and staging end in "/".
-type publisher struct {
-	putter
-	dir, name, staging string
-	base               *tiercel.Client // reads the release whose files are reused; nil: none
-	repeat             bool            // base has the name of the new release
-	unreadable         bool            // the token may not read dir
-}
-
-// begin returns a staging directory, unless the server already knows that the publish would fail.
+// begin returns a staging area, unless the server already knows that the publish would fail.
 func (r *publisher) begin(ctx context.Context) (string, error) {
-	staging, err := r.c.Stage(ctx, api.StagingRequest{Directory: r.dir, Name: r.name, IfCurrent: r.o.IfCurrent})
+	staging, err := r.c.Stage(ctx, api.StagingRequest{
+		Directory: r.dir, Name: r.name, IfCurrent: r.o.IfCurrent, Branch: r.o.Branch, Key: r.key,
+	})
 	if model.ReasonOf(err) == "name_exists" && (r.repeat || r.unreadable) { // the publish compares the content
-		return r.c.Stage(ctx, api.StagingRequest{Directory: r.dir})
+		return r.c.Stage(ctx, api.StagingRequest{Directory: r.dir, Key: r.key})
 	}
 	return staging, err
 }
 
-// kept adds to the error of a publish how to repeat it without another upload.
-func (r *publisher) kept(err error, files int) error {
-	if model.CodeOf(err) == model.CodeNotFound { // the staging directory is gone
-		return err
+// publish creates the release, provided that the staged files are those of the manifest.
+func (r *publisher) publish(ctx context.Context) error {
+	slices.SortFunc(r.manifest, func(a, b api.FileDetails) int { return strings.Compare(a.Path, b.Path) })
+	digest := r.manifest.Digest(r.staging)
+	release, err := r.c.PublishReporting(ctx, api.PublishRequest{
+		Directory: r.dir, Name: r.name, From: r.staging, ExpectFiles: new(int64(len(r.manifest))),
+		ExpectDigest: digest, IfCurrent: r.o.IfCurrent, Branch: r.o.Branch, Message: r.o.Message,
+	}, r.o.Hashing)
+	switch reason := model.ReasonOf(err); {
+	case err == nil:
+		r.tally.sum.Release = &release
+	case slices.Contains([]string{
+		model.ReasonExpectDigest, model.ReasonExpectFiles, model.ReasonNoStaging, model.ReasonEmptyDirectory,
+	}, reason):
+		r.disturbed = true
+		r.discard(ctx)
+	default:
+		return r.kept(err, digest)
 	}
+	return err
+}
+
+// kept adds to the error of a publish how to repeat it without another upload.
+func (r *publisher) kept(err error, digest string) error {
 	advice := fmt.Sprintf("; the uploaded files are kept until they expire, so publish them, under another name if "+
-		"necessary, with: tiercel release publish %s %s --from %s --expect-files %d",
-		shellWord(r.dir), shellWord(r.name), shellWord(r.staging), files)
+		"necessary, with: tiercel release publish %s %s --from %s --expect-digest %s",
+		shellWord(r.dir), shellWord(r.name), shellWord(r.staging), digest)
+	if r.o.Branch != "" {
+		advice += " --branch " + shellWord(r.o.Branch)
+	}
+	if r.o.Message != "" {
+		advice += " -m " + shellWord(r.o.Message)
+	}
 	if e, coded := errors.AsType[*model.Error](err); coded {
 		e.Message += advice
 		return e.With("staging", r.staging)
@@ -137,13 +179,13 @@ func (r *publisher) check(item local) {
 }
 
 // chooseBase picks the release whose files are reused: the one with the same name if the command is repeated, or else
-// the current one. It rejects a name that is evidently taken before any content is sent.
+// the head of the branch or the current one. It rejects a name that is evidently taken before any content is sent.
 func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	list, err := r.c.Releases(ctx, r.dir)
 	if err != nil {
 		return r.unlessUnreadable(err)
 	}
-	if len(list.Releases) == 0 {
+	if len(list.Releases) == 0 && r.o.Branch == "" {
 		return r.checkFirstRelease(ctx, items)
 	}
 	size := int64(0)
@@ -152,7 +194,10 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	}
 	i := slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Name == r.name })
 	if r.repeat = i >= 0; !r.repeat {
-		i = slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Current })
+		i = slices.IndexFunc(list.Releases, func(e api.Release) bool { return slices.Contains(e.Branches, r.o.Branch) })
+		if i < 0 {
+			i = slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Current })
+		}
 	} else if same := list.Releases[i]; same.Files != int64(len(items)) || same.SizeBytes != size {
 		return r.nameTaken()
 	}
@@ -168,7 +213,7 @@ func (r *publisher) unlessUnreadable(err error) error {
 		return err
 	}
 	r.unreadable = true
-	r.tally.note("this token cannot read %s, so all files are sent, and replace its whole content", shown(r.dir))
+	r.tally.note("this token cannot read %s, so the release reuses no file, and replaces all", shown(r.dir))
 	return nil
 }
 
@@ -195,124 +240,4 @@ func (r *publisher) checkFirstRelease(ctx context.Context, items []local) error 
 func (r *publisher) nameTaken() error {
 	return model.Errorf(model.CodeConflict, "publish "+r.dir,
 		"the release %s exists with other content; choose another name", r.name)
-}
-
-// stage fills the staging directory. It stops at the first failure, since nothing can be published then.
-func (r *publisher) stage(ctx context.Context, items []local) {
-	r.o.Force = true // the staging directory is new
-	for i := range items {
-		items[i].target = r.staging + items[i].target[1:]
-	}
-	_ = forEach(ctx, r.o.Jobs, r.groups(each(items)), func(group []local) { // groups yields no error
-		if !r.tally.failed() {
-			r.group(ctx, r.reuse(ctx, group))
-		}
-		for range group {
-			r.o.Progress.Done()
-		}
-	})
-}
-
-// reuse copies the files that the base release has, and returns the others. After any error a file is sent instead.
-func (r *publisher) reuse(ctx context.Context, items []local) (rest []local) {
-	paths := make([]string, len(items))
-	for i, item := range items {
-		paths[i] = r.published(item)
-	}
-	var stored map[string]api.FileDetails
-	if r.base != nil {
-		stored, _ = statByPath(ctx, r.base, paths)
-	}
-	var mu sync.Mutex
-	_ = forEach(ctx, r.o.Jobs, each(items), func(item local) {
-		old := stored[r.published(item)]
-		if r.reusable(ctx, item, old) && r.base.Copy(ctx, old.Path, item.target, item.size, true) == nil {
-			r.tally.reused(item.size)
-			r.o.Progress.Moved(item.size)
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		rest = append(rest, item)
-	})
-	return rest
-}
-
-// published returns the path that a staged file has in the release.
-func (r *publisher) published(item local) string { return r.dir + item.target[len(r.staging):] }
-
-// reusable reports whether old has the content, mode, metadata and tier of a local file.
-func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetails) bool {
-	if old.Path == "" {
-		return false
-	}
-	f, err := os.Open(item.name)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	local, err := readContent(ctx, f)
-	if err != nil {
-		return false
-	}
-	differs := !local.resembles(old) || old.SHA256 != "" && old.SHA256 != local.sha256
-	if r.repeat && differs { // the server would reject it after the upload
-		r.tally.fail(item.name, r.nameTaken())
-		r.tally.stop(nil)
-	}
-	if differs || old.InDoubt || r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
-		return false
-	}
-	has, wanted := maps.Clone(old.Meta), maps.Clone(r.options(item.target, local.info).Meta)
-	for _, meta := range []map[string]string{has, wanted} {
-		delete(meta, tiercel.MetaModified)
-		if old.Meta[metaMode] == "" {
-			delete(meta, metaMode)
-		}
-	}
-	switch {
-	case !maps.Equal(has, wanted):
-		return false
-	case old.SHA256 != "":
-		return old.SHA256 == local.sha256
-	case tiercel.HasContent(ctx, old, f):
-		return true
-	}
-	// Another program has stored the file without a hash. Reading it keeps its bytes shared between the releases.
-	sum := sha256.New()
-	_, err = r.base.Get(ctx, old.Path, &streamSink{w: sum}, tiercel.Resume{}, nil)
-	return err == nil && hex.EncodeToString(sum.Sum(nil)) == local.sha256
-}
-
-// discard removes the staging directory and the unfinished uploads into it, even if ctx is cancelled.
-func (r *publisher) discard(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
-	defer cancel()
-	if err := r.c.Discard(ctx, r.staging); err != nil && model.CodeOf(err) != model.CodeNotFound {
-		r.tally.note("the staging directory %s could not be removed; it will expire", r.staging)
-		return
-	}
-	if r.tally.sum.Release != nil {
-		return
-	}
-	for u, err := range r.c.Uploads(ctx) {
-		if err == nil && strings.HasPrefix(u.Path, r.staging) {
-			_ = r.c.AbortUpload(ctx, u.UploadID) // it only frees the space before the upload expires
-		}
-	}
-}
-
-// statByPath describes those of paths that exist.
-func statByPath(ctx context.Context, c *tiercel.Client, paths []string) (map[string]api.FileDetails, error) {
-	stored := map[string]api.FileDetails{}
-	for chunk := range slices.Chunk(paths, model.MaxListLimit) {
-		files, err := c.StatMany(ctx, chunk)
-		if err != nil {
-			return nil, err
-		}
-		for _, f := range files {
-			stored[f.Path] = f
-		}
-	}
-	return stored, nil
 }

@@ -42,6 +42,7 @@ type Summary struct {
 	Release     *api.Release `json:"release,omitempty"`       // that was published or fetched
 	ReusedFrom  string       `json:"reused_from,omitempty"`   // the release from which the Unchanged files were copied
 	ReusedBytes int64        `json:"reused_bytes,omitempty"`  // their size
+	Resumed     int64        `json:"resumed_files,omitempty"` // staged by an earlier run, and not counted above
 	Deleted     int64        `json:"deleted_files,omitempty"` // local files that were not in the release
 }
 
@@ -103,6 +104,12 @@ func (t *tally) unchanged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sum.Unchanged++
+}
+
+func (t *tally) resumed() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sum.Resumed++
 }
 
 func (t *tally) reused(bytes int64) {

@@ -1,12 +1,15 @@
 package files
 
 import (
+	"regexp"
+
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/transfer"
 )
 
 func getCommand() *cli.Command {
-	var fsync, prune bool
+	var fsync, prune, trust bool
 	var past pastFlags
 	cmd := cli.Tenant(&cli.Command{
 		Use:   "get SRC DST",
@@ -31,8 +34,8 @@ were at one moment, regardless of concurrent writes.
 --release fetches one release ('tiercel release --help'), even if it is replaced or deleted
 meanwhile. Files that DST already has are not fetched. The others replace the old ones only
 after all have arrived. If DST has files that are not in the release, the command fails unless
---delete is given. SRC may also name the release, as in /models/llm@v2. Files are verified by the
-SHA-256 that the release states.`,
+--delete is given. SRC may also name the release, as in /models/llm@v2. With the full id of a
+release, all files are verified against that id, so the server need not be trusted.`,
 		Example: `  tiercel get /models/model.safetensors .
   tiercel get /datasets/v2 ./v2           # ./v2/…
   tiercel get /datasets/v2 ./data/        # ./data/v2/…
@@ -49,31 +52,29 @@ SHA-256 that the release states.`,
 		if err != nil {
 			return err
 		}
-		release, address, err := chosenRelease(c, c.Args[0])
-		if address != nil {
-			c.Args[0] = address.Real(c.Args[0])
+		o := transfer.GetOptions{
+			Past: chosen, Delete: prune, TrustServer: trust, Jobs: c.Jobs, Fsync: fsync, Stdout: cli.Unescaped(c.Stdout),
 		}
+		source, err := sourceOfGet(c, &o)
 		switch {
 		case err != nil:
 			return err
-		case release != "" && chosen != transfer.Past{}:
+		case o.Release != "" && chosen != transfer.Past{}:
 			return cli.Usagef("--release cannot be combined with --at or --version")
-		case release == "" && prune:
+		case o.Release == "" && prune:
 			return cli.Usagef("--delete needs --release")
 		case c.Args[1] == "-" && c.JSON:
 			return cli.Usagef("standard output cannot take both the file (-) and a result (--output json)")
 		}
 		progress, stop := c.WatchProgress("fetching")
-		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1], transfer.GetOptions{
-			Past: chosen, Release: release, Delete: prune, Jobs: c.Jobs, Fsync: fsync, Progress: progress,
-			Stdout: cli.Unescaped(c.Stdout),
-		})
+		o.Progress = progress
+		sum, err := transfer.Get(c.Context(), c.Conn, source, c.Args[1], o)
 		stop()
 		if c.Args[1] == "-" {
 			c.Quiet = true // standard output carries only the file
 		}
 		err = report(c, "fetched", true, sum, err)
-		if err == nil && release != "" && !c.JSON && !c.Quiet {
+		if err == nil && o.Release != "" && !c.JSON && !c.Quiet {
 			return c.Printf("from release %s\n", releaseText(*sum.Release))
 		}
 		return err
@@ -83,5 +84,27 @@ SHA-256 that the release states.`,
 	cmd.Flags().BoolVar(&fsync, "fsync", false, "sync each file to disk before it counts as fetched")
 	cmd.Flags().String("release", "", "fetch the release `NAME`; latest is the current one")
 	cmd.Flags().BoolVar(&prune, "delete", false, "with --release: delete files in DST that are not in the release")
+	cmd.Flags().BoolVar(&trust, "trust-server", false, "do not verify a release against its id")
 	return cmd
+}
+
+var pinnedAddress = regexp.MustCompile(`(?s)^(.*?[^/])@([0-9a-f]{40})(/.*)?$`)
+
+// sourceOfGet returns the path to fetch, and sets its release. The server resolves an address, but cannot change the
+// meaning of one that has an id.
+func sourceOfGet(c *cli.Call, o *transfer.GetOptions) (string, error) {
+	source := c.Args[0]
+	release, address, err := chosenRelease(c, source)
+	o.Release = release
+	switch pin := pinnedAddress.FindStringSubmatch(source); {
+	case err != nil || c.Changed("release"):
+	case pin != nil && !o.TrustServer && address == nil:
+		err = model.Errorf(model.CodeNotFound, "get "+source,
+			"%s has no such release; if this is a plain path, %s", pin[1], transfer.TrustAdvice)
+	case pin != nil && !o.TrustServer:
+		source, o.Release = pin[1]+pin[3], pin[2]
+	case address != nil: // the id comes from the server, so it proves nothing
+		source, o.TrustServer = address.Real(source), true
+	}
+	return source, err
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"sync"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/httpapi/api"
 )
 
 func putCommand() *cli.Command {
@@ -41,7 +43,8 @@ With --release, the one directory SRC is published as a release ('tiercel releas
 files replace all content of the target directory in one step, or not at all. Files that the
 current release has are not sent again, and share their bytes with it. The first release of a
 directory is rejected if it would delete files. The name, --if-current and your permission are
-checked before the upload. If the publish fails after it, the uploaded files are kept.`,
+checked before the upload. If the command is interrupted or the publish fails, the uploaded
+files are kept, and the same command resumes with them.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
@@ -63,8 +66,8 @@ checked before the upload. If the publish fails after it, the uploaded files are
 			return err
 		} else if release != "" {
 			return putRelease(c, release, o)
-		} else if c.Changed("if-current") {
-			return cli.Usagef("--if-current needs --release")
+		} else if c.Changed("if-current") || c.Changed("branch") || c.Changed("message") {
+			return cli.Usagef("--if-current, --branch and --message need --release")
 		}
 		progress, stop := c.WatchProgress("storing")
 		o.Progress = progress
@@ -80,6 +83,8 @@ checked before the upload. If the publish fails after it, the uploaded files are
 	flags.BoolVar(&o.Follow, "follow", false, "store what symlinks point to")
 	flags.BoolVar(&o.Force, "force", false, "send unchanged files, too")
 	flags.String("release", "", "publish the directory SRC as the release `NAME`")
+	flags.StringVar(&o.Branch, "branch", "", "publish on the `BRANCH`, and keep the current release")
+	flags.StringVarP(&o.Message, "message", "m", "", "`TEXT` that describes the release")
 	addIfCurrent(cmd)
 	return cli.Writes(cmd)
 }
@@ -88,9 +93,17 @@ func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
 	if len(c.Args) != 2 {
 		return cli.Usagef("--release takes one SRC, the directory with all files of the release")
 	}
+	if c.Changed("branch") && o.Branch == "" { // an unset variable must not publish a candidate as the current release
+		return cli.Usagef("--branch is empty; name the branch, or omit the flag")
+	}
 	o.IfCurrent = ifCurrent(c)
 	progress, stop := c.WatchProgress("storing")
 	o.Progress = progress
+	stop = sync.OnceFunc(stop)
+	o.Hashing = func(p api.HashProgress) {
+		stop() // the upload is complete
+		noteHashing(c, p)
+	}
 	sum, err := transfer.PutRelease(c.Context(), c.Conn, c.Args[0], c.Args[1], name, o)
 	stop()
 	err = report(c, "sent", true, sum, err)
@@ -102,6 +115,12 @@ func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
 		return c.Printf("%s\n", publishedText(*sum.Release))
 	}
 	return err
+}
+
+func noteHashing(c *cli.Call, p api.HashProgress) {
+	if !c.Quiet {
+		c.Notef("the server has hashed %s of %s", cli.Bytes(p.HashedBytes), cli.Bytes(p.TotalBytes))
+	}
 }
 
 var metaName = regexp.MustCompile(`^[\w-]+$`)

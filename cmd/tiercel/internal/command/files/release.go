@@ -50,11 +50,14 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 		if c.Changed("branch") && request.Branch == "" {
 			return cli.Usagef("--branch is empty; name the branch, or omit the flag")
 		}
+		if c.Changed("expect-digest") && request.ExpectDigest == "" {
+			return cli.Usagef("--expect-digest is empty; give the digest, or omit the flag")
+		}
 		if c.Changed("expect-files") {
 			request.ExpectFiles = &files
 		}
 		release, err := c.Conn.PublishReporting(c.Context(), request, func(p api.HashProgress) {
-			c.Notef("the server has hashed %s of %s", cli.Bytes(p.HashedBytes), cli.Bytes(p.TotalBytes))
+			noteHashing(c, p)
 		})
 		if request.Inactive && !release.Current {
 			return c.Result(release, err, "published %s, which is not current\n", releaseText(release))
@@ -64,6 +67,7 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 	flags := cmd.Flags()
 	flags.StringVar(&request.From, "from", "", "staging `PATH` on the server whose files become the release")
 	flags.Int64Var(&files, "expect-files", 0, "fail unless the release has exactly `N` files")
+	flags.StringVar(&request.ExpectDigest, "expect-digest", "", "fail unless the files have this `DIGEST` (sha256:…)")
 	flags.BoolVar(&request.Keep, "keep", false, "exempt the release from lifecycle rules")
 	flags.StringVarP(&request.Message, "message", "m", "", "`TEXT` that describes the release")
 	flags.StringVar(&request.Branch, "branch", "", "publish on the branch `NAME`, and keep the current release")

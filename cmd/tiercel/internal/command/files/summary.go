@@ -87,6 +87,9 @@ func sentence(action string, moved bool, s transfer.Summary) string {
 	} else if s.Unchanged > 0 {
 		out += fmt.Sprintf(", %d unchanged", s.Unchanged)
 	}
+	if s.Resumed > 0 {
+		out += fmt.Sprintf(", %d sent earlier", s.Resumed)
+	}
 	if s.Deleted > 0 {
 		out += fmt.Sprintf(", %d deleted", s.Deleted)
 	}

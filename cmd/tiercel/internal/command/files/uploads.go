@@ -17,8 +17,8 @@ func uploadsCommand() *cli.Command {
 'tiercel put'. Their parts count for the quota. An upload that gets no part for a week
 is removed (the setting uploads.expire_after_seconds). S3 clients list their own uploads.
 
-It also lists staging areas, which hold the files of a push, an import or a release until they
-are published. These count for the quota and expire in the same way.`,
+It also lists your staging areas, which hold the files of a push, an import or a release until
+they are published. These count for the quota and expire in the same way. An admin sees all.`,
 		Example: "  tiercel uploads",
 	}, listUploads, cli.Tenant(&cli.Command{
 		Use:   "abort UPLOAD",
