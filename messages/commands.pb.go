@@ -156,6 +156,7 @@ type Command struct {
 	Sequence       uint64 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	LowWater       uint64 `protobuf:"varint,5,opt,name=low_water,json=lowWater,proto3" json:"low_water,omitempty"` // every sequence up to this one has a final response
 	ProposedUnixMs int64  `protobuf:"varint,6,opt,name=proposed_unix_ms,json=proposedUnixMs,proto3" json:"proposed_unix_ms,omitempty"`
+	Principal      string `protobuf:"bytes,196,opt,name=principal,proto3" json:"principal,omitempty"`                               // holds the rows that the command creates (docs/resources.md); empty: nobody
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"` // the client's, with PutFile and CommitUpload
 	Reserved       uint64 `protobuf:"varint,8,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // the write whose quota reservation this settles; never in the log
 	// The clock of ExpiryRow, as the master has it now; 0: not known.
@@ -300,6 +301,13 @@ func (x *Command) GetProposedUnixMs() int64 {
 		return x.ProposedUnixMs
 	}
 	return 0
+}
+
+func (x *Command) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 func (x *Command) GetIdempotencyKey() string {
@@ -5790,14 +5798,15 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x89!\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xa8!\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
 	"\asession\x18\x03 \x01(\x04R\asession\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x1b\n" +
 	"\tlow_water\x18\x05 \x01(\x04R\blowWater\x12(\n" +
-	"\x10proposed_unix_ms\x18\x06 \x01(\x03R\x0eproposedUnixMs\x12'\n" +
+	"\x10proposed_unix_ms\x18\x06 \x01(\x03R\x0eproposedUnixMs\x12\x1d\n" +
+	"\tprincipal\x18\xc4\x01 \x01(\tR\tprincipal\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x1a\n" +
 	"\breserved\x18\b \x01(\x04R\breserved\x12\x1d\n" +
 	"\n" +

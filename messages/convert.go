@@ -138,6 +138,7 @@ func CopyCommand(c *Command) *Command {
 	return &Command{
 		Origin: c.Origin, Proposal: c.Proposal, Session: c.Session, Sequence: c.Sequence, LowWater: c.LowWater,
 		ProposedUnixMs: c.ProposedUnixMs, IdempotencyKey: c.IdempotencyKey, Kind: c.Kind,
+		Principal: c.Principal,
 	}
 }
 

@@ -529,6 +529,7 @@ type Header struct {
 	EpochGeneration uint64                 `protobuf:"varint,2,opt,name=epoch_generation,json=epochGeneration,proto3" json:"epoch_generation,omitempty"`
 	EpochTerm       uint64                 `protobuf:"varint,3,opt,name=epoch_term,json=epochTerm,proto3" json:"epoch_term,omitempty"`
 	Origin          string                 `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
+	Principal       string                 `protobuf:"bytes,96,opt,name=principal,proto3" json:"principal,omitempty"`                        // of a change without content; it becomes Command.principal
 	BudgetMs        int64                  `protobuf:"varint,5,opt,name=budget_ms,json=budgetMs,proto3" json:"budget_ms,omitempty"`          // time allowed without Progress; 0: the default
 	CheckedOnly     bool                   `protobuf:"varint,6,opt,name=checked_only,json=checkedOnly,proto3" json:"checked_only,omitempty"` // of a read: it waits for a master, and is never answered unchecked
 	Background      bool                   `protobuf:"varint,7,opt,name=background,proto3" json:"background,omitempty"`                      // the request and its reply yield to the content of clients
@@ -591,6 +592,13 @@ func (x *Header) GetEpochTerm() uint64 {
 func (x *Header) GetOrigin() string {
 	if x != nil {
 		return x.Origin
+	}
+	return ""
+}
+
+func (x *Header) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
 	}
 	return ""
 }
@@ -833,13 +841,14 @@ const file_messages_envelope_proto_rawDesc = "" +
 	"\bProgress\x12\x1a\n" +
 	"\brequests\x18\x01 \x03(\x04R\brequests\"#\n" +
 	"\aAbandon\x12\x18\n" +
-	"\arequest\x18\x01 \x01(\x04R\arequest\"\x94\x02\n" +
+	"\arequest\x18\x01 \x01(\x04R\arequest\"\xb2\x02\n" +
 	"\x06Header\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
 	"\n" +
 	"epoch_term\x18\x03 \x01(\x04R\tepochTerm\x12\x16\n" +
-	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x1b\n" +
+	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x1c\n" +
+	"\tprincipal\x18` \x01(\tR\tprincipal\x12\x1b\n" +
 	"\tbudget_ms\x18\x05 \x01(\x03R\bbudgetMs\x12!\n" +
 	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\x12\x1e\n" +
 	"\n" +

@@ -1840,10 +1840,12 @@ func (x *UploadLeaseQuery) GetName() string {
 }
 
 // The addresses of the staging areas that begin with the prefix and have not ended.
+// With a principal, the page also has the bytes in all staging areas and multipart uploads that it holds.
 type StagingsQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	Principal     string                 `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1892,10 +1894,18 @@ func (x *StagingsQuery) GetAfter() string {
 	return ""
 }
 
+func (x *StagingsQuery) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
 type StagingsPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Areas         []string               `protobuf:"bytes,1,rep,name=areas,proto3" json:"areas,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	PendingBytes  int64                  `protobuf:"varint,3,opt,name=pending_bytes,json=pendingBytes,proto3" json:"pending_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1942,6 +1952,13 @@ func (x *StagingsPage) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *StagingsPage) GetPendingBytes() int64 {
+	if x != nil {
+		return x.PendingBytes
+	}
+	return 0
 }
 
 // One release, or not_found.
@@ -2784,13 +2801,15 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"X\n" +
 	"\x10UploadLeaseQuery\x120\n" +
 	"\x06upload\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"=\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"[\n" +
 	"\rStagingsQuery\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\"8\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x1c\n" +
+	"\tprincipal\x18\x03 \x01(\tR\tprincipal\"]\n" +
 	"\fStagingsPage\x12\x14\n" +
 	"\x05areas\x18\x01 \x03(\tR\x05areas\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"h\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12#\n" +
+	"\rpending_bytes\x18\x03 \x01(\x03R\fpendingBytes\"h\n" +
 	"\fReleaseQuery\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

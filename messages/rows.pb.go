@@ -1078,10 +1078,7 @@ func (x *UploadLeaseRow) GetExpiresMs() uint64 {
 type XetEntryRow struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // of the file; empty: unknown
-	// Where the server has found the file: its path in the repository, and its content id. Both may be empty.
-	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Content       string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
-	UnhashedBytes uint64 `protobuf:"varint,4,opt,name=unhashed_bytes,json=unhashedBytes,proto3" json:"unhashed_bytes,omitempty"` // the size of a file whose row has no SHA-256; otherwise 0
+	Path   string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`     // in the repository, where the server has found the file; may be empty
 	// A private staging area. Its file with the entry's name, if any, is the chunk list, and is removed with the entry.
 	ListArea      string `protobuf:"bytes,5,opt,name=list_area,json=listArea,proto3" json:"list_area,omitempty"`
 	ExpiresMs     uint64 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // on the clock of ExpiryRow; set by the catalog
@@ -1131,20 +1128,6 @@ func (x *XetEntryRow) GetPath() string {
 		return x.Path
 	}
 	return ""
-}
-
-func (x *XetEntryRow) GetContent() string {
-	if x != nil {
-		return x.Content
-	}
-	return ""
-}
-
-func (x *XetEntryRow) GetUnhashedBytes() uint64 {
-	if x != nil {
-		return x.UnhashedBytes
-	}
-	return 0
 }
 
 func (x *XetEntryRow) GetListArea() string {
@@ -5999,12 +5982,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0eUploadLeaseRow\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\x02 \x01(\x04R\texpiresMs\"\xb6\x01\n" +
+	"expires_ms\x18\x02 \x01(\x04R\texpiresMs\"u\n" +
 	"\vXetEntryRow\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
-	"\acontent\x18\x03 \x01(\tR\acontent\x12%\n" +
-	"\x0eunhashed_bytes\x18\x04 \x01(\x04R\runhashedBytes\x12\x1b\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
 	"\tlist_area\x18\x05 \x01(\tR\blistArea\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\"(\n" +

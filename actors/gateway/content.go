@@ -306,7 +306,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 				g.fail(ctx, o, uploadFailed())
 				continue
 			}
-			o.sequence = g.window.next()
+			o.sequence, o.command.Principal = g.window.next(), o.principal
 			o.command.Proposal, o.command.Session, o.command.Sequence = o.id, g.session, o.sequence
 			o.command.ProposedUnixMs = proposed
 		}

@@ -22,6 +22,8 @@ import (
 // Content may be appended while an earlier write to the same path commits; the
 // commits themselves go one after the other, in order of arrival.
 type op struct {
+	principal string // becomes Command.Principal
+
 	id       uint64
 	from     *actor.PID
 	request  uint64

@@ -253,6 +253,7 @@ func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, 
 		o.reply(g, ctx, o, nil, err)
 		return
 	}
+	o.principal = h.GetPrincipal()
 	g.admit(ctx, h, o)
 }
 

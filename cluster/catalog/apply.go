@@ -37,6 +37,7 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 		c.Begin()
 		defer c.End()
 	}
+	c.state.Principal = cmd.Principal
 	c.state.Tick(cmd)
 	c.state.NoRoom = cmd.NoRoom
 	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd}, c.state.DispatchLinked)
@@ -88,7 +89,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 
 // finishEntry completes an entry.
 func (c *Catalog) finishEntry(index uint64) error {
-	c.state.AppliedIndex, c.state.NewestCharge = index, 0
+	c.state.AppliedIndex, c.state.NewestCharge, c.state.Principal = index, 0, ""
 	c.state.Sweep()
 	return c.state.Halted
 }
@@ -147,6 +148,7 @@ func (c *Catalog) derive(key, before, after string) {
 	if c.state.OpenSurvey != nil {
 		c.state.Surveyed(key, before, after)
 	}
+	c.state.TrackHoldings(key, before, after)
 	if namespace.HoldsExtents(key) {
 		c.state.Account(key, before, after)
 	}

@@ -179,6 +179,7 @@ func (s *randomSite) send(kind proto.Message) *messages.CommandResult {
 	if ok && write.GetFile() != nil && write.GetFile().LinkStamp == nil && s.oneIn(5) {
 		cmd.IdempotencyKey = fmt.Sprint(oneOf(s, "k", model.BatchKeyMark), s.some(30))
 	}
+	cmd.Principal = []string{"", "ann", "bob"}[s.index%3]
 	f := s.applyInFrame(cmd)
 	s.seen[kindOf(cmd)] = s.seen[kindOf(cmd)] || f.res.Code == ""
 	for _, change := range f.changes {

@@ -143,7 +143,7 @@ func rowName(key string, row proto.Message) string {
 	return pathKey(tenant, path) + "\x01" + decimal(row.(*messages.FileRow).VersionID())
 }
 
-// collect decodes the rows that the command has changed. Verify checks the reference and owner rows exactly.
+// collect decodes the rows that the command has changed. Verify checks references, owners and holdings exactly.
 func (f *frame) collect() {
 	change := func(key string, row proto.Message) *rowChange {
 		name := rowName(key, row)
@@ -154,7 +154,7 @@ func (f *frame) collect() {
 	}
 	for key, old := range f.ix.undo {
 		value, exists := f.ix.rows[key]
-		if old == (storedValue{value, exists}) || strings.Contains("rOj", key[:1]) {
+		if old == (storedValue{value, exists}) || strings.Contains("rOj67", key[:1]) {
 			continue
 		}
 		emptyIfMissing := strings.Contains("thx", key[:1])

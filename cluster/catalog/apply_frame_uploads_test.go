@@ -144,7 +144,7 @@ func (s *randomSite) changeTerms(rng *rand.Rand) {
 			Lease: &messages.UploadLease{Name: oneOf(s, "l", "l2"), Holder: 1 + s.some(2), TermMs: 2000 * s.some(3)},
 		})
 		row := &messages.XetEntryRow{
-			Sha256: make([]byte, 32), Path: "f", Content: "c", UnhashedBytes: s.index, ListArea: listArea,
+			Sha256: make([]byte, 32), Path: "f", ListArea: listArea,
 		}
 		s.send(&messages.SetXetEntry{Tenant: s.tenant, Name: oneOf(s, "x", "x2"), Row: oneOf(s, row, row, nil)})
 	}

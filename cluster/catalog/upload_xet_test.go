@@ -58,7 +58,7 @@ func TestXetEntry_SizeAndNumberAreLimited(t *testing.T) {
 	r, row, long := newRig(t), &messages.XetEntryRow{ListArea: listArea}, strings.Repeat("x", 5000)
 	for _, bad := range []*messages.XetEntryRow{
 		{ListArea: "/m/"}, {ListArea: model.OrdinaryStaging("/m/", 1)}, {ListArea: listArea, Path: long},
-		{ListArea: listArea, Content: long}, {ListArea: listArea, Sha256: []byte(long)},
+		{ListArea: listArea, Sha256: []byte(long)},
 	} {
 		r.refuses(model.CodeInvalidArgument, setXetEntry("default", "a", bad))
 	}

@@ -26,6 +26,7 @@ func (a *audit) row(key, value string) {
 		a.problem("row %q is of no known kind", key)
 		return
 	}
+	a.holdings(key, value)
 	prefix, rest := key[:2], key[2:]
 	switch prefix {
 	case table.PrefixFile:

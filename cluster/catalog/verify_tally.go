@@ -16,6 +16,7 @@ var (
 	pairOrigin    = &pairing{"the origin row %q is missing (%d)", "no row calls for the origin row %q (%d)"}
 	pairOwner     = &pairing{"the owner row %q is missing (%d)", "no row calls for the owner row %q (%d)"}
 	pairMarked    = &pairing{"volume %s counts %d bytes too many", "volume %s counts %d bytes too few"}
+	pairHolding   = &pairing{"the holding %q counts %d too few", "the holding %q counts %d too many"}
 	pairCharge    = &pairing{
 		"the shared charge %q counts %d rows too few", "the shared charge %q counts %d rows too many",
 	}

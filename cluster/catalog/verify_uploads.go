@@ -87,3 +87,15 @@ func (a *audit) xetTotalsRow(key, tenant, value string) {
 		a.problem("tenant %q has %d Xet entries, but counts %d", tenant, found, row.Entries)
 	}
 }
+
+// holdings checks that each holder has its row, and that the holdings are the sums of the rows.
+func (a *audit) holdings(key, value string) {
+	s := &a.c.state
+	if held, isHolder := strings.CutPrefix(key, table.PrefixHolder); isHolder && !s.Exists(held) {
+		a.problem("row %q is gone, but has a holder", held)
+	}
+	if strings.HasPrefix(key, table.PrefixHolding) {
+		a.tally.add(pairHolding, key, -s.Holding(key))
+	}
+	s.HoldingsOf(key, value, func(holding string, amount int64) { a.tally.add(pairHolding, holding, amount) })
+}

@@ -34,7 +34,28 @@ func For(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
 	if len(rules) == 0 {
 		return nil
 	}
+	if model.InObjectStaging(path) {
+		return forAnyPathIn(rules, model.Destination(model.StagingOf(path)))
+	}
 	return longest(rules, model.Destination(release.UserPath(path)))
+}
+
+// forAnyPathIn returns the rule for content that may get any path in a directory. It is the rule of the directory, but
+// encrypts if any rule within the directory does.
+func forAnyPathIn(rules []*messages.EncodingRule, dir string) *messages.EncodingRule {
+	own := longest(rules, dir)
+	if own.GetEncrypt() {
+		return own
+	}
+	for i, _ := search(rules, dir); i < len(rules) && strings.HasPrefix(rules[i].Prefix, dir); i++ {
+		if inner := rules[i]; inner.Encrypt {
+			return &messages.EncodingRule{
+				Prefix: inner.Prefix, Encrypt: true, KeyName: inner.KeyName, Erasure: own.GetErasure(),
+				Compress: own.GetCompress() && inner.Compress, // lengths reveal something about content
+			}
+		}
+	}
+	return own
 }
 
 func longest(rules []*messages.EncodingRule, path string) *messages.EncodingRule {

@@ -85,3 +85,20 @@ func TestCheckWriter_KeepsTheNamedKeyOfARule(t *testing.T) {
 		assert.Equal(t, allowed, encoding.CheckWriter(rules, command(text)) == nil, text)
 	}
 }
+
+func TestFor_EncryptsAnObjectIfAnyOfItsPossiblePathsIsEncrypted(t *testing.T) {
+	rules := []*messages.EncodingRule{
+		{Prefix: "/m/", Erasure: 7}, {Prefix: "/m/b/a/"}, {Prefix: "/m/b/secret", Encrypt: true, KeyName: "inner"},
+		{Prefix: "/m/c/", Erasure: 7, Encrypt: true, KeyName: "own"}, {Prefix: "/m/c/f"},
+	}
+	for area, key := range map[string]string{
+		model.ObjectStaging("/m/a/", 0):        "",
+		model.ObjectStaging("/m/b/", 0):        "inner",
+		model.ObjectStaging("/m/", 0):          "inner",
+		model.ObjectStaging("/m/c/", 0):        "own", // a hash that matches a rule is not a path
+		model.PrivateStaging("/m/b/", 1<<64-1): "",
+	} {
+		rule := encoding.For(rules, area+"f00d")
+		assert.Equal(t, []any{key != "", key, uint32(7)}, []any{rule.Encrypt, rule.KeyName, rule.Erasure}, area)
+	}
+}

@@ -37,6 +37,8 @@ type PutRequest struct {
 	Part *Part
 	// MemoryOwner is the share of body memory that Body counts against; empty: that of Tenant.
 	MemoryOwner string
+	// Principal divides that share, for a request whose context is shared and therefore names none.
+	Principal string
 	// Placed is the tier that the content gets if Tier is unset, in place of the path's; 0: the path's. It is for
 	// parts of a file that will be at another path.
 	Placed Tier

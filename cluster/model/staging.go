@@ -128,7 +128,21 @@ const privateStagingBits = 0xffff << 48
 
 // PrivateStaging returns the address of a private staging area.
 func PrivateStaging(dir string, id uint64, owner ...StagingWriters) string {
-	return StagingAddress(dir, id|privateStagingBits, owner...)
+	return StagingAddress(dir, id&^objectStagingBit|privateStagingBits, owner...)
+}
+
+// objectStagingBit is set in the id of a private area whose files are named by hashes. Their content may be committed
+// to any path in the area's directory.
+const objectStagingBit = 1 << 47
+
+// ObjectStaging is PrivateStaging for files whose final paths are not known yet.
+func ObjectStaging(dir string, id uint64, owner ...StagingWriters) string {
+	return StagingAddress(dir, id|objectStagingBit|privateStagingBits, owner...)
+}
+
+// InObjectStaging reports whether a path or a prefix begins with a result of ObjectStaging.
+func InObjectStaging(path string) bool {
+	return InPrivateStaging(path) && stagingDigits(StagingOf(path))[len("ffff")] >= '8'
 }
 
 // OrdinaryStaging returns the address of a new staging area that is not private.

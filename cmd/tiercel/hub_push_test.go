@@ -180,6 +180,8 @@ func aPushIsChargedOnce(t *testing.T, p pusher) {
 	fits, more := strings.Repeat("a", 2<<20), strings.Repeat("b", 2<<20)
 	p.do(200, "PUT", p.urlFor(more), more)
 	assert.Contains(t, p.do(507, "PUT", p.urlFor(fits), fits), "quota")
+	rest := fits[:900<<10] // the tenant has room for it
+	assert.Contains(t, p.do(507, "PUT", p.urlFor(rest), rest), "uploads of a principal")
 	p.do(204, "DELETE", "/api/v1/storage/releases/staging?path="+p.stagings()[0], "")
 	p.do(200, "PUT", p.urlFor(fits), fits)
 	p.commit(200, "", largeLine("w", fits))

@@ -30,7 +30,7 @@ func Put(c *request.Call) error {
 	req.MustNotExist, req.MustExist = cond.mustNotExist, cond.mustExist
 	req.Versions, req.IfMatch = cond.versions, len(cond.versions) > 0
 	b := c.OpenBody(req.Size)
-	req.Body = b
+	req.Body, req.Principal = b, c.Principal()
 	reply, err := c.Env.Gateway.Put(ctx, req)
 	b.Close()
 	if err = messages.PutError(reply, err); err != nil {

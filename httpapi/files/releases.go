@@ -313,6 +313,9 @@ func Lease(c *request.Call) error {
 	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
 		return err
 	}
+	if err := c.AdmitLease(); err != nil {
+		return err
+	}
 	ctx, service := c.Context(), Releases(c)
 	lease, err := service.Lease(ctx, dir, ref, renew, seconds)
 	if model.ReasonOf(err) == model.ReasonNoRelease { // dir may be a path in the release
@@ -345,6 +348,9 @@ func EndLease(c *request.Call) error {
 		return err
 	}
 	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(c.Params["directory"])); err != nil {
+		return err
+	}
+	if err := c.AdmitLease(); err != nil {
 		return err
 	}
 	return c.AnswerEmpty(Releases(c).EndLease(c.Context(), c.Params["directory"], c.Params["id"], c.Params["lease"]))

@@ -8,10 +8,8 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/httpapi/hub/cas"
 	"tiercel/internal/data/commit"
 	"tiercel/internal/data/pending"
-	"tiercel/internal/data/xet"
 )
 
 const (
@@ -20,8 +18,6 @@ const (
 	lfsPartBytes = 64 << 20
 	// maxURLBytes limits the URLs of all parts in one response.
 	maxURLBytes = 4 << 20
-	// objectBytes is the memory of an object in a response, without its URLs.
-	objectBytes = 1 << 10
 )
 
 // lfsObject is an object in the request and the response of the batch API of Git LFS.
@@ -66,19 +62,18 @@ func (c call) lfsBatch() error {
 	if err != nil {
 		return err
 	}
-	return c.answerBatch(repo, req.Objects, ids, missing, slices.Contains(req.Transfers, "multipart"))
+	return c.answerBatch(req.Objects, ids, missing, slices.Contains(req.Transfers, "multipart"))
 }
 
-// answerBatch asks for the missing objects, except those that turn out to equal a stored file without a SHA-256.
+// answerBatch asks for the missing objects.
 func (c call) answerBatch(
-	repo commit.Repo, offered []lfsObject, ids []pending.OID, missing map[pending.OID]commit.File, multipart bool,
+	offered []lfsObject, ids []pending.OID, missing map[pending.OID]commit.File, multipart bool,
 ) error {
 	transfer, urlBytes := "basic", 0
 	if multipart {
 		transfer, urlBytes = "multipart", maxURLBytes/max(1, len(missing))
 	}
-	objects, sizes := make([]map[string]any, len(ids)), map[pending.OID]int64{}
-	responseBytes := objectBytes * len(ids)
+	objects := make([]map[string]any, len(ids))
 	for i, o := range offered {
 		objects[i] = map[string]any{"oid": o.OID, "size": o.Size}
 		if _, send := missing[ids[i]]; send {
@@ -88,24 +83,9 @@ func (c call) answerBatch(
 				return err
 			}
 			objects[i]["actions"], objects[i]["authenticated"] = map[string]lfsAction{"upload": action}, true
-			sizes[ids[i]] = o.Size
-			responseBytes += 2 * len(action.URL) * (1 + len(action.Header))
 		}
 	}
-	response := map[string]any{"transfer": transfer, "objects": objects}
-	comparison := xet.IndexOf(repo.Pending).Compare(c.Context(), repo, sizes)
-	withoutFound := func() any {
-		for i, id := range ids {
-			if comparison.Found(id) {
-				delete(objects[i], "actions")
-			}
-		}
-		return response
-	}
-	if comparison != nil && cas.ServeComparison(c.Call, comparison, int64(responseBytes), withoutFound) {
-		return nil
-	}
-	return c.answer(response)
+	return c.answer(map[string]any{"transfer": transfer, "objects": objects})
 }
 
 // missingObjects returns, as keys, the objects that are neither pending nor found in the current release.

@@ -25,7 +25,7 @@ func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 	key := card.Key{
 		Tenant: c.Tenant(), Directory: r.Directory, ID: r.Id, Dataset: strings.HasPrefix(r.Directory, "/datasets/"),
 	}
-	started := c.hub.cards.Start(c.Env.Base, c.Env.Config.Env, key,
+	started := c.hub.cards.Start(c.Env.Base, c.Env.Config.Env, c.Owner(), key,
 		&releaseFiles{env: c.Env, service: c.releases, release: r})
 	return func() card.Metadata {
 		return started.Wait(func(name string) bool { return c.May(access.Read, access.File, r.Directory+name) })

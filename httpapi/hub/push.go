@@ -86,7 +86,7 @@ func (c call) mustCommit() bool {
 }
 
 // compareAll compares files with those of the current release. A client uploads a large file before it looks at its
-// OID, so the index must let LFS and Xet recognize an unchanged one. After an error of the index, it is sent again.
+// OID, so the index must let Xet recognize an unchanged one. After an error of the index, it is sent again.
 func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	index := xet.IndexOf(repo.Pending)
 	compare := func(ctx context.Context, f *plannedFile) error {
@@ -184,8 +184,8 @@ func (c call) validateCard() error {
 		return err
 	}
 	problems, status := map[string][]map[string]string{"errors": {}, "warnings": {}}, http.StatusOK
-	switch _, err = card.Parse([]byte(req.Content)); {
-	case errors.Is(err, card.ErrTooLarge):
+	switch err = c.hub.cards.Validate(c.Context(), c.Owner(), []byte(req.Content)); {
+	case errors.Is(err, card.ErrTooLarge), errors.Is(err, card.ErrBusy):
 		problems["warnings"] = []map[string]string{{"message": err.Error()}}
 	case err != nil:
 		problems["errors"], status = []map[string]string{{"message": err.Error()}}, http.StatusBadRequest

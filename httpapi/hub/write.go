@@ -51,7 +51,9 @@ func (c call) branchOf(revision string) (string, error) {
 
 // pending returns the objects that the caller has uploaded to the repository.
 func (c call) pending() pending.Objects {
-	return pending.Of(c.Env.Gateway, env.Live{}, c.Tenant(), c.directory(), c.Who)
+	objects := pending.Of(c.Env.Gateway, env.Live{}, c.Tenant(), c.directory(), c.Who)
+	objects.Space = &c.Env.PendingSpace
+	return objects
 }
 
 func invalid(format string, args ...any) error {

@@ -1,6 +1,9 @@
 package request
 
 import (
+	"cmp"
+	"context"
+	"strings"
 	"time"
 
 	"tiercel/cluster/access"
@@ -8,6 +11,7 @@ import (
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/connection"
+	"tiercel/internal/data/credit"
 )
 
 // admit takes a slot for the request, or returns overloaded. check is repeated while the request is in flight.
@@ -17,9 +21,42 @@ func (c *Call) admit(claim admission.Claim, check admission.Check) error {
 		return err
 	}
 	c.owner = claim.Owner
+	if c.Env.Config.Tokens != nil {
+		c.principal = cmp.Or(strings.TrimSuffix(claim.Credential, presigned), "(anonymous)")
+	}
 	if c.conn != nil && claim.Class != admission.Anonymous {
 		c.conn.Authenticated()
 	}
+	return nil
+}
+
+// presigned ends the name under which the signed URLs and forms of a principal get request slots.
+const presigned = " presigned"
+
+// Principal returns the name against whose limits an admitted request counts, or "" on a node without authentication.
+func (c *Call) Principal() string { return c.principal }
+
+// Owner returns the credit.Owner of an admitted request.
+func (c *Call) Owner() string { return credit.Owner(c.owner, c.principal) }
+
+func (c *Call) withPrincipal(ctx context.Context) context.Context {
+	if c.principal == "" {
+		return ctx
+	}
+	return credit.WithPrincipal(ctx, c.principal)
+}
+
+// A principal may change 200 leases a second on one node, after 12,000 without a pause.
+const leaseCost, leaseBurst = 5 * time.Millisecond, time.Minute
+
+// AdmitLease returns overloaded if the caller changes leases too often. Each change is a log entry, and needs only the
+// right to read.
+func (c *Call) AdmitLease() error {
+	if !c.Env.leaseChanges.Allows(c.Start, c.Owner()) {
+		return model.Errorf(model.CodeOverloaded, "lease",
+			"this principal or its tenant takes and ends leases too often; keep each for longer, and try again")
+	}
+	c.Env.leaseChanges.Charge(c.Start, c.Owner(), leaseCost)
 	return nil
 }
 
@@ -41,7 +78,7 @@ func (c *Call) admitREST() error {
 	case needs == NeedLink:
 		claim.Owner = "link " + c.Who.Name // its tenant is in the body; no tenant has such a name
 	default:
-		claim = admission.Claim{Class: admission.Operator, Owner: c.Who.Name}
+		claim = admission.Claim{Class: admission.Operator, Owner: c.Who.Name, Credential: c.Who.Name}
 	}
 	return c.admit(claim, c.recheck)
 }

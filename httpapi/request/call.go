@@ -32,9 +32,10 @@ type Call struct {
 	Route *Route
 	Start time.Time
 
-	session *admission.Session // of the connection
-	owner   string             // whose share of the node the request counts against; set by admit
-	recheck admission.Check    // of its token; nil without one
+	session   *admission.Session // of the connection
+	owner     string             // whose share of the node the request counts against; set by admit
+	principal string             // whose part of that share; empty without authentication
+	recheck   admission.Check    // of its token; nil without one
 
 	decisions decisions
 
@@ -157,7 +158,7 @@ func (c *Call) end() {
 	if c.session.Revoked() != nil {
 		c.closeAfter()
 	}
-	c.session, c.owner, c.recheck, c.decisions = nil, "", nil, decisions{}
+	c.session, c.owner, c.principal, c.recheck, c.decisions = nil, "", "", nil, decisions{}
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false

@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/meters"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/download"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
 )
@@ -53,6 +54,8 @@ type Env struct {
 
 	ReleaseTurns releases.Pool
 	Leases       *releases.Leases
+	leaseChanges *credit.Rate
+	PendingSpace pending.Space
 	Hashes       download.Hashes
 }
 
@@ -68,7 +71,9 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate = admission.NewGate(s.Config.MaxRequests, rejected("preempted"))
 	s.LinkTurns = credit.NewPool(env.Live{}, linkTurns)
-	s.ReleaseTurns, s.Leases = credit.NewPool(env.Live{}, releaseListings), releases.NewLeases(env.Live{})
+	s.ReleaseTurns = credit.NewPool(env.Live{}, releaseListings)
+	s.Leases = releases.NewLeases(env.Live{})
+	s.leaseChanges = &credit.Rate{Burst: leaseBurst}
 	s.ScanTurns = credit.NewPool(env.Live{}, int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))

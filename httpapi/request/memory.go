@@ -40,7 +40,7 @@ type Share struct {
 
 // Share returns an empty share of the memory for batches.
 func (c *Call) Share(part credit.Part) Share {
-	return Share{Of: c.Env.Batches, Owner: c.owner, Part: part}
+	return Share{Of: c.Env.Batches, Owner: c.Owner(), Part: part}
 }
 
 // reservedEach bounds one request's part of a reserve. It is enough to decode and to answer nearly every batch for

@@ -55,7 +55,7 @@ func (r *protocolCall) Admit(caller pipeline.Caller) error {
 		Class: admission.Tenant, Owner: caller.Tenant, Credential: caller.Who.Name, Grant: caller.Grant,
 	}
 	if caller.Grant != "" {
-		claim.Credential += " presigned"
+		claim.Credential += presigned
 	}
 	if err := (*Call)(r).admit(claim, caller.Check); err != nil {
 		return err

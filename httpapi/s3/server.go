@@ -170,6 +170,7 @@ func (r *request) check() error {
 	if err := r.front.Admit(r.Caller); err != nil {
 		return err
 	}
+	r.ctx = r.front.Context() // it now has the principal
 	if err := r.locateTarget(); err != nil {
 		return err
 	}

@@ -176,7 +176,7 @@ func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces mul
 
 // hash reads the pieces and returns their SHA-256.
 func (m *completion) hash(ctx context.Context, u *multipart.Upload, pieces multipart.Parts) (digest []byte, err error) {
-	held := request.Share{Of: m.Env.Batches, Owner: m.tenant, Part: credit.Shared}
+	held := request.Share{Of: m.Env.Batches, Owner: m.Owner(), Part: credit.Shared}
 	defer held.Close()
 	if err := held.Take(download.AlignBytes); err != nil {
 		return nil, err

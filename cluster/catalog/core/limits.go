@@ -34,6 +34,8 @@ const (
 	MaxIdempotencyKeysPerTenant = 1 << 20
 	// MaxRulesPerTenant bounds the versioning rules of a tenant.
 	MaxRulesPerTenant = 1_000
+	// MaxActivations bounds the unfinished activations of a tenant.
+	MaxActivations = 8
 	// MaxBackupPins bounds the backups that are kept restorable.
 	MaxBackupPins = 256
 	// ExpiryRowsPerEntry bounds the rows that one Expire reads.

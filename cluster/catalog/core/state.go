@@ -13,8 +13,9 @@ type State struct {
 	ClusterRow   *messages.ClusterRow // never changed in place; nil before bootstrap
 	LastEvent    *messages.EventRow   // or nil
 	Clock        *messages.ExpiryRow
-	ClockChanged bool // the row in the index is behind
-	NoRoom       bool // as in the command that is being applied
+	ClockChanged bool   // the row in the index is behind
+	NoRoom       bool   // as in the command that is being applied
+	Principal    string // likewise
 }
 
 // New returns the state of an index, before any row is loaded.

@@ -25,6 +25,9 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 	}
 	old := c.Lifecycle[set.Tenant]
 	rules, removed := old.After(set)
+	if refused := c.CheckHolding(set.Tenant, table.LifecycleRules.Prefix, len(rules)-len(old)); refused != nil {
+		return refused
+	}
 	if len(rules) > max(len(old), model.MaxLifecycleRules) {
 		return refusal.New("lifecycle_full", "rules", strconv.Itoa(model.MaxLifecycleRules))
 	}

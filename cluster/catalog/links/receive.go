@@ -1,6 +1,7 @@
 package links
 
 import (
+	"cmp"
 	"maps"
 
 	"google.golang.org/protobuf/proto"
@@ -37,7 +38,7 @@ func (c *State) receiveFile(e core.Entry, file *messages.FileAttributes) *messag
 	if e.Cmd.GetComposeFile() != nil {
 		charge = quota.Usage{Bytes: quota.ChargeMeta(file.Meta)} // its parts count already
 	}
-	if refused := c.checkRoom(l, incoming, local, charge); refused != nil {
+	if refused := cmp.Or(c.checkRoom(l, incoming, local, charge), c.checkTombstones(l, file.Path)); refused != nil {
 		return refused
 	}
 	res := c.ApplyLocal(e)
@@ -63,6 +64,24 @@ func (c *State) checkRoom(
 		charge = charge.Plus(c.Charged(local.Row))
 	}
 	return c.CheckQuota(l.Row.Scope.Tenant, charge.Minus(c.FreedBy(l.Row.Scope.Tenant, local.Path, local.Row)))
+}
+
+// leastTombstones is the number of deletions that a link may remember, however few files its tenant may have.
+const leastTombstones = 1_000_000
+
+// checkTombstones rejects a new path from the other cluster while the link remembers as many deletions as its tenant
+// may have files. Each path can become a tombstone, and the deletion of a file is never rejected.
+func (c *State) checkTombstones(l *End, path string) *messages.CommandResult {
+	tenant := l.Row.Scope.Tenant
+	if !c.LimitedTenants[tenant] {
+		return nil
+	}
+	limit := max(leastTombstones, quota.MaxFiles(c.TenantByName[tenant].Row))
+	if c.Holding(namespace.HoldingKey("", l.tombstoneKey(""), "")) < limit || c.Exists(l.tombstoneKey(path)) ||
+		c.linkEntry(l, path).Present() {
+		return nil
+	}
+	return refusal.New("tombstones_full", "limit", refusal.Signed(limit))
 }
 
 // received completes an incoming change that has replaced the local state. It keeps the loser of a conflict, whose
@@ -137,6 +156,8 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		switch {
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)
+		case c.checkTombstones(l, in.Path) != nil:
+			verdict = messages.LinkVerdict_LINK_NO_QUOTA
 		case place.Kind == release.KindName && in.Release == nil:
 			stored := c.Exists(releases.RecordKey(l.Row.Scope.Tenant, in.Path))
 			if stored && deleted {

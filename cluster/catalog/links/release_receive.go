@@ -65,7 +65,7 @@ func (c *State) receiving(l *End, dir string, in *messages.LinkEntry) *activatio
 // verdictOf translates the result of a received activation.
 func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished string) {
 	switch reason := res.Details[model.DetailReason]; {
-	case res.Unfinished != "" || reason == "directory_busy":
+	case res.Unfinished != "" || reason == "directory_busy" || reason == "held_briefly":
 		return messages.LinkVerdict_LINK_BUSY, res.Unfinished
 	case reason == model.ReasonIDBound:
 		return messages.LinkVerdict_LINK_BOUND, ""

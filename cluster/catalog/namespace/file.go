@@ -207,7 +207,8 @@ func (c *State) CheckReplace(
 	more := c.ChargeFor(file).Minus(freed)
 	switch {
 	case !SameContent(file, old):
-		return c.CheckQuota(file.Tenant, more.Minus(c.FreedBy(file.Tenant, file.Path, old)))
+		more = more.Minus(c.FreedBy(file.Tenant, file.Path, old))
+		return c.CheckPending(file.Tenant, c.stagingHolder(file.Tenant, file.Path), more)
 	case file.LinkStamp == nil: // the metadata stays, and so does its charge
 		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(file.Meta)
 	}

@@ -80,6 +80,9 @@ func (c *State) StagingsPage(tenant string, m *messages.StagingsQuery) *messages
 		}
 		return true
 	})
+	if m.Principal != "" {
+		page.PendingBytes = c.Holding(HoldingKey(tenant, pendingBytes, m.Principal))
+	}
 	return page
 }
 

@@ -19,8 +19,6 @@ import (
 // the budget of the first log entry, its row is stored. The same command then continues it, or else Expire does.
 
 const (
-	// maxActivations limits the unfinished activations of a tenant.
-	maxActivations = 8
 	// abandonedAfterMs is the time without a command after which Expire continues an activation.
 	abandonedAfterMs = 5_000
 	// stepsPerBudget makes the entries of a long series short, because each of them delays all other commands.
@@ -140,10 +138,10 @@ func (c *State) checkCanStart(a *activation) *messages.CommandResult {
 	if refused := c.CheckIdle(m.Tenant, m.Directory, sourceOf(a)); refused != nil {
 		return refused
 	}
-	if all := c.activationsOf(m.Tenant); len(all) >= maxActivations {
+	if all := c.activationsOf(m.Tenant); len(all) >= core.MaxActivations {
 		return busy(all[0])
 	}
-	return nil
+	return c.CheckHolding(m.Tenant, table.Activations.Prefix, 1)
 }
 
 // ContinueActivation makes one step for the command that waits for the result.
@@ -154,6 +152,8 @@ func (c *State) ContinueActivation(e core.Entry, a *activation) *messages.Comman
 
 // step continues a stored activation. The tenant's dropped files go first, so failed activations cannot pile up rows.
 func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
+	defer func(sender string) { c.Principal = sender }(c.Principal) // Expire acts for the principal that has begun it
+	c.Principal = c.Holder(table.Activations.Prefix + rowName(a.Request.Tenant, a.Request.Directory))
 	c.continueDrop(e, rowName(a.Request.Tenant, ""))
 	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
 		return c.save(e, a, refusal.New("no_room"))

@@ -80,7 +80,7 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 			return refusal.New("equal_releases_full", "limit", strconv.Itoa(model.MaxEqualReleases))
 		}
 	}
-	return nil
+	return c.CheckHolding(tenant, table.Bindings.Prefix, 2) // the id and the name
 }
 
 // checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete. An upstream

@@ -28,6 +28,9 @@ func (c *State) beginStaging(e core.Entry, m *messages.ChangeRelease) *messages.
 	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
 		return cmp.Or(c.CheckStagingOpen(tenant, area), res)
 	}
+	if refused := c.CheckHolding(tenant, table.Stagings.Prefix, 1); refused != nil {
+		return refused
+	}
 	areas := len(c.KeysBelow(table.Stagings.Prefix + namespace.StagingName(tenant, "")))
 	if areas >= model.MaxStagings {
 		return refusal.New("stagings_full", "limit", strconv.Itoa(model.MaxStagings))

@@ -127,6 +127,9 @@ func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *m
 	if m.Branch != "" {
 		return r, cmp.Or(c.checkBranch(m, r), refused)
 	}
+	if c.Binding(m.Tenant, m.Directory, ref) == nil {
+		refused = cmp.Or(refused, c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1))
+	}
 	return r, cmp.Or(c.checkTags(m, r, m.Tag), refused)
 }
 

@@ -42,6 +42,8 @@ const (
 	PrefixConvert      = "X/"
 	PrefixCharge       = "G/" // followed by the id and the tenant
 	PrefixAccessIndex  = "I/"
+	PrefixHolding      = "6/"
+	PrefixHolder       = "7/"
 	PrefixScan         = "z/"
 	PrefixEvent        = "y/"
 	PrefixRecovered    = "q/" // dropped volumes of which a recovery may still find a copy

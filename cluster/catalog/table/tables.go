@@ -9,7 +9,7 @@ import (
 )
 
 // The tables of the catalog. messages/rows.proto describes their keys and rows. Loading, Verify, the index and the work
-// budget follow these declarations.
+// budget follow these declarations. docs/resources.md must say what limits each.
 var (
 	Files           = declare[messages.FileRow](PrefixFile, large)
 	Stagings        = declare[messages.StagingRow]("S/", large)
@@ -20,7 +20,7 @@ var (
 	XetEntries      = declare[messages.XetEntryRow]("Z/", large)
 	XetTotals       = declare[messages.XetTotalsRow]("D/", large)
 	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
-	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
+	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeUncounted)
 	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, small)
 
 	Events           = declare[messages.EventRow](PrefixEvent, small)
@@ -56,16 +56,17 @@ var (
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
 	_ = declareUntyped(large, PrefixOwner, PrefixOrigin, PrefixReview, PrefixConvert, PrefixAccessIndex)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
+	_ = declareUntyped(largeUncounted, PrefixHolding, PrefixHolder) // at most a few for each row that is counted
 )
 
 // class says where the rows of a table are kept.
 type class uint8
 
 const (
-	undeclared  class = iota
-	small             // in memory; all rows are read when a node starts
-	large             // only on disk, because the table grows with files or requests
-	largeCached       // large, and written back at the end of a batch
+	undeclared     class = iota
+	small                // in memory; all rows are read when a node starts
+	large                // only on disk, because the table grows with files or requests
+	largeUncounted       // large, and outside of the work budget, as rows must be that are written back after a batch
 )
 
 type declaration struct {

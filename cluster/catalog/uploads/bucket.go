@@ -40,6 +40,9 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
 		return refused
 	}
+	if refused := c.CheckHolding(m.Tenant, table.Buckets.Prefix, int(more.Files)); refused != nil {
+		return refused
+	}
 	switch {
 	case m.Row != nil:
 		row := proto.CloneOf(m.Row)

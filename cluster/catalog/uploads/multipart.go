@@ -114,7 +114,11 @@ func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messa
 	if old := table.Multiparts.Get(c, name); old != nil {
 		return refusal.New("precondition", "current_version", refusal.Decimal(old.File.Version))
 	}
-	if refused := cmp.Or(c.CheckRequestedTier(file), c.CheckQuota(m.Tenant, c.ChargeFor(file))); refused != nil {
+	refused := cmp.Or(c.CheckRequestedTier(file), c.CheckPending(m.Tenant, c.Principal, c.ChargeFor(file)))
+	if refused != nil {
+		return refused
+	}
+	if refused := c.CheckHolding(m.Tenant, table.Multiparts.Prefix, 1); refused != nil {
 		return refused
 	}
 	row := &messages.MultipartRow{File: c.NewRow(e, file), Path: file.Path, Key: m.Key}

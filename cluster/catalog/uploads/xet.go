@@ -38,6 +38,9 @@ func (c *State) SetXetEntry(e core.Entry, m *messages.SetXetEntry) *messages.Com
 		if entries >= model.MaxXetEntries {
 			return refusal.New("xet_index_full", "limit", strconv.Itoa(model.MaxXetEntries))
 		}
+		if refused := c.CheckHolding(m.Tenant, table.XetEntries.Prefix, 1); refused != nil {
+			return refused
+		}
 		table.XetTotals.Put(c, m.Tenant, &messages.XetTotalsRow{Entries: entries + 1})
 	}
 	row := proto.CloneOf(m.Row)
@@ -50,7 +53,7 @@ func (c *State) SetXetEntry(e core.Entry, m *messages.SetXetEntry) *messages.Com
 // a client.
 func ValidXetEntry(row *messages.XetEntryRow) bool {
 	return (len(row.Sha256) == 0 || len(row.Sha256) == sha256.Size) &&
-		core.ValidText(row.Path, model.MaxStoredPathBytes) && (row.Content == "" || core.ValidName(row.Content)) &&
+		core.ValidText(row.Path, model.MaxStoredPathBytes) &&
 		model.CheckStoredPrefix(row.ListArea) == nil && model.InPrivateStaging(row.ListArea)
 }
 

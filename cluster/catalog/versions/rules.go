@@ -53,6 +53,11 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case c.Versioning[tenant][prefix] == nil && len(c.Versioning[tenant]) >= core.MaxRulesPerTenant:
 		return refusal.New("rules_full", "rules", strconv.Itoa(core.MaxRulesPerTenant))
 	}
+	if c.Versioning[tenant][prefix] == nil {
+		if refused := c.CheckHolding(tenant, table.VersioningRules.Prefix, 1); refused != nil {
+			return refused
+		}
+	}
 	before := c.RuleFor(tenant, prefix)
 	rule := &messages.VersioningRow{
 		Prefix: prefix, State: set.State,

@@ -2,6 +2,7 @@ package card
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -16,7 +17,15 @@ const (
 	maxReading    = 8               // releases; each holds one file or header at a time
 	maxQueued     = 1024
 	maxCacheBytes = 32 << 20
+
+	// maxParsing bounds the memory of the parsers of large cards. A tenant gets one of these turns.
+	maxParsing = 2
+	// A principal may parse for parserBurst without a pause, and in the long run for 1/parserShare of the time.
+	parserShare, parserBurst = 10, 2 * time.Second
 )
+
+// ErrBusy means that the caller has used up its time for parsing. The metadata may be valid.
+var ErrBusy = errors.New("too many large cards were parsed for this principal or its tenant; try again later")
 
 // Key identifies a release.
 type Key struct {
@@ -26,7 +35,8 @@ type Key struct {
 
 // Cache reads the metadata of each release once, in the background. It is safe for concurrent use.
 type Cache struct {
-	queued, reading *credit.Pool // shared between tenants
+	queued, reading, parsing *credit.Pool
+	parserTime               credit.Rate
 
 	mu      sync.Mutex // also guards the entries
 	entries map[Key]*Entry
@@ -48,13 +58,37 @@ type Entry struct {
 func NewCache() *Cache {
 	return &Cache{
 		queued: credit.NewPool(env.Live{}, maxQueued), reading: credit.NewPool(env.Live{}, maxReading),
+		parsing: credit.NewPool(env.Live{}, maxParsing), parserTime: credit.Rate{Burst: parserShare * parserBurst},
 		entries: map[Key]*Entry{},
 	}
 }
 
+// Validate returns the problem of a README.md's metadata, if it has one. owner is a credit.Owner.
+func (c *Cache) Validate(ctx context.Context, owner string, readme []byte) error {
+	_, err := parse(readme, c.turnOf(ctx, owner))
+	return err
+}
+
+func (c *Cache) turnOf(ctx context.Context, owner string) turn {
+	return func() (func(), error) {
+		if c.parsing.Wait(ctx, owner, 1) != nil {
+			return nil, ErrBusy
+		}
+		began := time.Now()
+		if !c.parserTime.Allows(began, owner) { // only now, or all waiting requests would have passed
+			c.parsing.Release(owner, 1)
+			return nil, ErrBusy
+		}
+		return func() {
+			c.parserTime.Charge(began, owner, parserShare*time.Since(began))
+			c.parsing.Release(owner, 1)
+		}, nil
+	}
+}
+
 // Start returns the entry of a release without waiting, and begins to read it if necessary. ctx and files must outlive
-// the request.
-func (c *Cache) Start(ctx context.Context, background env.Env, key Key, files Files) *Entry {
+// the request. The work counts against owner, a credit.Owner.
+func (c *Cache) Start(ctx context.Context, background env.Env, owner string, key Key, files Files) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[key]; e != nil {
@@ -63,28 +97,28 @@ func (c *Cache) Start(ctx context.Context, background env.Env, key Key, files Fi
 		}
 		c.remove(key)
 	}
-	if !c.queued.Try(key.Tenant, 1) {
+	if !c.queued.Try(owner, 1) {
 		return &Entry{cache: c}
 	}
 	e := &Entry{cache: c, deadline: time.Now().Add(maxWait), done: make(chan struct{})}
 	c.entries[key] = e
-	background.Go(func() { c.fill(ctx, key, e, files) })
+	background.Go(func() { c.fill(ctx, owner, key, e, files) })
 	return e
 }
 
-func (c *Cache) fill(ctx context.Context, key Key, e *Entry, files Files) {
+func (c *Cache) fill(ctx context.Context, owner string, key Key, e *Entry, files Files) {
 	defer close(e.done)
-	defer c.queued.Release(key.Tenant, 1)
-	if c.reading.Wait(ctx, key.Tenant, 1) != nil {
+	defer c.queued.Release(owner, 1)
+	if c.reading.Wait(ctx, owner, 1) != nil {
 		return // the node is stopping
 	}
-	defer c.reading.Release(key.Tenant, 1)
+	defer c.reading.Release(owner, 1)
 	steps := modelSteps
 	if key.Dataset {
 		steps = datasetSteps
 	}
 	for _, step := range steps {
-		p := read(ctx, files, step)
+		p := read(ctx, files, c.turnOf(ctx, owner), step)
 		c.mu.Lock()
 		e.parts = append(e.parts, p)
 		c.mu.Unlock()

@@ -49,7 +49,7 @@ func (r *reader) card() (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	fields, err := Parse(readme)
+	fields, err := parse(readme, r.turn)
 	if len(fields) == 0 {
 		return nil, err
 	}

@@ -82,18 +82,19 @@ type reader struct {
 	part
 	ctx   context.Context
 	files Files
+	turn  turn
 }
 
 // read runs a step. An error becomes a problem of the file that was opened last.
-func read(ctx context.Context, files Files, step func(*reader) error) (p part) {
-	r := &reader{ctx: ctx, files: files}
+func read(ctx context.Context, files Files, take turn, step func(*reader) error) (p part) {
+	r := &reader{ctx: ctx, files: files, turn: take}
 	defer func() { // no request's recovery covers this goroutine, and a fault of a parser must not end the node
 		if cause := recover(); cause != nil {
 			p = part{Metadata{Problems: []string{fmt.Sprintf("a parser has failed: %.200v", cause)}}, r.Sources}
 		}
 	}()
 	if err := step(r); err != nil {
-		r.Incomplete = errors.Is(err, errUnreadable)
+		r.Incomplete = errors.Is(err, errUnreadable) || errors.Is(err, ErrBusy)
 		if n := len(r.Sources); n > 0 {
 			r.Problems = []string{r.Sources[n-1] + ": " + err.Error()}
 		}

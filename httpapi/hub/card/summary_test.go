@@ -42,7 +42,7 @@ func anyFile(string) bool { return true }
 func (r release) metadata(t *testing.T) Metadata {
 	var parts []part
 	for _, step := range modelSteps {
-		parts = append(parts, read(t.Context(), r, step))
+		parts = append(parts, read(t.Context(), r, anyTime, step))
 	}
 	return merge(parts, anyFile)
 }
@@ -129,7 +129,7 @@ func TestCache_AFileThatHangsDelaysRequestsOnceAndIsReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := NewCache(), time.Now()
 		get := func(weights string) Metadata {
-			return c.Start(t.Context(), env.Live{}, Key{},
+			return c.Start(t.Context(), env.Live{}, "", Key{},
 				release{"config.json": llama, "w.safetensors": weights}).Wait(anyFile)
 		}
 		for range 3 {
@@ -148,14 +148,15 @@ func TestCache_IsBoundedAndSharedBetweenTenants(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCache()
 		for i := range 2 * maxQueued {
-			c.Start(t.Context(), env.Live{}, Key{Tenant: "slow", ID: fmt.Sprint(i)}, release{"README.md": "hangs"})
+			c.Start(t.Context(), env.Live{}, "slow", Key{ID: fmt.Sprint("slow", i)}, release{"README.md": "hangs"})
 		}
 		synctest.Wait()
 		assert.Less(t, len(c.entries), maxQueued)
 		large := release{"README.md": block("a: &a " + strings.Repeat("x", 20_000) + "\nb: [" +
 			strings.Repeat("*a,", 49) + "]")}
 		for i := range 40 {
-			assert.NotEmpty(t, c.Start(t.Context(), env.Live{}, Key{ID: fmt.Sprint(i)}, large).Wait(anyFile).Card)
+			e := c.Start(t.Context(), env.Live{}, "", Key{ID: fmt.Sprint(i)}, large)
+			assert.NotEmpty(t, e.Wait(anyFile).Card)
 		}
 		assert.InDelta(t, maxCacheBytes-MaxBytes, c.bytes, MaxBytes)
 		<-time.After(maxQueued * time.Minute)

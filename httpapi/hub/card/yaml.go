@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"sync"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -20,6 +19,9 @@ const (
 	nodeBytes     = 8 // what a node counts toward MaxBytes, without its text
 	smallBytes    = 4 << 10
 	maxExpansion  = 64 // of the text, by aliases
+	// At the end of each level, of which it allows libraryDepth, the library walks over the preceding comments.
+	libraryDepth    = 10_000
+	maxCommentSteps = 10_000_000
 )
 
 // ErrTooLarge means that metadata exceeds a limit. It may be valid.
@@ -28,12 +30,14 @@ var ErrTooLarge = errors.New("the metadata is too large or too deeply nested to 
 var (
 	opening = regexp.MustCompile(`^---[ \t]*[\r\n]`)
 	closing = regexp.MustCompile(`\n---[ \t]*(\r?\n|$)`)
-	// parsingLarge is held while aliases or more than smallBytes are parsed, which bounds the memory of all parsers.
-	parsingLarge sync.Mutex
 )
 
-// Parse returns the YAML block at the start of a README.md as JSON values, or nil if there is none.
-func Parse(readme []byte) (map[string]any, error) {
+// turn waits until the caller may parse. The caller must call done unless there is an error.
+type turn func() (done func(), _ error)
+
+// parse returns the YAML block at the start of a README.md as JSON values, or nil if there is none. It takes a turn if
+// the block has aliases or more than smallBytes.
+func parse(readme []byte, take turn) (map[string]any, error) {
 	text := bytes.TrimLeft(readme[:min(len(readme), MaxBytes)], "\ufeff \t\r\n")
 	if !opening.Match(text) {
 		return nil, nil
@@ -42,12 +46,15 @@ func Parse(readme []byte) (map[string]any, error) {
 	if end == nil && len(readme) < MaxBytes {
 		return nil, nil
 	}
-	if end == nil || countIndicators(text[:end[0]]) > maxIndicators {
+	if end == nil || tooComplex(text[:end[0]]) {
 		return nil, ErrTooLarge
 	}
 	if end[0] > smallBytes || bytes.IndexByte(text[:end[0]], '&') >= 0 {
-		parsingLarge.Lock()
-		defer parsingLarge.Unlock()
+		done, err := take()
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 	}
 	// The text keeps its first line, so it cannot have a %TAG directive, whose prefix is copied into each node.
 	var document yaml.Node
@@ -66,11 +73,13 @@ func Parse(readme []byte) (map[string]any, error) {
 	return fields, nil
 }
 
-func countIndicators(text []byte) (n int) {
+// tooComplex reports whether the library could need too much memory or time for a text.
+func tooComplex(text []byte) bool {
+	n := 0
 	for _, indicator := range []byte(",:-?[{#") {
 		n += bytes.Count(text, []byte{indicator})
 	}
-	return n
+	return n > maxIndicators || min(n, libraryDepth)*bytes.Count(text, []byte("#")) > maxCommentSteps
 }
 
 // expansion converts nodes to JSON values. The library's decoder takes quadratic time for the keys of a mapping, does

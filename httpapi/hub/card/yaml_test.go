@@ -5,10 +5,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/internal/data/credit"
 )
+
+func anyTime() (func(), error) { return func() {}, nil }
 
 func block(text string) string { return "---\n" + text + "\n---\n# Title" }
 
@@ -22,7 +28,7 @@ func TestParse_ReturnsOnlyValuesOfJSON(t *testing.T) {
 		block("a: &a {x: 1, y: 1}\nb: {x: 2, <<: *a}"):   `{"a":{"x":1,"y":1},"b":{"x":2,"y":1}}`,
 		block("a: true") + strings.Repeat("-", MaxBytes): `{"a":true}`,
 	} {
-		fields, err := Parse([]byte(readme))
+		fields, err := parse([]byte(readme), anyTime)
 		require.NoError(t, err, want)
 		got, err := json.Marshal(fields)
 		require.NoError(t, err, want)
@@ -32,7 +38,7 @@ func TestParse_ReturnsOnlyValuesOfJSON(t *testing.T) {
 
 func TestParse_RejectsMalformedAndExcessiveMetadata(t *testing.T) {
 	for text, want := range map[string]string{"a: 1\nb: c: d": "line 3", "- a": "key: value", "[a]: b": "a key"} {
-		_, err := Parse([]byte(block(text)))
+		_, err := parse([]byte(block(text)), anyTime)
 		assert.ErrorContains(t, err, want)
 	}
 	laughs := "a0: &a0 x\n"
@@ -48,7 +54,26 @@ func TestParse_RejectsMalformedAndExcessiveMetadata(t *testing.T) {
 		"nodes":           "a: [" + strings.Repeat("1,", maxIndicators) + "]",
 		"size":            "a: " + strings.Repeat("x", MaxBytes),
 	} {
-		_, err := Parse([]byte(block(text)))
+		_, err := parse([]byte(block(text)), anyTime)
 		assert.ErrorIs(t, err, ErrTooLarge, name)
 	}
+}
+
+func TestParse_RejectsDeepListsWithManyCommentsBeforeItParses(t *testing.T) {
+	text := strings.Repeat("- ", 9900) + "a\n" + strings.Repeat("#\n #\n", 1000)
+	_, err := parse([]byte(block(text)), func() (func(), error) { return nil, assert.AnError })
+	assert.ErrorIs(t, err, ErrTooLarge)
+}
+
+func TestCache_LimitsTheParserTimeOfAPrincipal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx, card, guest := NewCache(), t.Context(), []byte(block("a: Q&A")), credit.Owner("a", "guest")
+		done, err := c.turnOf(ctx, guest)()
+		require.NoError(t, err)
+		assert.NoError(t, c.Validate(ctx, credit.Owner("b", "ann"), card), "another tenant does not wait")
+		<-time.After(parserBurst * 3 / 2)
+		done()
+		assert.ErrorIs(t, c.Validate(ctx, guest, card), ErrBusy)
+		assert.NoError(t, c.Validate(ctx, credit.Owner("a", "bob"), card))
+	})
 }

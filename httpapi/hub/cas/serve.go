@@ -78,14 +78,17 @@ func serveChunk(c *request.Call, s *xet.Session, name string, current OpenRepo) 
 	}
 	// After any error the client gets 404. It then sends the file, and does not wait for retries.
 	bases, _ := s.FindBases(c.Context(), hash, current)
-	if len(bases) == 0 {
+	leftovers, _ := s.FindLeftovers(c.Context())
+	if len(bases)+len(leftovers) == 0 {
 		return xet.ErrUnknownChunk
 	}
-	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
+	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, &memory{share: c.Share(credit.Shared)}, budgetOf(c)
 	stream(c, "application/octet-stream", func(w *bufio.Writer) {
-		defer held.Close()
+		defer held.share.Close()
 		logSkipped(ctx, log, sendList(ctx, w, time.Tick(heartbeat), func(ctx context.Context) ([][]byte, error) {
-			return s.OfferAll(ctx, bases, may, held.Take)
+			ofFiles, err := s.OfferAll(ctx, bases, may, held.reserve)
+			ofXorbs, failure := s.OfferLeftovers(ctx, leftovers, held.reserve)
+			return append(ofFiles, ofXorbs...), cmp.Or(err, failure)
 		}))
 	})
 	return nil
@@ -178,6 +181,7 @@ func serveShard(c *request.Call, s *xet.Session, streamed bool, current OpenRepo
 	if err != nil {
 		return err
 	}
+	s.Turns = c.Env.ScanTurns
 	if s.Repo, err = current(); err != nil {
 		return err
 	}
@@ -217,24 +221,6 @@ func (m *memory) reserve(bytes int64) error {
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	return m.share.Take(bytes)
-}
-
-// ServeComparison runs the comparison, and then answers with the result of response as JSON, which needs up to
-// responseBytes of memory. That may take minutes, so it sends white space meanwhile. response runs after the handler
-// has returned. ServeComparison returns false, and does nothing, if memory is short.
-func ServeComparison(c *request.Call, m *xet.Comparison, responseBytes int64, response func() any) bool {
-	ctx, log, held, may := c.BaseContext(), c.Env.Config.Logger, c.Share(credit.Shared), budgetOf(c)
-	if held.Take(responseBytes+m.MemoryBytes()) != nil {
-		return false
-	}
-	stream(c, "application/json", func(w *bufio.Writer) {
-		defer held.Close()
-		beat := func() error { return cmp.Or(w.WriteByte('\n'), w.Flush()) }
-		work := func(ctx context.Context) error { return m.Run(ctx, may) }
-		logSkipped(ctx, log, keepAlive(ctx, time.Tick(heartbeat), beat, work))
-		_ = json.NewEncoder(w).Encode(response()) // it fails only if the client has left
-	})
-	return true
 }
 
 func budgetOf(c *request.Call) xet.Budget {

@@ -5,6 +5,7 @@
 // bodies of files, package httpapi one for batches.
 //
 // Each part is a Pool, which shares an amount fairly between owners. Request slots and link turns are pools, too.
+// An owner is a tenant, or one of its principals (owner.go). A Rate limits what is spent and not held.
 //
 // Read first: pool.go, credit.go.
 package credit

@@ -13,6 +13,10 @@ import (
 // length thresholds for shared-memory packet switches", 1998).
 const greed = 3
 
+// tenantGreed is greed for the principals of a tenant together. It is larger, so that a principal that is alone gets as
+// much as any other owner, and still leaves room for the rest of its tenant.
+const tenantGreed = 7
+
 // Allows reports whether an owner that holds held may take n more while free is left. An owner that holds nothing may
 // take whatever is free.
 func Allows(held, n, free int64) bool {
@@ -27,6 +31,7 @@ type Pool struct {
 	mu      sync.Mutex
 	free    int64
 	held    map[string]int64     // by owner; no entry is zero
+	tenants map[string]int64     // the sums of their principals; no entry is zero
 	waiting map[string][]*waiter // by owner, the oldest first; no entry is empty
 	tickets uint64               // of the newest waiter
 }
@@ -39,7 +44,10 @@ type waiter struct {
 
 // NewPool returns a pool of the size limit.
 func NewPool(e env.Env, limit int64) *Pool {
-	return &Pool{env: e, limit: limit, free: limit, held: map[string]int64{}, waiting: map[string][]*waiter{}}
+	return &Pool{
+		env: e, limit: limit, free: limit, held: map[string]int64{}, tenants: map[string]int64{},
+		waiting: map[string][]*waiter{},
+	}
 }
 
 // Try takes n without waiting, and reports whether it could. It never overtakes a waiter of the same owner.
@@ -53,7 +61,7 @@ func (p *Pool) Try(owner string, n int64) bool {
 func (p *Pool) Has(owner string, n int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.waiting[owner]) == 0 && Allows(p.held[owner], n, p.free)
+	return len(p.waiting[owner]) == 0 && p.allows(owner, n)
 }
 
 // Wait takes n as soon as the owner may. It returns an error if ctx ends before.
@@ -86,12 +94,7 @@ func (p *Pool) Release(owner string, n int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.free += n
-	if left := p.held[owner] - n; left > 0 {
-		p.held[owner] = left
-	} else {
-		delete(p.held, owner)
-	}
+	p.count(owner, -n)
 	p.grant()
 }
 
@@ -106,12 +109,33 @@ func (p *Pool) take(owner string, n int64) bool {
 	if n == 0 {
 		return true
 	}
-	held := p.held[owner]
-	if !Allows(held, n, p.free) {
+	if !p.allows(owner, n) {
 		return false
 	}
-	p.held[owner], p.free = held+n, p.free-n
+	p.count(owner, n)
 	return true
+}
+
+func (p *Pool) allows(owner string, n int64) bool {
+	together := p.tenants[TenantOf(owner)]
+	return Allows(p.held[owner], n, p.free) && (together == 0 || together+n <= tenantGreed*(p.free-n))
+}
+
+// count adds n, which may be negative, to what an owner holds.
+func (p *Pool) count(owner string, n int64) {
+	p.free -= n
+	add(p.held, owner, n)
+	if tenant := TenantOf(owner); tenant != owner {
+		add(p.tenants, tenant, n)
+	}
+}
+
+func add(amounts map[string]int64, name string, n int64) {
+	if sum := amounts[name] + n; sum > 0 {
+		amounts[name] = sum
+	} else {
+		delete(amounts, name)
+	}
 }
 
 // grant serves waiters for as long as possible.
@@ -119,7 +143,7 @@ func (p *Pool) grant() {
 	for len(p.waiting) > 0 {
 		next, found := "", false
 		for owner, queue := range p.waiting {
-			if Allows(p.held[owner], queue[0].n, p.free) && (!found || p.precedes(owner, next)) {
+			if p.allows(owner, queue[0].n) && (!found || p.precedes(owner, next)) {
 				next, found = owner, true
 			}
 		}
@@ -133,8 +157,12 @@ func (p *Pool) grant() {
 	}
 }
 
-// precedes reports whether owner a is served before b: it holds less, or as much and has waited longer.
+// precedes reports whether owner a is served before b: its tenant holds less, or else it holds less, or else it has
+// waited longer.
 func (p *Pool) precedes(a, b string) bool {
+	if x, y := max(p.tenants[TenantOf(a)], p.held[a]), max(p.tenants[TenantOf(b)], p.held[b]); x != y {
+		return x < y
+	}
 	if p.held[a] != p.held[b] {
 		return p.held[a] < p.held[b]
 	}

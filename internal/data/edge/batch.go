@@ -30,6 +30,7 @@ type BatchAnswer = func(index int, path string, reply *messages.PutReply, err er
 func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer BatchAnswer) error {
 	b := &batching{
 		client: c, ctx: ctx, req: req, from: credit.For(c.weigh(req.Size)), answer: answer,
+		holder: credit.OwnerOf(ctx, req.Tenant),
 		denied: make(map[model.Tier]error), paths: make(map[string]struct{}),
 	}
 	return cmp.Or(b.read(), b.flush(), b.awaitAll()) // items that were read before an error are stored and answered
@@ -41,6 +42,7 @@ type batching struct {
 	ctx    context.Context
 	req    *model.BatchRequest
 	from   credit.Part
+	holder string // the credit.Owner of its buffers
 	answer BatchAnswer
 	denied map[model.Tier]error // by tier: why it is not licensed, or nil
 
@@ -185,7 +187,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 		// The client may send less than it declared, or slowly: begin with a small buffer, unless it has just filled a
 		// larger one.
 		if b.class > 1 {
-			b.group.buf = b.client.credit.try(b.req.Tenant, credit.Shared, b.class)
+			b.group.buf = b.client.credit.try(b.holder, credit.Shared, b.class)
 		}
 		if b.group.buf == nil {
 			if b.group.buf, err = b.buffer(min(classFor(b.client.weigh(it.Size)), 1)); err != nil {
@@ -230,13 +232,13 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 // buffer is Client.buffer. Before it waits for credit it waits for the groups in flight, whose credit others may be
 // waiting for.
 func (b *batching) buffer(class int) (*buffer, error) {
-	if buf := b.client.credit.try(b.req.Tenant, b.from, class); buf != nil {
+	if buf := b.client.credit.try(b.holder, b.from, class); buf != nil {
 		return buf, nil
 	}
 	if err := b.awaitAll(); err != nil {
 		return nil, err
 	}
-	return b.client.buffer(b.ctx, b.req.Tenant, b.from, class)
+	return b.client.buffer(b.ctx, b.holder, b.from, class)
 }
 
 // flush sends the group to the gateway. It first waits until the groups in flight leave room for it and share no path

@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/internal/data/edge/fetch"
 	"tiercel/internal/env"
@@ -197,6 +198,7 @@ func (c *Client) Compose(ctx context.Context, compose *messages.ComposeFile) (*m
 }
 
 func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*messages.CommandResult, error) {
+	msg.GetHeader().Principal = credit.PrincipalOf(ctx)
 	r, err := consult[*messages.MutationReply](ctx, c, op, msg)
 	return r.GetResult(), err
 }

@@ -283,12 +283,12 @@ func (p *putting) putStored(ctx context.Context) (err error) {
 	if err := p.expectEnd(); err != nil {
 		return err
 	}
-	p.buf, err = p.client.buffer(ctx, p.owner(), p.from, 0) // an empty last part
+	p.buf, err = p.client.buffer(ctx, p.holder, p.from, 0) // an empty last part
 	return err
 }
 
 func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error {
-	buf, err := p.client.buffer(ctx, p.owner(), credit.Shared, classFor(p.client.weigh(int64(record.Bytes))))
+	buf, err := p.client.buffer(ctx, p.holder, credit.Shared, classFor(p.client.weigh(int64(record.Bytes))))
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,7 @@ func (c *Client) put(
 		return nil, err
 	}
 	p := &putting{client: c, req: req, from: from, file: attributes(req, modified)}
+	p.holder = credit.Owner(p.owner(), cmp.Or(req.Principal, credit.PrincipalOf(ctx)))
 	p.file.SizeBytes = uint64(max(0, req.Size)) // as declared, so that an upload can reserve room
 	p.fingerprint.Reset()
 	if req.CopyOf != nil {
@@ -99,6 +100,7 @@ type putting struct {
 	client *Client
 	req    *model.PutRequest
 	from   credit.Part
+	holder string // the credit.Owner of its buffers
 	file   *messages.FileAttributes
 	buf    *buffer
 	crc    uint32
@@ -145,7 +147,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		}
 	}
 	// The client may send less than it declared, or slowly: begin with a small buffer.
-	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(classFor(declared), headClass)); err != nil {
+	if p.buf, err = p.client.buffer(ctx, p.holder, p.from, min(classFor(declared), headClass)); err != nil {
 		return err
 	}
 	for {

@@ -99,7 +99,7 @@ func (p *putting) makeRoom(ctx context.Context) error {
 		return p.admit(ctx, min(class, leastPartClass))
 	}
 	if p.buf.class < class {
-		if larger := p.client.credit.spare(p.owner(), class); larger != nil {
+		if larger := p.client.credit.spare(p.holder, class); larger != nil {
 			p.buf = p.client.credit.move(p.buf, larger)
 			return nil
 		}
@@ -112,7 +112,7 @@ func (p *putting) makeRoom(ctx context.Context) error {
 func (p *putting) admit(ctx context.Context, class int) error {
 	if p.buf.class < headClass { // the length is unknown
 		class = headClass
-		if head := p.client.credit.try(p.owner(), p.from, class); head != nil {
+		if head := p.client.credit.try(p.holder, p.from, class); head != nil {
 			p.buf = p.client.credit.move(p.buf, head)
 			return nil
 		}
@@ -176,7 +176,7 @@ func (p *putting) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if next := p.client.credit.spare(p.owner(), min(p.partClass(p.size), p.granted+1)); next != nil {
+	if next := p.client.credit.spare(p.holder, min(p.partClass(p.size), p.granted+1)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
 	} else {

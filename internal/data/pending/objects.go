@@ -62,11 +62,12 @@ type Objects struct {
 	Env    env.Env // on which the push runs
 	Tenant string
 	Area   string // the address of the staging area, which may not exist
+	Space  *Space // of the node; nil: no limit
 }
 
 // Of returns the objects of a principal in the repository with a directory.
 func Of(store Store, e env.Env, tenant, dir string, who *model.Principal) Objects {
-	return Objects{store, e, tenant, model.PrivateStaging(dir, 0, access.StagingOwner(who))}
+	return Objects{Store: store, Env: e, Tenant: tenant, Area: model.ObjectStaging(dir, 0, access.StagingOwner(who))}
 }
 
 // Path returns where an object is stored.
@@ -119,6 +120,11 @@ func (o Objects) Put(ctx context.Context, id OID, size int64, content io.Reader)
 
 // PutFile stores a file at Area+name, and creates the area if necessary. It sets the tenant, the path and Late of req.
 func (o Objects) PutFile(ctx context.Context, name string, req *model.PutRequest) error {
+	done, err := o.Reserve(ctx, req)
+	if err != nil {
+		return err
+	}
+	defer done()
 	if err := o.Open(ctx); err != nil {
 		return err
 	}

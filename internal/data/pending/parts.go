@@ -105,7 +105,11 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 			return model.Digests{ChecksumAlgorithm: chainAlgorithm, Checksum: l.valueAfter(part, sum)}
 		}
 	}
-	_, err = u.PutPart(ctx, multipart.PartName(int32(part)), req)
+	done, err := o.Reserve(ctx, req)
+	if err == nil {
+		defer done()
+		_, err = u.PutPart(ctx, multipart.PartName(int32(part)), req)
+	}
 	if model.CodeOf(err) == model.CodeQuotaExceeded { // the next push sends all parts again
 		_ = u.Abort(ctx) // or else it expires
 	}

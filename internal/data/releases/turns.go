@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 )
 
 // turnTimeout is much shorter than the timeout of a request, so that a read has time left when it gets its turn.
 const turnTimeout = 10 * time.Second
 
-// Pool shares turns between tenants. *credit.Pool implements it, and describes the methods.
+// Pool shares turns between owners. *credit.Pool implements it, and describes the methods.
 type Pool interface {
 	Wait(ctx context.Context, owner string, n int64) error
 	Release(owner string, n int64)
@@ -23,9 +24,10 @@ func (s Service) TakeListingTurn(ctx context.Context, files uint64) (done func()
 	}
 	ctx, cancel := s.env().Timeout(ctx, turnTimeout)
 	defer cancel()
-	if s.Turns.Wait(ctx, s.Tenant, 1) != nil {
+	owner := credit.OwnerOf(ctx, s.Tenant)
+	if s.Turns.Wait(ctx, owner, 1) != nil {
 		return nil, model.Errorf(model.CodeOverloaded, "release",
 			"this node is busy with other requests for whole directories; try again")
 	}
-	return func() { s.Turns.Release(s.Tenant, 1) }, nil
+	return func() { s.Turns.Release(owner, 1) }, nil
 }

@@ -71,6 +71,17 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 		defer content.close()
 		return j.objects.Put(ctx, id, size, content)
 	}
+	copied := &model.PutRequest{}
+	for _, p := range parts {
+		if p.extents == 0 {
+			copied.Size += p.bytes
+		}
+	}
+	done, err := j.objects.Reserve(ctx, copied)
+	if err != nil {
+		return err
+	}
+	defer done()
 	// No other request may write to the upload, or the parts could differ from what this one hashes. The path makes the
 	// upload end with the session.
 	u := &multipart.Upload{Store: j.objects.Store, Tenant: j.objects.Tenant, Name: "xet-" + j.uniqueName()}

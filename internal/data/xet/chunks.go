@@ -70,7 +70,7 @@ func (s *Session) OfferAll(
 	for _, i := range order.Perm(len(bases)) { // concurrent queries then scan different files
 		b, err := bases[i], error(nil)
 		if !b.listed {
-			err = s.index.scan(ctx, b, true, may)
+			err = s.index.scan(ctx, b, may)
 		}
 		if err == nil && !offered[b.id] {
 			var xorbs []byte
@@ -88,7 +88,7 @@ func (s *Session) OfferAll(
 func (s *Session) offer(ctx context.Context, b Base, reserve func(int64) error) ([]byte, error) {
 	name := baseName(b.id[:])
 	// A rewritten base would add to the quota that the push needs, even if none of its chunks is used.
-	if err := copyVerified(ctx, s.scratch, s.root+basesDir+name, b, false); err != nil {
+	if err := shareBase(ctx, s.scratch, basesDir+name, b); err != nil {
 		return nil, err
 	}
 	if err := copyTo(ctx, s.scratch, s.index.lists.Area+b.name, s.path(listsDir+name)); err != nil {

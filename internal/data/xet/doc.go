@@ -4,8 +4,8 @@
 // hashed and composed of the xorbs' records, and the area ends. The package makes no access decisions, and serves no
 // content.
 //
-// An Index lets a push refer to stored files: by their chunk lists with Xet (chunks.go), and by their SHA-256 with LFS
-// (compare.go). Missing hashes are computed on demand (scan.go).
+// An Index lets a push refer to stored files by their chunk lists (chunks.go). Missing lists are computed on demand
+// (scan.go). A repeated push takes over the xorbs of the interrupted one (resume.go).
 //
 // Read first: session.go, shard.go, assemble.go, index.go.
 package xet

@@ -3,7 +3,6 @@ package xet
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"io"
 	"slices"
 	"strconv"
@@ -21,7 +20,7 @@ import (
 	"tiercel/messages"
 )
 
-// announce publishes files without hashes, and returns a client that is about to push them again.
+// announce publishes files, and returns a client that is about to push them again.
 func (n *node) announce(t *testing.T, contents ...[]byte) (client, commit.Repo) {
 	files := map[string][]byte{}
 	for i, content := range contents {
@@ -44,27 +43,6 @@ func (c client) entries() []*entry {
 	return all
 }
 
-func TestAComparisonFindsOnlyWhatHasBecomePending(t *testing.T) {
-	n, f := startNode(t), file{content: randomBytes(minListedBytes)}
-	c, r := n.announce(t, f.content)
-	for _, test := range []struct {
-		call string
-		err  error
-	}{
-		{"read", errNoMaster},
-		{"STAGE", refusal.New("stagings_full", "limit", "1").Err("stage")},
-		{"put ", errOverQuota},
-	} {
-		n.failOnce(test.call, test.err)
-		m := c.index.Compare(t.Context(), r, map[pending.OID]int64{f.id(): minListedBytes})
-		assert.ErrorIs(t, m.Run(t.Context(), c.may), test.err)
-		assert.False(t, m.Found(f.id()), test.call)
-	}
-	n.cannotShare.Store(true)
-	assert.Equal(t, []bool{true}, c.batch(r, f.content), "a rewrite is cheaper than an upload")
-	c.requireStored(f)
-}
-
 func TestAShardFailsIfAnUnchangedFileCannotBeCopied(t *testing.T) {
 	n, content := startNode(t), randomBytes(minListedBytes)
 	c, r := n.announce(t, content)
@@ -76,22 +54,6 @@ func TestAShardFailsIfAnUnchangedFileCannotBeCopied(t *testing.T) {
 	}
 	require.NoError(t, c.sendShard(shardOf(nil, f)))
 	c.requireStored(f)
-}
-
-func TestAComparisonReadsOnlyFilesOfASizeThatIsStillMissing(t *testing.T) {
-	n, a, b := startNode(t), randomBytes(minListedBytes), randomBytes(minListedBytes)
-	c, r := n.announce(t, a, b, a[1:], randomBytes(minListedBytes+1))
-	assert.Len(t, c.entries(), 3, "one file is too small")
-	m := c.index.Compare(t.Context(), r, map[pending.OID]int64{sha256.Sum256(a): minListedBytes})
-	require.Len(t, m.candidates, 2)
-	if m.candidates[0].path != "0" {
-		slices.Reverse(m.candidates)
-	}
-	n.read.Store(0)
-	for _, e := range m.candidates {
-		require.NoError(t, m.check(t.Context(), e, c.may))
-	}
-	assert.EqualValues(t, len(a), n.read.Load())
 }
 
 func TestOfferAll_OffersEachContentOnceAndSkipsFailures(t *testing.T) {
@@ -124,31 +86,18 @@ func TestScan_StoresNothingWithoutATurnMemoryOrTheSameVersion(t *testing.T) {
 	require.True(t, c.may.Turns.Try(model.DefaultTenant, 1))
 	gone, cancel := context.WithCancel(ctx)
 	cancel()
-	assert.Equal(t, context.Canceled, c.index.scan(gone, b, true, c.may))
+	assert.Equal(t, context.Canceled, c.index.scan(gone, b, c.may))
 	c.may.Turns.Release(model.DefaultTenant, 1)
 
 	others := c.may.Memory()
 	require.NoError(t, others.Take(64<<20))
-	assert.Equal(t, model.CodeOverloaded, model.CodeOf(c.index.scan(ctx, b, true, c.may)))
+	assert.Equal(t, model.CodeOverloaded, model.CodeOf(c.index.scan(ctx, b, c.may)))
 	others.Close()
 
 	b.file.Row = &messages.FileRow{Version: 1}
-	assert.Equal(t, model.CodeUnavailable, model.CodeOf(c.index.scan(ctx, b, true, c.may)))
-	assert.Equal(t, model.CodeUnavailable, model.CodeOf(copyVerified(ctx, c.objects, "copy", b, true)))
-	assert.Zero(t, c.entries()[0].id)
-}
-
-func TestScan_UsesTheResultOfAnotherOnlyForTheSameContent(t *testing.T) {
-	n, f := startNode(t), file{content: randomBytes(minListedBytes)}
-	c, r := n.announce(t, f.content)
-	bases := slices.Concat(c.bases(r, f.content), c.bases(r, f.content))
-	require.NoError(t, c.index.save(t.Context(), &entry{name: bases[0].name, id: pending.OID{1}}))
-	n.read.Store(0)
-	for _, b := range bases {
-		require.NoError(t, c.index.scan(t.Context(), b, false, c.may))
-		assert.Equal(t, f.id(), b.id)
-	}
-	assert.EqualValues(t, len(f.content), n.read.Load())
+	assert.Equal(t, model.CodeUnavailable, model.CodeOf(c.index.scan(ctx, b, c.may)))
+	assert.Equal(t, model.CodeUnavailable, model.CodeOf(shareBase(ctx, c.objects, "copy", b)))
+	assert.False(t, c.entries()[0].listed)
 }
 
 func TestAListAlwaysHasTheEntryThatMakesItExpire(t *testing.T) {
@@ -174,12 +123,8 @@ func TestLocate_LimitsItsWorkAndDeletesNothingAfterAnError(t *testing.T) {
 	n, ctx, id := startNode(t), t.Context(), file{}.id()
 	c, r := n.announce(t, randomBytes(512))
 	require.NoError(t, c.objects.Put(ctx, id, 0, bytes.NewReader(nil)))
-	plain, listed, gone := &entry{id: id}, &entry{id: id, listed: true}, &entry{id: pending.OID{1}}
-	bases, err := c.index.locate(ctx, r, []*entry{plain, listed})
-	require.NoError(t, err)
-	require.Len(t, bases, 1)
-	assert.True(t, bases[0].listed)
-	bases, err = c.index.locate(ctx, r, append(slices.Repeat([]*entry{plain}, maxLocated), gone))
+	plain, gone := &entry{id: id}, &entry{id: pending.OID{1}}
+	bases, err := c.index.locate(ctx, r, append(slices.Repeat([]*entry{plain}, maxLocated), gone))
 	require.NoError(t, err)
 	assert.Len(t, bases, maxTwins)
 

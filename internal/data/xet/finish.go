@@ -55,7 +55,7 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 	}
 	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
 	saved := commit.Each(ctx, j.objects.Env, 0, shard.Files, save)
-	return errors.Join(saved, j.endIfDone(ctx, v))
+	return errors.Join(saved, j.endInterrupted(ctx, shard), j.endIfDone(ctx, v))
 }
 
 // endIfDone ends the session if its last shard has arrived, and finished shards describe all xorbs. The protocol has no

@@ -11,8 +11,8 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/commit"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/pending"
-	"tiercel/internal/data/releases"
 	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
 )
@@ -42,7 +42,7 @@ type Index struct {
 func IndexOf(objects pending.Objects) Index {
 	x := Index{objects: objects, lists: objects, owner: fmt.Sprintf("%.16x", sha256.Sum256([]byte(objects.Area)))}
 	kind, _, _ := strings.Cut(objects.Area[1:], "/")
-	x.lists.Area = model.PrivateStaging("/"+kind+"/", 0)
+	x.lists.Area = model.ObjectStaging("/"+kind+"/", 0)
 	return x
 }
 
@@ -51,7 +51,7 @@ func (x Index) prefixOf(firstChunk wire.Hash) string {
 	return fmt.Sprintf("%s%.12x", x.owner, sha256.Sum256([]byte(firstChunk.String())))
 }
 
-// nameOf returns the name of an entry. key is the SHA-256 of its file, or else the content id.
+// nameOf returns the name of an entry. key is the SHA-256 of its file.
 func (x Index) nameOf(firstChunk wire.Hash, key string) string {
 	return fmt.Sprintf("%s%.12x", x.prefixOf(firstChunk), sha256.Sum256([]byte(key)))
 }
@@ -60,18 +60,12 @@ func (x Index) nameOf(firstChunk wire.Hash, key string) string {
 type entry struct {
 	name   string
 	listed bool        // it has the chunk list
-	id     pending.OID // zero: unknown
-	// Where Note has found the base: its relative path, and its releases.ContentID. If they are set, only the server
-	// has computed the other fields.
-	path, content string
-	unhashedBytes int64 // the size of a base whose row has no SHA-256; otherwise 0
+	id     pending.OID // zero: the entry only marks a session
+	path   string      // relative; where Note has found the base, or empty
 }
 
 func entryOf(x *messages.ListedXetEntry) *entry {
-	e := &entry{
-		name: x.Name, listed: x.HasList, path: x.Row.Path, content: x.Row.Content,
-		unhashedBytes: int64(x.Row.UnhashedBytes),
-	}
+	e := &entry{name: x.Name, listed: x.HasList, path: x.Row.Path}
 	copy(e.id[:], x.Row.Sha256)
 	return e
 }
@@ -83,9 +77,7 @@ func (x Index) set(ctx context.Context, name string, row *messages.XetEntryRow) 
 
 // save stores an entry. It keeps an earlier chunk list.
 func (x Index) save(ctx context.Context, e *entry) error {
-	row := &messages.XetEntryRow{
-		Path: e.path, Content: e.content, UnhashedBytes: uint64(e.unhashedBytes), ListArea: x.lists.Area,
-	}
+	row := &messages.XetEntryRow{Path: e.path, ListArea: x.lists.Area}
 	if id := e.id; id != (pending.OID{}) {
 		row.Sha256 = id[:]
 	}
@@ -99,7 +91,8 @@ func (x Index) saveWithList(ctx context.Context, e *entry, list io.Reader) error
 		return err
 	}
 	req := &model.PutRequest{Size: -1, Body: list, Meta: map[string]string{metaSHA256: e.id.String()}}
-	if err := x.lists.PutFile(ctx, e.name, req); err != nil {
+	// No principal holds the shared area. The limit on its entries bounds its lists.
+	if err := x.lists.PutFile(credit.WithPrincipal(ctx, ""), e.name, req); err != nil {
 		return err
 	}
 	return x.save(ctx, e)
@@ -129,14 +122,9 @@ func (x Index) Note(ctx context.Context, path string, old commit.File, sample []
 		return err
 	}
 	_, chunk, _ := wire.SplitChunks(head, false)
-	e := &entry{path: path, content: releases.ContentID(old.Row)}
-	key := e.content
-	if copy(e.id[:], old.Row.Digests.GetSha256()) > 0 {
-		key = e.id.String()
-	} else {
-		e.unhashedBytes = stored.size()
-	}
-	e.name = x.nameOf(wire.NewChunkHasher().Sum(chunk), key)
+	e := &entry{path: path}
+	copy(e.id[:], old.Row.SHA256())
+	e.name = x.nameOf(wire.NewChunkHasher().Sum(chunk), e.id.String())
 	if known, err := x.find(ctx, e.name); err != nil || len(known) > 0 {
 		return err
 	}
@@ -149,7 +137,7 @@ func noted(ctx context.Context, repo commit.Repo, e *entry) (commit.File, error)
 		return commit.File{}, nil
 	}
 	f, err := repo.Stat(ctx, e.path)
-	if f.Row == nil || releases.ContentID(f.Row) != e.content {
+	if !e.id.Describes(f.Row) {
 		return commit.File{}, err
 	}
 	return f, nil
@@ -190,11 +178,5 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 		}
 	}
 	bases = slices.DeleteFunc(bases, func(b Base) bool { return b.file.Row == nil })
-	// A file that has got its SHA-256 from a push has two entries. One with a list saves a scan.
-	listed := map[pending.OID]bool{}
-	for _, b := range bases {
-		listed[b.id] = listed[b.id] || b.listed
-	}
-	bases = slices.DeleteFunc(bases, func(b Base) bool { return !b.listed && listed[b.id] })
 	return bases[:min(len(bases), maxTwins)], nil
 }

@@ -2,7 +2,6 @@ package xet
 
 import (
 	"crypto/rand"
-	"crypto/sha256"
 	"hash/crc32"
 	"slices"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/internal/data/commit"
-	"tiercel/internal/data/pending"
 	"tiercel/internal/data/xet/wire"
 )
 
@@ -37,21 +35,6 @@ func (c client) preupload(r commit.Repo, files map[string][]byte) int {
 		require.NoError(c.t, c.index.Note(c.t.Context(), path, old, content[:512]))
 	}
 	return int(saved.Load() - before)
-}
-
-// batch offers contents by LFS, and reports for each whether it need not be sent.
-func (c client) batch(r commit.Repo, contents ...[]byte) []bool {
-	sizes, found := map[pending.OID]int64{}, make([]bool, len(contents))
-	for _, content := range contents {
-		sizes[sha256.Sum256(content)] = int64(len(content))
-	}
-	if m := c.index.Compare(c.t.Context(), r, sizes); m != nil {
-		require.NoError(c.t, m.Run(c.t.Context(), c.may))
-		for i, content := range contents {
-			found[i] = m.Found(sha256.Sum256(content))
-		}
-	}
-	return found
 }
 
 func TestAStoredFileIsReadOnceAndNotSentByXet(t *testing.T) {
@@ -91,28 +74,6 @@ func TestAComputedListLocatesEachChunk(t *testing.T) {
 	c.requireStored(f)
 }
 
-func TestAStoredFileWithoutAHashIsReadOnceAndNotSentByLFS(t *testing.T) {
-	const size = 8 << 20
-	n := startNode(t)
-	same, old, other := randomBytes(size), randomBytes(size), randomBytes(size)
-	edited := slices.Concat(old[:size-1], []byte{^old[size-1]})
-	r := n.publish(t, false, map[string][]byte{"same": same, "edited": old, "replaced": other, "unnamed": other[1:]})
-	c, replaced := n.client(t, "ann", repo, "1"), randomBytes(size)
-	require.Equal(t, 2, c.preupload(r, map[string][]byte{"same": same, "edited": edited, "replaced": replaced}))
-	n.read.Store(0)
-	n.written.Store(0)
-	for range 2 {
-		assert.Equal(t, []bool{true, false, false, false}, c.batch(r, same, edited, replaced, other[1:]))
-	}
-	assert.Equal(t, int64(2*size), n.read.Load())
-	assert.Zero(t, n.written.Load())
-	c.requireStored(file{content: same})
-	assert.True(t, c.isEmpty(c.objects.Path(sha256.Sum256(old))), "nothing would free it")
-	areas, err := r.Releases.Stagings(t.Context())
-	require.NoError(t, err)
-	assert.Equal(t, []string{c.objects.Area}, areas, "entries without lists need no area")
-}
-
 func TestFilesWithOneFirstChunkAreAllRecognized(t *testing.T) {
 	n := startNode(t)
 	head := randomBytes(1 << 20)
@@ -120,7 +81,6 @@ func TestFilesWithOneFirstChunkAreAllRecognized(t *testing.T) {
 	files := map[string][]byte{"a": a, "b": b}
 	r, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
 	require.Equal(t, 2, c.preupload(r, files))
-	assert.Equal(t, []bool{true, true}, c.batch(r, a, b))
 	assert.Len(t, termsOf(c.query(r, firstChunkOf(a))), 2)
 
 	c = n.client(t, "bob", repo, "1")
@@ -176,12 +136,10 @@ func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
 	for _, r := range []commit.Repo{unreadable, replaced} {
 		c = n.client(t, "ann", repo, "1")
 		c.preupload(original, files)
-		require.NotNil(t, c.query(original, firstChunkOf(old))) // the entry now has the SHA-256
+		require.NotNil(t, c.query(original, firstChunkOf(old)))
 		c = n.client(t, "ann", repo, "2")
-		assert.Equal(t, []bool{false}, c.batch(r, old))
 		assert.Nil(t, c.query(r, firstChunkOf(old)))
 		assert.True(t, c.isEmpty(c.objects.Area) && c.isEmpty(c.scratch.Area))
 	}
 	assert.Equal(t, 1, c.preupload(replaced, files))
-	assert.Equal(t, []bool{false, true}, c.batch(replaced, old, later))
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"io"
 	"slices"
 
@@ -20,7 +19,7 @@ const scanBufferBytes = 1 << 20
 // Budget is what a request may use for scans.
 type Budget struct {
 	Memory func() Memory // called for each scan
-	Turns  *credit.Pool  // a small request can cause a scan, so tenants take turns
+	Turns  *credit.Pool  // a small request can cause a scan, so principals take turns
 }
 
 // Memory is the memory that one scan holds.
@@ -31,27 +30,26 @@ type Memory interface {
 	Close() (bytes int64)
 }
 
-// scan reads the base of an entry, and stores what the entry lacks: the SHA-256, and if wanted the chunk list.
-func (x Index) scan(ctx context.Context, b Base, chunked bool, may Budget) error {
-	if err := may.Turns.Wait(ctx, x.objects.Tenant, 1); err != nil {
+// scan reads the base of an entry, and stores its chunk list.
+func (x Index) scan(ctx context.Context, b Base, may Budget) error {
+	owner := credit.OwnerOf(ctx, x.objects.Tenant)
+	if err := may.Turns.Wait(ctx, owner, 1); err != nil {
 		return err
 	}
-	defer may.Turns.Release(x.objects.Tenant, 1)
+	defer may.Turns.Release(owner, 1)
 	now, err := x.find(ctx, b.name)
 	if err != nil {
 		return err
 	}
-	// Another request may have done it meanwhile.
-	if len(now) > 0 && now[0].content == b.content && now[0].id != (pending.OID{}) && (now[0].listed || !chunked) {
-		b.id = now[0].id
+	if len(now) > 0 && now[0].listed { // another request has done it meanwhile
 		return nil
 	}
 	memory := may.Memory()
 	defer memory.Close()
-	return x.read(ctx, b.entry, b.file, chunked, memory.Take)
+	return x.read(ctx, b.entry, b.file, memory.Take)
 }
 
-func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked bool, reserve func(int64) error) error {
+func (x Index) read(ctx context.Context, e *entry, file commit.File, reserve func(int64) error) error {
 	stored, err := openSource(ctx, x.objects, file.Path)
 	if err != nil {
 		return err
@@ -64,24 +62,9 @@ func (x Index) read(ctx context.Context, e *entry, file commit.File, chunked boo
 	}
 	spans := readSpans(ctx, span{stored, 0, stored.size()})
 	defer spans.close()
-	content, sum, unknown := io.Reader(spans), sha256.New(), e.id == pending.OID{}
-	if unknown {
-		content = io.TeeReader(content, sum)
-	}
-	var runs [][]wire.Chunk
-	if buffer := make([]byte, scanBufferBytes); chunked {
-		runs, err = cutRuns(content, buffer, reserve)
-	} else {
-		_, err = io.CopyBuffer(sum, spans, buffer)
-	}
+	runs, err := cutRuns(spans, make([]byte, scanBufferBytes), reserve)
 	if err != nil {
 		return err
-	}
-	if unknown {
-		e.id = pending.OID(sum.Sum(nil))
-	}
-	if !chunked {
-		return x.save(ctx, e)
 	}
 	return x.saveWithList(ctx, e, bytes.NewReader(listOf(e.id, runs)))
 }

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/commit"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
@@ -19,33 +20,34 @@ import (
 
 // The directories of a session.
 const (
-	xorbsDir   = "xorbs/"   // decoded content
-	offsetsDir = "offsets/" // wire.XorbReader.Offsets of each xorb
-	shardsDir  = "shards/"  // as received
-	doneDir    = "done/"    // an empty file for each shard whose files are stored
-	basesDir   = "bases/"   // copies of earlier files, which share their records
-	listsDir   = "lists/"   // the chunk list of each base
+	xorbsDir  = "xorbs/"  // decoded content
+	chunksDir = "chunks/" // the chunk list of each xorb, which presents it as a base with one run
+	shardsDir = "shards/" // as received
+	doneDir   = "done/"   // an empty file for each shard whose files are stored
+	basesDir  = "bases/"  // copies of earlier files, which share their records
+	listsDir  = "lists/"  // the chunk list of each base
+	usedDir   = "used/"   // an empty file for each xorb or base that a later session has made redundant
 )
 
 // Session is one push of one principal to one repository. All its state is in the cluster.
 type Session struct {
 	objects pending.Objects // where the files go
 	Repo    commit.Repo     // whose files StoreFiles skips; the zero value has none
+	Turns   *credit.Pool    // as in Budget, for files that were not sent in full; nil: no limit
 	index   Index
 	scratch pending.Objects
-	root    string // within scratch, whose id is too short to keep a client that chooses session ids out of others
 }
 
 // NewSession returns the session with an id that uploads to objects. It begins with its first write.
 func NewSession(objects pending.Objects, id string) *Session {
 	sum := sha256.Sum256([]byte(objects.Area + id))
-	s := &Session{objects: objects, index: IndexOf(objects), scratch: objects, root: fmt.Sprintf("%.16x/", sum)}
-	s.scratch.Area = model.PrivateStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]),
+	s := &Session{objects: objects, index: IndexOf(objects), scratch: objects}
+	s.scratch.Area = model.ObjectStaging(model.Destination(objects.Area), binary.BigEndian.Uint64(sum[:]),
 		model.WritersOf(objects.Area))
 	return s
 }
 
-func (s *Session) path(name string) string { return s.scratch.Area + s.root + name }
+func (s *Session) path(name string) string { return s.scratch.Area + name }
 
 // uniqueName returns a name that no other request uses.
 func (s *Session) uniqueName() string {
@@ -53,7 +55,7 @@ func (s *Session) uniqueName() string {
 }
 
 func (s *Session) put(ctx context.Context, name string, size int64, content io.Reader) error {
-	return s.scratch.PutFile(ctx, s.root+name, &model.PutRequest{Size: size, Body: content})
+	return s.scratch.PutFile(ctx, name, &model.PutRequest{Size: size, Body: content})
 }
 
 // PutXorb stores a xorb.
@@ -62,7 +64,11 @@ func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) e
 	if err := s.put(ctx, xorbsDir+hash.String(), -1, xorb); err != nil {
 		return err
 	}
-	return s.put(ctx, offsetsDir+hash.String(), int64(len(xorb.Offsets())), bytes.NewReader(xorb.Offsets()))
+	if len(xorb.Chunks()) == 0 {
+		return invalid("the xorb %s has no chunks", hash)
+	}
+	chunks := wire.AppendXorb(nil, runName(hash, 0, wire.EntryBytes), xorb.Chunks())
+	return s.put(ctx, chunksDir+hash.String(), int64(len(chunks)), bytes.NewReader(chunks))
 }
 
 func list(ctx context.Context, store pending.Objects, prefix, after string) (*messages.ListReply, error) {
@@ -74,10 +80,14 @@ func list(ctx context.Context, store pending.Objects, prefix, after string) (*me
 
 // each calls visit with the name of each file in a directory of the session, until it returns an error.
 func (s *Session) each(ctx context.Context, dir string, visit func(name string) error) error {
+	return s.eachRow(ctx, dir, func(name string, _ *messages.FileRow) error { return visit(name) })
+}
+
+func (s *Session) eachRow(ctx context.Context, dir string, visit func(string, *messages.FileRow) error) error {
 	for after := ""; ; {
 		page, err := list(ctx, s.scratch, s.path(dir), after)
 		for _, f := range page.GetFiles() {
-			if err := visit(strings.TrimPrefix(f.Path, s.path(dir))); err != nil {
+			if err := visit(strings.TrimPrefix(f.Path, s.path(dir)), f.Row); err != nil {
 				return err
 			}
 		}
@@ -103,9 +113,8 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 	return err
 }
 
-// copyVerified is copyTo for a base whose SHA-256 the server has computed. The row of the copy has that hash, even if
-// that of the original has none. Without mayRewrite it fails unless the copy shares the records.
-func copyVerified(ctx context.Context, area pending.Objects, name string, from Base, mayRewrite bool) error {
+// shareBase is copyTo for a base. It fails unless the copy shares the records.
+func shareBase(ctx context.Context, area pending.Objects, name string, from Base) error {
 	original, err := openSource(ctx, area, from.file.Path)
 	if err != nil {
 		return err
@@ -114,15 +123,10 @@ func copyVerified(ctx context.Context, area pending.Objects, name string, from B
 	if row.VersionID() != from.file.Row.VersionID() {
 		return moved(ErrUnknownChunk)
 	}
-	content := readSpans(ctx, span{original, 0, original.size()})
-	defer content.close()
 	req := &model.PutRequest{
 		MustNotExist: true, CopyOf: &model.Source{Path: original.path, VersionID: row.VersionID()},
-		Size: original.size(), Checksum: &row.Crc32C, Body: content, Inherited: row.Encryption.Request(),
+		Size: original.size(), Checksum: &row.Crc32C, Body: unshared{}, Inherited: row.Encryption.Request(),
 		Digests: model.Digests{SHA256: from.id[:]},
-	}
-	if !mayRewrite {
-		req.Body = unshared{}
 	}
 	if err := area.PutFile(ctx, name, req); model.CodeOf(err) != model.CodePreconditionFailed {
 		return err
@@ -150,7 +154,7 @@ func (s *Session) end(ctx context.Context) error {
 // EndIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
 // writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
 func (s *Session) EndIfOverQuota(ctx context.Context, err error) error {
-	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.root)), "")}
+	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.path(""))), "")}
 	message := "the push has exceeded the quota; see 'tiercel quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {
 		message = messages.FromError(err).Message

@@ -7,11 +7,13 @@ import (
 	"encoding/hex"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/commit"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/xet/wire"
 	"tiercel/messages"
@@ -47,6 +49,7 @@ type job struct {
 
 	lock                   sync.Mutex
 	sourceBytes, readBytes int64
+	sentBytes              int64 // of the sources that are xorbs
 }
 
 // PutShard stores a shard, and returns its name. A repeat has the same name.
@@ -118,6 +121,9 @@ func (j *job) open(ctx context.Context, name string) (*source, error) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	j.sourceBytes += s.size()
+	if strings.HasPrefix(name, xorbsDir) {
+		j.sentBytes += s.size()
+	}
 	return s, nil
 }
 
@@ -180,6 +186,12 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 			return copyTo(ctx, j.objects, s.path, j.objects.Path(id))
 		}
 	}
+	if owner := credit.OwnerOf(ctx, j.objects.Tenant); j.Turns != nil && j.rereads(f.Bytes) {
+		if err := j.Turns.Wait(ctx, owner, 1); err != nil {
+			return err
+		}
+		defer j.Turns.Release(owner, 1)
+	}
 	if err := j.admit(f.Bytes); err != nil {
 		return err
 	}
@@ -187,6 +199,13 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 		_ = j.admit(-f.Bytes) // a retry counts the file again
 	}
 	return err
+}
+
+// rereads reports whether another file makes the job read more than the client has sent.
+func (j *job) rereads(bytes int64) bool {
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	return j.readBytes+bytes > j.sentBytes
 }
 
 // admit counts a file that must be read against the limit of repeats.
@@ -223,11 +242,11 @@ func (j *job) locate(ctx context.Context, f wire.File) (spans []span, err error)
 }
 
 func (j *job) locateTerm(ctx context.Context, t wire.Term) (s span, err error) {
-	content, index, at := xorbsDir+t.Xorb.String(), offsetsDir+t.Xorb.String(), 4*int64(t.First)
+	content, index, at := xorbsDir+t.Xorb.String(), chunksDir+t.Xorb.String(), int64(wire.EntryBytes)
 	if r, ok := parseRun(t.Xorb); ok {
-		content, index, s.from = basesDir+r.base, listsDir+r.base, r.offset
-		at = r.entries + wire.EntryBytes*int64(t.First) + int64(len(wire.Hash{})) // Chunk.Offset
+		content, index, s.from, at = basesDir+r.base, listsDir+r.base, r.offset, r.entries
 	}
+	at += wire.EntryBytes*int64(t.First) + int64(len(wire.Hash{})) // Chunk.Offset
 	if s.source, err = j.open(ctx, content); err != nil {
 		return s, err
 	}

@@ -7,6 +7,7 @@ import os
 import socket
 import socketserver
 import subprocess
+import sys
 import threading
 import urllib.request
 
@@ -27,6 +28,7 @@ class Balancer(socketserver.ThreadingTCPServer):
     def __init__(self, cluster):
         super().__init__(("127.0.0.1", 0), None)
         self.cluster, self.turns, self.sent, self.kill_at = cluster, itertools.cycle(cluster.servers), 0, None
+        self.client = None  # a process that is killed in place of the master, before the request arrives
         self.api = HfApi(endpoint=f"http://127.0.0.1:{self.server_address[1]}/hub", token="unused")
 
     def finish_request(self, request, _):
@@ -37,6 +39,9 @@ class Balancer(socketserver.ThreadingTCPServer):
     def forward(self, source, target, upward):
         with contextlib.suppress(OSError):
             while data := source.recv(MIB):
+                if upward and self.client and self.kill_at in data:
+                    self.client.kill()
+                    break
                 target.sendall(data)
                 if upward:
                     self.sent += len(data)
@@ -123,3 +128,19 @@ def test_a_push_survives_the_loss_of_the_master(hub, tmp_path, mark):
     hub.kill_at = mark
     hub.push(tmp_path, {"model": os.urandom(80 * MIB)})
     assert hub.kill_at is None
+
+
+@pytest.mark.parametrize("xet, mark", [(True, b"HFRepoMetaData"), (True, b"/commit/"), (False, b"/commit/")])
+def test_a_repeated_push_sends_no_finished_file_and_leaves_nothing(hub, tmp_path, monkeypatch, xet, mark):
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_XET", not xet)
+    files = {f"file-{size}": os.urandom(size * MIB) for size in (2, 3, 10, 70)}
+    for name, content in files.items():
+        (tmp_path / name).write_bytes(content)
+    hub.api.create_repo("acme/xet")
+    push = "import huggingface_hub as h; h.upload_folder(repo_id='acme/xet', folder_path='.', token='unused')"
+    env = os.environ | {"HF_ENDPOINT": hub.api.endpoint, "HF_HUB_DISABLE_XET": str(int(not xet))}
+    hub.kill_at, hub.client = mark, subprocess.Popen([sys.executable, "-c", push], cwd=tmp_path, env=env)
+    assert hub.client.wait() < 0 and hub.sent > 85 * MIB
+    hub.client = hub.kill_at = None
+    assert hub.push(tmp_path, files) < MIB
+    assert b"/acme/" not in subprocess.check_output([rig.BINARY, "uploads", "--server", hub.cluster.servers[0]])

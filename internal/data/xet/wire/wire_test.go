@@ -51,7 +51,7 @@ func TestRecordedUploadsGiveTheFilesThatTheClientHashed(t *testing.T) {
 		for _, f := range shard.Files {
 			var file []byte
 			for _, term := range f.Terms {
-				offset := binary.LittleEndian.Uint32(xorb.Offsets()[4*term.First:])
+				offset := xorb.Chunks()[term.First].Offset
 				file = append(file, content[offset:offset+term.Bytes]...)
 				entry := raw[shard.Xorbs[term.Xorb]+EntryBytes*int64(term.First):]
 				assert.Equal(t, offset, ParseChunk([EntryBytes]byte(entry)).Offset)

@@ -27,8 +27,8 @@ const (
 const (
 	// maxFrameBytes leaves room for the framing of a chunk that does not compress.
 	maxFrameBytes = MaxChunkBytes + 1<<10
-	// XorbReaderBytes is the most memory that a XorbReader holds.
-	XorbReaderBytes = maxFrameBytes + 2*MaxChunkBytes + 8*MaxXorbChunks
+	// XorbReaderBytes is the most memory that a XorbReader and a list of its chunks hold.
+	XorbReaderBytes = maxFrameBytes + 2*MaxChunkBytes + 2*EntryBytes*MaxXorbChunks
 	// Older clients append an index, which repeats the chunk headers.
 	footerTag      = "XETBLOB"
 	maxFooterBytes = 64 * MaxXorbChunks
@@ -50,21 +50,22 @@ func fill(r io.Reader, p []byte) error {
 
 // XorbReader reads the decoded content of a xorb.
 type XorbReader struct {
-	from    io.Reader
-	offsets []byte
-	size    int
-	unread  []byte // of spare
-	err     error
+	from   io.Reader
+	hasher ChunkHasher
+	chunks []Chunk
+	size   int
+	unread []byte // of spare
+	err    error
 
 	frame          [maxFrameBytes]byte
 	grouped, spare [MaxChunkBytes]byte
 }
 
 // NewXorbReader returns a reader of the xorb that r contains.
-func NewXorbReader(r io.Reader) *XorbReader { return &XorbReader{from: r} }
+func NewXorbReader(r io.Reader) *XorbReader { return &XorbReader{from: r, hasher: NewChunkHasher()} }
 
-// Offsets returns where each chunk so far begins in the content, as 32-bit little-endian numbers.
-func (x *XorbReader) Offsets() []byte { return x.offsets }
+// Chunks describes the chunks that were read so far.
+func (x *XorbReader) Chunks() []Chunk { return x.chunks }
 
 // Read implements io.Reader. It decodes directly into p if any chunk fits.
 func (x *XorbReader) Read(p []byte) (n int, _ error) {
@@ -99,13 +100,13 @@ func (x *XorbReader) readChunk(p []byte) (int, error) {
 		return 0, malformed("a chunk has the unknown version %d or compression %d", version, scheme)
 	case size == 0 || size > MaxChunkBytes || stored > maxFrameBytes || scheme == schemeNone && stored != size:
 		return 0, malformed("a chunk has invalid sizes: %d bytes, sent as %d", size, stored)
-	case x.size+size > MaxXorbBytes || len(x.offsets) == 4*MaxXorbChunks:
+	case x.size+size > MaxXorbBytes || len(x.chunks) == MaxXorbChunks:
 		return 0, malformed("a xorb may have at most %d bytes in %d chunks", MaxXorbBytes, MaxXorbChunks)
 	}
 	if err := x.decode(p[:size], scheme, x.frame[:stored]); err != nil {
 		return 0, err
 	}
-	x.offsets = binary.LittleEndian.AppendUint32(x.offsets, uint32(x.size))
+	x.chunks = append(x.chunks, Chunk{Hash: x.hasher.Sum(p[:size]), Offset: uint32(x.size), Bytes: uint32(size)})
 	x.size += size
 	return size, nil
 }
