@@ -143,7 +143,7 @@ first_start() {
 			"DISK=$(join_disks ';')" | grep -v '=$' >"$first"
 	)
 	last=ca.crt
-	[ -n "$join" ] || [ -e "$data/SECURE" ] || last='join-command'
+	[ -n "$join$(setting keyring)$(setting keyring-command)" ] || [ -e "$data/SECURE" ] || last='join-command'
 	systemctl stop "$unit"
 	systemctl reset-failed "$unit" 2>/dev/null || true # fails unless the unit is loaded
 	systemctl start --no-block "$unit"

@@ -109,6 +109,7 @@ var allowed = map[string]string{
 	"DELETE /api/v1/storage/issuers/{name}": "A", "GET /api/v1/storage/sign-in": "-rwaRWA",
 	"GET /api/v1/storage/principals": "aA", "PUT /api/v1/storage/principals/{name}": "aA",
 	"DELETE /api/v1/storage/principals/{name}": "aA", "POST /api/v1/storage/access/resume": "aA",
+	"POST /api/v1/storage/access/revoke": "aA",
 
 	"GET /api/v1/storage/cluster/links":                 "RWA",
 	"POST /api/v1/storage/cluster/links":                "A",

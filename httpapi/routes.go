@@ -133,13 +133,13 @@ func clusterRoutes() []declaration {
 		{"GET", "/cluster/placement/explain?path&size&tier&from", request.NeedRead, admin.ExplainPlacement, nil},
 		{"GET", "/cluster/config", request.NeedWatch, admin.ShowConfig, nil},
 		{"PUT", "/cluster/config", request.NeedManage, admin.ChangeConfig, json},
-		{"GET", "/cluster/backup", request.NeedManage, admin.Backup, nil}, // it holds everything
+		{"GET", "/cluster/backup", request.NeedExport, admin.Backup, nil}, // it holds everything
 		{"GET", "/cluster/backups", request.NeedWatch, admin.ListBackups, nil},
 		{"DELETE", "/cluster/backups/{id}", request.NeedManage, admin.ReleaseBackup, nil},
 		{"GET", "/cluster/links", request.NeedWatch, links.Handler(links.Request.List), nil},
-		{"POST", "/cluster/links?dry_run", request.NeedManage, links.Handler(links.Request.Add), json},
+		{"POST", "/cluster/links?dry_run", request.NeedExport, links.Handler(links.Request.Add), json},
 		{"GET", "/cluster/links/{name}", request.NeedWatch, links.Handler(links.Request.Show), nil},
-		{"PUT", "/cluster/links/{name}", request.NeedManage, links.Handler(links.Request.Change), json},
+		{"PUT", "/cluster/links/{name}", request.NeedExport, links.Handler(links.Request.Change), json},
 		{"DELETE", "/cluster/links/{name}", request.NeedManage, links.Handler(links.Request.Remove), nil},
 		{"POST", "/cluster/links/{name}/pause", request.NeedManage, links.Handler(links.Request.Pause), nil},
 		{"POST", "/cluster/links/{name}/resume", request.NeedManage, links.Handler(links.Request.Resume), nil},
@@ -189,6 +189,7 @@ func credentialRoutes() []declaration {
 		{"DELETE", "/issuers/{name}", request.NeedManage, credentials.DeleteIssuer, nil},
 		{"GET", "/sign-in", request.NeedNothing, credentials.SignIn, nil},
 		{"POST", "/access/resume", change, credentials.Resume, json},
+		{"POST", "/access/revoke", change, credentials.Revoke, json},
 	}
 }
 

@@ -36,6 +36,7 @@ const (
 	AccessKind_ACCESS_AUTHORITY   AccessKind = 15
 	AccessKind_ACCESS_SEALING_KEY AccessKind = 16
 	AccessKind_ACCESS_AUDIT_RULE  AccessKind = 17
+	AccessKind_ACCESS_REVOCATIONS AccessKind = 18
 )
 
 // Enum value maps for AccessKind.
@@ -50,6 +51,7 @@ var (
 		15: "ACCESS_AUTHORITY",
 		16: "ACCESS_SEALING_KEY",
 		17: "ACCESS_AUDIT_RULE",
+		18: "ACCESS_REVOCATIONS",
 	}
 	AccessKind_value = map[string]int32{
 		"ACCESS_NONE":        0,
@@ -61,6 +63,7 @@ var (
 		"ACCESS_AUTHORITY":   15,
 		"ACCESS_SEALING_KEY": 16,
 		"ACCESS_AUDIT_RULE":  17,
+		"ACCESS_REVOCATIONS": 18,
 	}
 )
 
@@ -99,10 +102,12 @@ type AccessRow struct {
 	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`                                             // random, so that a new row of the same name inherits nothing
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                    // of its newest change; set by the catalog
 	CreatedUnixMs int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"` // set by the catalog
-	CreatedBy     string                 `protobuf:"bytes,6,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	ExpiresUnixMs int64                  `protobuf:"varint,7,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"` // 0: never
-	Suspended     bool                   `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`                                // by a restore or a recovery, which may have lost its revocation
-	RemoveAtMs    uint64                 `protobuf:"varint,9,opt,name=remove_at_ms,json=removeAtMs,proto3" json:"remove_at_ms,omitempty"`          // of a credential that expires, on the clock of ExpiryRow; set by the catalog
+	// The people through whose credentials it came to be, the earliest first (access.Person). A principal or an issuer
+	// also has those who have widened it.
+	CreatedBy     []string `protobuf:"bytes,6,rep,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	ExpiresUnixMs int64    `protobuf:"varint,7,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"` // 0: never
+	Suspended     bool     `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`                                // by a restore or a recovery, which may have lost its revocation
+	RemoveAtMs    uint64   `protobuf:"varint,9,opt,name=remove_at_ms,json=removeAtMs,proto3" json:"remove_at_ms,omitempty"`          // of a credential that expires, on the clock of ExpiryRow; set by the catalog
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*AccessRow_Principal
@@ -113,6 +118,7 @@ type AccessRow struct {
 	//	*AccessRow_Authority
 	//	*AccessRow_SealingKey
 	//	*AccessRow_AuditRule
+	//	*AccessRow_Revocations
 	Kind          isAccessRow_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -183,11 +189,11 @@ func (x *AccessRow) GetCreatedUnixMs() int64 {
 	return 0
 }
 
-func (x *AccessRow) GetCreatedBy() string {
+func (x *AccessRow) GetCreatedBy() []string {
 	if x != nil {
 		return x.CreatedBy
 	}
-	return ""
+	return nil
 }
 
 func (x *AccessRow) GetExpiresUnixMs() int64 {
@@ -290,6 +296,15 @@ func (x *AccessRow) GetAuditRule() *AuditRuleRow {
 	return nil
 }
 
+func (x *AccessRow) GetRevocations() *RevocationsRow {
+	if x != nil {
+		if x, ok := x.Kind.(*AccessRow_Revocations); ok {
+			return x.Revocations
+		}
+	}
+	return nil
+}
+
 type isAccessRow_Kind interface {
 	isAccessRow_Kind()
 }
@@ -326,6 +341,10 @@ type AccessRow_AuditRule struct {
 	AuditRule *AuditRuleRow `protobuf:"bytes,17,opt,name=audit_rule,json=auditRule,proto3,oneof"`
 }
 
+type AccessRow_Revocations struct {
+	Revocations *RevocationsRow `protobuf:"bytes,18,opt,name=revocations,proto3,oneof"`
+}
+
 func (*AccessRow_Principal) isAccessRow_Kind() {}
 
 func (*AccessRow_Token) isAccessRow_Kind() {}
@@ -341,6 +360,8 @@ func (*AccessRow_Authority) isAccessRow_Kind() {}
 func (*AccessRow_SealingKey) isAccessRow_Kind() {}
 
 func (*AccessRow_AuditRule) isAccessRow_Kind() {}
+
+func (*AccessRow_Revocations) isAccessRow_Kind() {}
 
 type AccessRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -726,6 +747,7 @@ type ClaimMapping struct {
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Principal     string                 `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
 	PrincipalId   uint64                 `protobuf:"fixed64,4,opt,name=principal_id,json=principalId,proto3" json:"principal_id,omitempty"` // a later principal of the same name is not mapped
+	CreatedBy     []string               `protobuf:"bytes,5,rep,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +808,13 @@ func (x *ClaimMapping) GetPrincipalId() uint64 {
 		return x.PrincipalId
 	}
 	return 0
+}
+
+func (x *ClaimMapping) GetCreatedBy() []string {
+	if x != nil {
+		return x.CreatedBy
+	}
+	return nil
 }
 
 type ClaimMatch struct {
@@ -1067,6 +1096,103 @@ func (x *AuditRuleRow) GetWatched() []*AccessGrant {
 	return nil
 }
 
+// Ends sign-ins and STS sessions, which have no rows. The cluster's row applies to all tenants.
+type RevocationsRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*Revocation          `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevocationsRow) Reset() {
+	*x = RevocationsRow{}
+	mi := &file_messages_access_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevocationsRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevocationsRow) ProtoMessage() {}
+
+func (x *RevocationsRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevocationsRow.ProtoReflect.Descriptor instead.
+func (*RevocationsRow) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RevocationsRow) GetEntries() []*Revocation {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+type Revocation struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Person             string                 `protobuf:"bytes,1,opt,name=person,proto3" json:"person,omitempty"`
+	IssuedBeforeUnixMs int64                  `protobuf:"varint,2,opt,name=issued_before_unix_ms,json=issuedBeforeUnixMs,proto3" json:"issued_before_unix_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Revocation) Reset() {
+	*x = Revocation{}
+	mi := &file_messages_access_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revocation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revocation) ProtoMessage() {}
+
+func (x *Revocation) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
+func (*Revocation) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Revocation) GetPerson() string {
+	if x != nil {
+		return x.Person
+	}
+	return ""
+}
+
+func (x *Revocation) GetIssuedBeforeUnixMs() int64 {
+	if x != nil {
+		return x.IssuedBeforeUnixMs
+	}
+	return 0
+}
+
 // Changes rows atomically. Deleting a principal also deletes its credentials.
 type ChangeAccess struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1080,7 +1206,7 @@ type ChangeAccess struct {
 
 func (x *ChangeAccess) Reset() {
 	*x = ChangeAccess{}
-	mi := &file_messages_access_proto_msgTypes[13]
+	mi := &file_messages_access_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1218,7 @@ func (x *ChangeAccess) String() string {
 func (*ChangeAccess) ProtoMessage() {}
 
 func (x *ChangeAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[13]
+	mi := &file_messages_access_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1231,7 @@ func (x *ChangeAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAccess.ProtoReflect.Descriptor instead.
 func (*ChangeAccess) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{13}
+	return file_messages_access_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeAccess) GetPut() []*AccessRow {
@@ -1149,7 +1275,7 @@ type AccessTotals struct {
 
 func (x *AccessTotals) Reset() {
 	*x = AccessTotals{}
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1287,7 @@ func (x *AccessTotals) String() string {
 func (*AccessTotals) ProtoMessage() {}
 
 func (x *AccessTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1300,7 @@ func (x *AccessTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessTotals.ProtoReflect.Descriptor instead.
 func (*AccessTotals) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{14}
+	return file_messages_access_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessTotals) GetVersion() uint64 {
@@ -1215,7 +1341,7 @@ type AccessUsage struct {
 
 func (x *AccessUsage) Reset() {
 	*x = AccessUsage{}
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1353,7 @@ func (x *AccessUsage) String() string {
 func (*AccessUsage) ProtoMessage() {}
 
 func (x *AccessUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1366,7 @@ func (x *AccessUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessUsage.ProtoReflect.Descriptor instead.
 func (*AccessUsage) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{15}
+	return file_messages_access_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AccessUsage) GetRows() int64 {
@@ -1272,7 +1398,7 @@ type AccessPage struct {
 
 func (x *AccessPage) Reset() {
 	*x = AccessPage{}
-	mi := &file_messages_access_proto_msgTypes[16]
+	mi := &file_messages_access_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1410,7 @@ func (x *AccessPage) String() string {
 func (*AccessPage) ProtoMessage() {}
 
 func (x *AccessPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[16]
+	mi := &file_messages_access_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1423,7 @@ func (x *AccessPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessPage.ProtoReflect.Descriptor instead.
 func (*AccessPage) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{16}
+	return file_messages_access_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AccessPage) GetRows() []*AccessRow {
@@ -1354,7 +1480,7 @@ type CallNode struct {
 
 func (x *CallNode) Reset() {
 	*x = CallNode{}
-	mi := &file_messages_access_proto_msgTypes[17]
+	mi := &file_messages_access_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1492,7 @@ func (x *CallNode) String() string {
 func (*CallNode) ProtoMessage() {}
 
 func (x *CallNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[17]
+	mi := &file_messages_access_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1505,7 @@ func (x *CallNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNode.ProtoReflect.Descriptor instead.
 func (*CallNode) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{17}
+	return file_messages_access_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CallNode) GetHeader() *Header {
@@ -1414,7 +1540,7 @@ type CallNodeReply struct {
 
 func (x *CallNodeReply) Reset() {
 	*x = CallNodeReply{}
-	mi := &file_messages_access_proto_msgTypes[18]
+	mi := &file_messages_access_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1552,7 @@ func (x *CallNodeReply) String() string {
 func (*CallNodeReply) ProtoMessage() {}
 
 func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[18]
+	mi := &file_messages_access_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1565,7 @@ func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNodeReply.ProtoReflect.Descriptor instead.
 func (*CallNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{18}
+	return file_messages_access_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CallNodeReply) GetHeader() *Header {
@@ -1468,7 +1594,7 @@ var File_messages_access_proto protoreflect.FileDescriptor
 const file_messages_access_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/access.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\"\xc9\x05\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\"\x89\x06\n" +
 	"\tAccessRow\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1476,7 +1602,7 @@ const file_messages_access_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x05 \x01(\x03R\rcreatedUnixMs\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\x06 \x01(\tR\tcreatedBy\x12&\n" +
+	"created_by\x18\x06 \x03(\tR\tcreatedBy\x12&\n" +
 	"\x0fexpires_unix_ms\x18\a \x01(\x03R\rexpiresUnixMs\x12\x1c\n" +
 	"\tsuspended\x18\b \x01(\bR\tsuspended\x12 \n" +
 	"\fremove_at_ms\x18\t \x01(\x04R\n" +
@@ -1492,7 +1618,8 @@ const file_messages_access_proto_rawDesc = "" +
 	"\vsealing_key\x18\x10 \x01(\v2\x19.tiercel.v1.SealingKeyRowH\x00R\n" +
 	"sealingKey\x129\n" +
 	"\n" +
-	"audit_rule\x18\x11 \x01(\v2\x18.tiercel.v1.AuditRuleRowH\x00R\tauditRuleB\x06\n" +
+	"audit_rule\x18\x11 \x01(\v2\x18.tiercel.v1.AuditRuleRowH\x00R\tauditRule\x12>\n" +
+	"\vrevocations\x18\x12 \x01(\v2\x1a.tiercel.v1.RevocationsRowH\x00R\vrevocationsB\x06\n" +
 	"\x04kind\"c\n" +
 	"\tAccessRef\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.tiercel.v1.AccessKindR\x04kind\x12\x16\n" +
@@ -1520,12 +1647,14 @@ const file_messages_access_proto_rawDesc = "" +
 	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x15\n" +
 	"\x06ca_pem\x18\x05 \x01(\tR\x05caPem\x12\x12\n" +
 	"\x04jwks\x18\x06 \x01(\tR\x04jwks\x124\n" +
-	"\bmappings\x18\a \x03(\v2\x18.tiercel.v1.ClaimMappingR\bmappings\"\x97\x01\n" +
+	"\bmappings\x18\a \x03(\v2\x18.tiercel.v1.ClaimMappingR\bmappings\"\xb6\x01\n" +
 	"\fClaimMapping\x12.\n" +
 	"\x06claims\x18\x01 \x03(\v2\x16.tiercel.v1.ClaimMatchR\x06claims\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12!\n" +
-	"\fprincipal_id\x18\x04 \x01(\x06R\vprincipalId\"<\n" +
+	"\fprincipal_id\x18\x04 \x01(\x06R\vprincipalId\x12\x1d\n" +
+	"\n" +
+	"created_by\x18\x05 \x03(\tR\tcreatedBy\"<\n" +
 	"\n" +
 	"ClaimMatch\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x18\n" +
@@ -1545,7 +1674,13 @@ const file_messages_access_proto_rawDesc = "" +
 	"keyringKey\x12\x18\n" +
 	"\awrapped\x18\x03 \x01(\fR\awrapped\"A\n" +
 	"\fAuditRuleRow\x121\n" +
-	"\awatched\x18\x01 \x03(\v2\x17.tiercel.v1.AccessGrantR\awatched\"\xb8\x01\n" +
+	"\awatched\x18\x01 \x03(\v2\x17.tiercel.v1.AccessGrantR\awatched\"B\n" +
+	"\x0eRevocationsRow\x120\n" +
+	"\aentries\x18\x01 \x03(\v2\x16.tiercel.v1.RevocationR\aentries\"W\n" +
+	"\n" +
+	"Revocation\x12\x16\n" +
+	"\x06person\x18\x01 \x01(\tR\x06person\x121\n" +
+	"\x15issued_before_unix_ms\x18\x02 \x01(\x03R\x12issuedBeforeUnixMs\"\xb8\x01\n" +
 	"\fChangeAccess\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x15.tiercel.v1.AccessRowR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x15.tiercel.v1.AccessRowR\x06delete\x12/\n" +
@@ -1575,7 +1710,7 @@ const file_messages_access_proto_rawDesc = "" +
 	"\rCallNodeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x1a\n" +
-	"\bresponse\x18\x03 \x01(\fR\bresponse*\xc4\x01\n" +
+	"\bresponse\x18\x03 \x01(\fR\bresponse*\xdc\x01\n" +
 	"\n" +
 	"AccessKind\x12\x0f\n" +
 	"\vACCESS_NONE\x10\x00\x12\x14\n" +
@@ -1588,7 +1723,8 @@ const file_messages_access_proto_rawDesc = "" +
 	"\x11ACCESS_JOIN_TOKEN\x10\x0e\x12\x14\n" +
 	"\x10ACCESS_AUTHORITY\x10\x0f\x12\x16\n" +
 	"\x12ACCESS_SEALING_KEY\x10\x10\x12\x15\n" +
-	"\x11ACCESS_AUDIT_RULE\x10\x11B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x11ACCESS_AUDIT_RULE\x10\x11\x12\x16\n" +
+	"\x12ACCESS_REVOCATIONS\x10\x12B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_access_proto_rawDescOnce sync.Once
@@ -1603,30 +1739,32 @@ func file_messages_access_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_access_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_messages_access_proto_goTypes = []any{
-	(AccessKind)(0),       // 0: tiercel.v1.AccessKind
-	(*AccessRow)(nil),     // 1: tiercel.v1.AccessRow
-	(*AccessRef)(nil),     // 2: tiercel.v1.AccessRef
-	(*AccessGrant)(nil),   // 3: tiercel.v1.AccessGrant
-	(*PrincipalRow)(nil),  // 4: tiercel.v1.PrincipalRow
-	(*TokenRow)(nil),      // 5: tiercel.v1.TokenRow
-	(*S3KeyRow)(nil),      // 6: tiercel.v1.S3KeyRow
-	(*IssuerRow)(nil),     // 7: tiercel.v1.IssuerRow
-	(*ClaimMapping)(nil),  // 8: tiercel.v1.ClaimMapping
-	(*ClaimMatch)(nil),    // 9: tiercel.v1.ClaimMatch
-	(*JoinTokenRow)(nil),  // 10: tiercel.v1.JoinTokenRow
-	(*AuthorityRow)(nil),  // 11: tiercel.v1.AuthorityRow
-	(*SealingKeyRow)(nil), // 12: tiercel.v1.SealingKeyRow
-	(*AuditRuleRow)(nil),  // 13: tiercel.v1.AuditRuleRow
-	(*ChangeAccess)(nil),  // 14: tiercel.v1.ChangeAccess
-	(*AccessTotals)(nil),  // 15: tiercel.v1.AccessTotals
-	(*AccessUsage)(nil),   // 16: tiercel.v1.AccessUsage
-	(*AccessPage)(nil),    // 17: tiercel.v1.AccessPage
-	(*CallNode)(nil),      // 18: tiercel.v1.CallNode
-	(*CallNodeReply)(nil), // 19: tiercel.v1.CallNodeReply
-	(*Header)(nil),        // 20: tiercel.v1.Header
-	(*Error)(nil),         // 21: tiercel.v1.Error
+	(AccessKind)(0),        // 0: tiercel.v1.AccessKind
+	(*AccessRow)(nil),      // 1: tiercel.v1.AccessRow
+	(*AccessRef)(nil),      // 2: tiercel.v1.AccessRef
+	(*AccessGrant)(nil),    // 3: tiercel.v1.AccessGrant
+	(*PrincipalRow)(nil),   // 4: tiercel.v1.PrincipalRow
+	(*TokenRow)(nil),       // 5: tiercel.v1.TokenRow
+	(*S3KeyRow)(nil),       // 6: tiercel.v1.S3KeyRow
+	(*IssuerRow)(nil),      // 7: tiercel.v1.IssuerRow
+	(*ClaimMapping)(nil),   // 8: tiercel.v1.ClaimMapping
+	(*ClaimMatch)(nil),     // 9: tiercel.v1.ClaimMatch
+	(*JoinTokenRow)(nil),   // 10: tiercel.v1.JoinTokenRow
+	(*AuthorityRow)(nil),   // 11: tiercel.v1.AuthorityRow
+	(*SealingKeyRow)(nil),  // 12: tiercel.v1.SealingKeyRow
+	(*AuditRuleRow)(nil),   // 13: tiercel.v1.AuditRuleRow
+	(*RevocationsRow)(nil), // 14: tiercel.v1.RevocationsRow
+	(*Revocation)(nil),     // 15: tiercel.v1.Revocation
+	(*ChangeAccess)(nil),   // 16: tiercel.v1.ChangeAccess
+	(*AccessTotals)(nil),   // 17: tiercel.v1.AccessTotals
+	(*AccessUsage)(nil),    // 18: tiercel.v1.AccessUsage
+	(*AccessPage)(nil),     // 19: tiercel.v1.AccessPage
+	(*CallNode)(nil),       // 20: tiercel.v1.CallNode
+	(*CallNodeReply)(nil),  // 21: tiercel.v1.CallNodeReply
+	(*Header)(nil),         // 22: tiercel.v1.Header
+	(*Error)(nil),          // 23: tiercel.v1.Error
 }
 var file_messages_access_proto_depIdxs = []int32{
 	4,  // 0: tiercel.v1.AccessRow.principal:type_name -> tiercel.v1.PrincipalRow
@@ -1637,24 +1775,26 @@ var file_messages_access_proto_depIdxs = []int32{
 	11, // 5: tiercel.v1.AccessRow.authority:type_name -> tiercel.v1.AuthorityRow
 	12, // 6: tiercel.v1.AccessRow.sealing_key:type_name -> tiercel.v1.SealingKeyRow
 	13, // 7: tiercel.v1.AccessRow.audit_rule:type_name -> tiercel.v1.AuditRuleRow
-	0,  // 8: tiercel.v1.AccessRef.kind:type_name -> tiercel.v1.AccessKind
-	3,  // 9: tiercel.v1.PrincipalRow.grants:type_name -> tiercel.v1.AccessGrant
-	8,  // 10: tiercel.v1.IssuerRow.mappings:type_name -> tiercel.v1.ClaimMapping
-	9,  // 11: tiercel.v1.ClaimMapping.claims:type_name -> tiercel.v1.ClaimMatch
-	3,  // 12: tiercel.v1.AuditRuleRow.watched:type_name -> tiercel.v1.AccessGrant
-	1,  // 13: tiercel.v1.ChangeAccess.put:type_name -> tiercel.v1.AccessRow
-	1,  // 14: tiercel.v1.ChangeAccess.delete:type_name -> tiercel.v1.AccessRow
-	1,  // 15: tiercel.v1.ChangeAccess.require:type_name -> tiercel.v1.AccessRow
-	1,  // 16: tiercel.v1.AccessPage.rows:type_name -> tiercel.v1.AccessRow
-	15, // 17: tiercel.v1.AccessPage.totals:type_name -> tiercel.v1.AccessTotals
-	20, // 18: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
-	20, // 19: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
-	21, // 20: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	14, // 8: tiercel.v1.AccessRow.revocations:type_name -> tiercel.v1.RevocationsRow
+	0,  // 9: tiercel.v1.AccessRef.kind:type_name -> tiercel.v1.AccessKind
+	3,  // 10: tiercel.v1.PrincipalRow.grants:type_name -> tiercel.v1.AccessGrant
+	8,  // 11: tiercel.v1.IssuerRow.mappings:type_name -> tiercel.v1.ClaimMapping
+	9,  // 12: tiercel.v1.ClaimMapping.claims:type_name -> tiercel.v1.ClaimMatch
+	3,  // 13: tiercel.v1.AuditRuleRow.watched:type_name -> tiercel.v1.AccessGrant
+	15, // 14: tiercel.v1.RevocationsRow.entries:type_name -> tiercel.v1.Revocation
+	1,  // 15: tiercel.v1.ChangeAccess.put:type_name -> tiercel.v1.AccessRow
+	1,  // 16: tiercel.v1.ChangeAccess.delete:type_name -> tiercel.v1.AccessRow
+	1,  // 17: tiercel.v1.ChangeAccess.require:type_name -> tiercel.v1.AccessRow
+	1,  // 18: tiercel.v1.AccessPage.rows:type_name -> tiercel.v1.AccessRow
+	17, // 19: tiercel.v1.AccessPage.totals:type_name -> tiercel.v1.AccessTotals
+	22, // 20: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
+	22, // 21: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
+	23, // 22: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_messages_access_proto_init() }
@@ -1672,6 +1812,7 @@ func file_messages_access_proto_init() {
 		(*AccessRow_Authority)(nil),
 		(*AccessRow_SealingKey)(nil),
 		(*AccessRow_AuditRule)(nil),
+		(*AccessRow_Revocations)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1679,7 +1820,7 @@ func file_messages_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_access_proto_rawDesc), len(file_messages_access_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2582,6 +2582,7 @@ type SetVersioning struct {
 	SetKeep       bool                   `protobuf:"varint,4,opt,name=set_keep,json=setKeep,proto3" json:"set_keep,omitempty"` // false: keep_seconds stays as it applies to the directory now
 	KeepSeconds   uint64                 `protobuf:"varint,5,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
 	Lock          *LockRule              `protobuf:"bytes,6,opt,name=lock,proto3" json:"lock,omitempty"` // empty: it stays as it is
+	ByAdmin       bool                   `protobuf:"varint,7,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2656,6 +2657,13 @@ func (x *SetVersioning) GetLock() *LockRule {
 		return x.Lock
 	}
 	return nil
+}
+
+func (x *SetVersioning) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
+	}
+	return false
 }
 
 // Acts on one version of a file, current or old.
@@ -6023,14 +6031,15 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x03row\x18\x03 \x01(\v2\x15.tiercel.v1.BucketRowR\x03row\x12\"\n" +
 	"\n" +
 	"if_version\x18\x04 \x01(\x04H\x00R\tifVersion\x88\x01\x01B\r\n" +
-	"\v_if_version\"\xda\x01\n" +
+	"\v_if_version\"\xf5\x01\n" +
 	"\rSetVersioning\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
 	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
 	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\x12(\n" +
-	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xca\x04\n" +
+	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\x12\x19\n" +
+	"\bby_admin\x18\a \x01(\bR\abyAdmin\"\xca\x04\n" +
 	"\rChangeVersion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +

@@ -34,6 +34,7 @@ type EncodingRule struct {
 	KeyName  string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"` // with encrypt; empty: the default key
 	// It only sets encryption. The catalog keeps erasure and compress equal to those of the next shorter rule.
 	Inherits      bool `protobuf:"varint,230,opt,name=inherits,proto3" json:"inherits,omitempty"`
+	ByAdmin       bool `protobuf:"varint,6,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"` // see encoding.Guard
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -110,6 +111,13 @@ func (x *EncodingRule) GetInherits() bool {
 	return false
 }
 
+func (x *EncodingRule) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
+	}
+	return false
+}
+
 // encoding row: C/<tenant>. A tenant without rules has none.
 type EncodingRules struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -171,6 +179,7 @@ type SetEncoding struct {
 	Remove bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
 	// Only encrypt and key_name change. Without encrypt, they become those of the next shorter rule.
 	OnlyEncryption bool `protobuf:"varint,4,opt,name=only_encryption,json=onlyEncryption,proto3" json:"only_encryption,omitempty"`
+	ByAdmin        bool `protobuf:"varint,5,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -229,6 +238,13 @@ func (x *SetEncoding) GetRemove() bool {
 func (x *SetEncoding) GetOnlyEncryption() bool {
 	if x != nil {
 		return x.OnlyEncryption
+	}
+	return false
+}
+
+func (x *SetEncoding) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
 	}
 	return false
 }
@@ -681,22 +697,24 @@ var File_messages_encoding_proto protoreflect.FileDescriptor
 const file_messages_encoding_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/encoding.proto\x12\n" +
-	"tiercel.v1\"\xae\x01\n" +
+	"tiercel.v1\"\xc9\x01\n" +
 	"\fEncodingRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
 	"\aerasure\x18\x02 \x01(\rR\aerasure\x12\x1a\n" +
 	"\bcompress\x18\x03 \x01(\bR\bcompress\x12\x18\n" +
 	"\aencrypt\x18\x04 \x01(\bR\aencrypt\x12\x19\n" +
 	"\bkey_name\x18\x05 \x01(\tR\akeyName\x12\x1b\n" +
-	"\binherits\x18\xe6\x01 \x01(\bR\binherits\"Y\n" +
+	"\binherits\x18\xe6\x01 \x01(\bR\binherits\x12\x19\n" +
+	"\bby_admin\x18\x06 \x01(\bR\abyAdmin\"Y\n" +
 	"\rEncodingRules\x12.\n" +
 	"\x05rules\x18\x01 \x03(\v2\x18.tiercel.v1.EncodingRuleR\x05rules\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x06R\aversion\"\x94\x01\n" +
+	"\aversion\x18\x02 \x01(\x06R\aversion\"\xaf\x01\n" +
 	"\vSetEncoding\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12,\n" +
 	"\x04rule\x18\x02 \x01(\v2\x18.tiercel.v1.EncodingRuleR\x04rule\x12\x16\n" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\x12'\n" +
-	"\x0fonly_encryption\x18\x04 \x01(\bR\x0eonlyEncryption\"\xd5\x01\n" +
+	"\x0fonly_encryption\x18\x04 \x01(\bR\x0eonlyEncryption\x12\x19\n" +
+	"\bby_admin\x18\x05 \x01(\bR\abyAdmin\"\xd5\x01\n" +
 	"\x10EncodingEstimate\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12#\n" +
 	"\rcontent_bytes\x18\x02 \x01(\x04R\fcontentBytes\x12\x18\n" +

@@ -94,6 +94,7 @@ const (
 	LinkVerdict_LINK_CURRENT    LinkVerdict = 6 // it deletes its current release only when the next one has arrived
 	LinkVerdict_LINK_BUSY       LinkVerdict = 7 // repeat the change. Also the only verdict on an unfinished enqueue or ack
 	LinkVerdict_LINK_BOUND      LinkVerdict = 8 // the id or the upstream commit of the release does not stand for its content there
+	LinkVerdict_LINK_DENIED     LinkVerdict = 9 // a bucket policy of the receiver denies it
 )
 
 // Enum value maps for LinkVerdict.
@@ -108,6 +109,7 @@ var (
 		6: "LINK_CURRENT",
 		7: "LINK_BUSY",
 		8: "LINK_BOUND",
+		9: "LINK_DENIED",
 	}
 	LinkVerdict_value = map[string]int32{
 		"LINK_DONE":       0,
@@ -119,6 +121,7 @@ var (
 		"LINK_CURRENT":    6,
 		"LINK_BUSY":       7,
 		"LINK_BOUND":      8,
+		"LINK_DENIED":     9,
 	}
 )
 
@@ -2660,7 +2663,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*\xa6\x01\n" +
+	"\fLINK_DELETED\x10\x05*\xb7\x01\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
@@ -2672,7 +2675,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\fLINK_CURRENT\x10\x06\x12\r\n" +
 	"\tLINK_BUSY\x10\a\x12\x0e\n" +
 	"\n" +
-	"LINK_BOUND\x10\bB\x12Z\x10tiercel/messagesb\x06proto3"
+	"LINK_BOUND\x10\b\x12\x0f\n" +
+	"\vLINK_DENIED\x10\tB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once

@@ -12,10 +12,10 @@ func LockOf(l model.Lock) *ObjectLock {
 	case l.Mode != model.NoRetention:
 		return &ObjectLock{
 			Mode: uint32(l.Mode), UntilUnixMs: l.Until.Add(time.Millisecond - 1).UnixMilli(),
-			PeriodMs: uint64(max(0, l.Period.Milliseconds())), LegalHold: l.LegalHold,
+			PeriodMs: uint64(max(0, l.Period.Milliseconds())), LegalHold: l.LegalHold, HoldByAdmin: l.HoldByAdmin,
 		}
 	case l.LegalHold != nil:
-		return &ObjectLock{LegalHold: l.LegalHold}
+		return &ObjectLock{LegalHold: l.LegalHold, HoldByAdmin: l.HoldByAdmin}
 	}
 	return nil
 }
@@ -29,7 +29,7 @@ func (x *ObjectLock) Retention() (model.LockMode, time.Time) {
 func (x *ObjectLock) Request() (l model.Lock) {
 	if x != nil {
 		l.Mode, l.Until = x.Retention()
-		l.LegalHold = x.LegalHold
+		l.LegalHold, l.HoldByAdmin = x.LegalHold, x.HoldByAdmin
 	}
 	return l
 }

@@ -555,8 +555,11 @@ type BucketRow struct {
 	PublicAccessBlock string `protobuf:"bytes,8,opt,name=public_access_block,json=publicAccessBlock,proto3" json:"public_access_block,omitempty"` // XML
 	Tags              string `protobuf:"bytes,9,opt,name=tags,proto3" json:"tags,omitempty"`                                                      // as a URL query
 	PublicRead        bool   `protobuf:"varint,10,opt,name=public_read,json=publicRead,proto3" json:"public_read,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// An admin has set the public access block, or the ownership. Others cannot weaken it.
+	BlockByAdmin     bool `protobuf:"varint,11,opt,name=block_by_admin,json=blockByAdmin,proto3" json:"block_by_admin,omitempty"`
+	OwnershipByAdmin bool `protobuf:"varint,12,opt,name=ownership_by_admin,json=ownershipByAdmin,proto3" json:"ownership_by_admin,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BucketRow) Reset() {
@@ -655,6 +658,20 @@ func (x *BucketRow) GetTags() string {
 func (x *BucketRow) GetPublicRead() bool {
 	if x != nil {
 		return x.PublicRead
+	}
+	return false
+}
+
+func (x *BucketRow) GetBlockByAdmin() bool {
+	if x != nil {
+		return x.BlockByAdmin
+	}
+	return false
+}
+
+func (x *BucketRow) GetOwnershipByAdmin() bool {
+	if x != nil {
+		return x.OwnershipByAdmin
 	}
 	return false
 }
@@ -1716,6 +1733,7 @@ type ObjectLock struct {
 	EndsMs        uint64                 `protobuf:"varint,3,opt,name=ends_ms,json=endsMs,proto3" json:"ends_ms,omitempty"`       // only in rows: the end of the retention on the clock of ExpiryRow
 	PeriodMs      uint64                 `protobuf:"varint,4,opt,name=period_ms,json=periodMs,proto3" json:"period_ms,omitempty"` // only in commands: model.Lock.Period
 	LegalHold     *bool                  `protobuf:"varint,5,opt,name=legal_hold,json=legalHold,proto3,oneof" json:"legal_hold,omitempty"`
+	HoldByAdmin   bool                   `protobuf:"varint,6,opt,name=hold_by_admin,json=holdByAdmin,proto3" json:"hold_by_admin,omitempty"` // an admin has set legal_hold. Others cannot release that hold
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1781,6 +1799,13 @@ func (x *ObjectLock) GetPeriodMs() uint64 {
 func (x *ObjectLock) GetLegalHold() bool {
 	if x != nil && x.LegalHold != nil {
 		return *x.LegalHold
+	}
+	return false
+}
+
+func (x *ObjectLock) GetHoldByAdmin() bool {
+	if x != nil {
+		return x.HoldByAdmin
 	}
 	return false
 }
@@ -2901,6 +2926,7 @@ type VersioningRow struct {
 	KeepSeconds   uint64    `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
 	CompleteStamp uint64    `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
 	Lock          *LockRule `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`                                         // empty: that of the rule above, which listings fill in
+	ByAdmin       bool      `protobuf:"varint,6,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                   // if it is enabled, others cannot weaken it. Listings also set it below such a rule
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2968,6 +2994,13 @@ func (x *VersioningRow) GetLock() *LockRule {
 		return x.Lock
 	}
 	return nil
+}
+
+func (x *VersioningRow) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
+	}
+	return false
 }
 
 // expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired or were deleted.
@@ -5935,7 +5968,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\x94\x03\n" +
 	"\tBucketRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x16\n" +
@@ -5948,7 +5981,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04tags\x18\t \x01(\tR\x04tags\x12\x1f\n" +
 	"\vpublic_read\x18\n" +
 	" \x01(\bR\n" +
-	"publicRead\"b\n" +
+	"publicRead\x12$\n" +
+	"\x0eblock_by_admin\x18\v \x01(\bR\fblockByAdmin\x12,\n" +
+	"\x12ownership_by_admin\x18\f \x01(\bR\x10ownershipByAdmin\"b\n" +
 	"\vNamedBucket\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -6056,7 +6091,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bchecksum\x18\x04 \x01(\tR\bchecksum\x12\x14\n" +
 	"\x05crc64\x18\x05 \x01(\tR\x05crc64\x12\x16\n" +
 	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12!\n" +
-	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\"\xad\x01\n" +
+	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\"\xd1\x01\n" +
 	"\n" +
 	"ObjectLock\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\"\n" +
@@ -6064,7 +6099,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\aends_ms\x18\x03 \x01(\x04R\x06endsMs\x12\x1b\n" +
 	"\tperiod_ms\x18\x04 \x01(\x04R\bperiodMs\x12\"\n" +
 	"\n" +
-	"legal_hold\x18\x05 \x01(\bH\x00R\tlegalHold\x88\x01\x01B\r\n" +
+	"legal_hold\x18\x05 \x01(\bH\x00R\tlegalHold\x88\x01\x01\x12\"\n" +
+	"\rhold_by_admin\x18\x06 \x01(\bR\vholdByAdminB\r\n" +
 	"\v_legal_hold\"S\n" +
 	"\bLockRule\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x18\n" +
@@ -6190,13 +6226,14 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04span\x18\x04 \x01(\v2\x15.tiercel.v1.ClockSpanR\x04span\"5\n" +
 	"\tClockSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"\xce\x01\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xe9\x01\n" +
 	"\rVersioningRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
 	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\x12(\n" +
-	"\x04lock\x18\x05 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xca\x01\n" +
+	"\x04lock\x18\x05 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\x12\x19\n" +
+	"\bby_admin\x18\x06 \x01(\bR\abyAdmin\"\xca\x01\n" +
 	"\n" +
 	"ExpiredRow\x12.\n" +
 	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x12+\n" +

@@ -90,6 +90,11 @@ func (c *Client) DeletePrincipal(ctx context.Context, s Scope, name string) erro
 	})
 }
 
+// RevokePerson revokes the credentials of a person, and all that go back to them.
+func (c *Client) RevokePerson(ctx context.Context, r api.RevokeRequest) (api.Revoked, error) {
+	return doJSON[api.Revoked](ctx, c, order{op: "revoke", method: http.MethodPost, path: "/access/revoke", body: r})
+}
+
 // ResumeAccess ends the suspension of credentials and issuers after a restore.
 func (c *Client) ResumeAccess(ctx context.Context, r api.ResumeRequest) (api.Resumed, error) {
 	return doJSON[api.Resumed](ctx, c, order{op: "resume", method: http.MethodPost, path: "/access/resume", body: r})

@@ -156,7 +156,7 @@ func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 	switch {
 	case (purpose == ReadsPolicy || purpose == ChangesPolicy) && Holds(r.Who, model.ActionAdmin):
 		return "", ""
-	case purpose == ChangesPolicy && p.Restricts(name):
+	case purpose == ChangesPolicy && (p.Restricts(name) || r.PolicyByAdmin && p.HasDeny()):
 		return policy.Deny, r.S3.Action
 	case purpose == ChangesPolicy:
 		return "", ""
@@ -259,4 +259,18 @@ func (e *Equivalent) unknown(key string) bool {
 		return e.Copies // a plain write has none of them
 	}
 	return e.Copies || !strings.HasPrefix(key, policy.KeyRequestTag)
+}
+
+// DeniesLink reports whether a Deny can apply to what a link does with a file, or with a directory. names are the
+// principals that stand for the link. It has TLS, and an address that no client has, so that a Deny can exempt it.
+func DeniesLink(policies map[string]*policy.Policy, names []string, op *Operation, path string) bool {
+	facts := map[string]string{policy.KeySecureTransport: "true", policy.KeySourceIP: "0.0.0.0"}
+	return slices.ContainsFunc(names, func(name string) bool {
+		r := &Request{
+			Who: &model.Principal{Name: name}, Path: path, Scope: ScopeOf(path), Like: &op.Like, Policies: policies,
+			Fact: func(key string) (string, bool) { return facts[key], facts[key] != "" },
+		}
+		_, action := r.deniedAnywhere()
+		return action != ""
+	})
 }

@@ -25,7 +25,7 @@ type caller struct {
 
 func newCaller(credential, owner *messages.AccessRow) *caller {
 	c := &caller{Principal: principalOf(owner)}
-	c.Credential, c.CredentialID = credential.Name, credential.Id
+	c.Credential, c.CredentialID, c.CreatedBy = credential.Name, credential.Id, credential.CreatedBy
 	c.Expires = earlierExpiry(c.Expires, expiryOf(credential))
 	if len(c.Grants) > 0 {
 		c.Grants = slices.Clip(append(c.grants[:0], c.Grants...))

@@ -94,6 +94,7 @@ func claimMatches(value any, matches func(string) bool) bool {
 type VerifiedJWT struct {
 	Issuer   *messages.AccessRow
 	Subject  string
+	Issued   time.Time // zero if the token does not say
 	Expires  time.Time
 	Mappings []*messages.ClaimMapping // those that match it
 }
@@ -113,7 +114,13 @@ func (v *VerifiedJWT) Principals(t *Table, now time.Time) (all []model.Principal
 		p := *t.Principal(m.Tenant, m.Principal)
 		p.Source, p.Credential, p.CredentialID = model.SourceIssuer, v.Issuer.Name, v.Issuer.Id
 		p.Subject, p.Expires = v.Subject, v.Expires
-		all = append(all, p)
+		p.CreatedBy, p.IssuedUnixMs = Union(v.Issuer.CreatedBy, m.CreatedBy), v.Issued.UnixMilli()
+		if err = t.checkRevoked(p.Tenant, lineage(&p), p.IssuedUnixMs); err == nil {
+			all = append(all, p)
+		}
+	}
+	if len(all) == 0 && err != nil {
+		return nil, err
 	}
 	if len(all) == 0 {
 		return nil, unauthenticated("%w of %q; ask an admin to check the issuer %q", ErrUnmapped, v.Subject,

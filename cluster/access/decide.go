@@ -67,7 +67,8 @@ const (
 	Ordinary Purpose = iota
 	// ReadsPolicy cannot be denied to an admin.
 	ReadsPolicy
-	// ChangesPolicy cannot be denied to an admin, and no policy can allow it. Any Deny about the caller denies it.
+	// ChangesPolicy cannot be denied to an admin, and no policy can allow it. Any Deny about the caller denies it,
+	// and so does any Deny of an admin.
 	ChangesPolicy
 	// SetsExpiry is also denied by a Deny that can apply to deleting an object of the bucket.
 	SetsExpiry
@@ -152,8 +153,8 @@ func (d Decision) Reason(r *Request) string {
 	case d.cause == bySessionPolicy:
 		return "the policy of the session does not allow it"
 	case d.cause == byBucketPolicy && r.S3 != nil && r.S3.Purpose == ChangesPolicy:
-		return fmt.Sprintf("the policy of the bucket has a Deny for %q, who needs the action admin to change or "+
-			"remove it", r.Who.Name)
+		return fmt.Sprintf("the policy of the bucket has a Deny by an admin or for %q, who needs the action admin to "+
+			"change or remove it", r.Who.Name)
 	case d.cause == byBucketPolicy && r.S3 != nil:
 		return fmt.Sprintf("the policy of the bucket denies %s on %s", d.action, r.S3.Resource)
 	case d.cause == byBucketPolicy:

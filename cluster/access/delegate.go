@@ -32,6 +32,9 @@ func NewDelegator(t *Table, who *model.Principal, now time.Time) (*Delegator, er
 	d := &Delegator{table: t, who: new(*who)}
 	if who.Source == model.SourceIssuer { // its holder can get another token for as long as the issuer lasts
 		d.who.Expires = time.Time{}
+		if err := t.checkRevoked(who.Tenant, lineage(who), who.IssuedUnixMs); err != nil { // t may be newer than who
+			return nil, err
+		}
 	}
 	for _, id := range []uint64{who.ID, who.CredentialID} {
 		if id == 0 {
@@ -111,7 +114,7 @@ func (d *Delegator) Create(
 ) (*messages.ChangeAccess, error) {
 	tenant, name := credential.Tenant, OwnerName(credential)
 	expires, err := d.Expiry(expires)
-	if err := cmp.Or(d.Reaches(tenant), err); err != nil {
+	if err := cmp.Or(d.Reaches(tenant), d.checkDepth(), err); err != nil {
 		return nil, err
 	}
 	existing := d.table.Principal(tenant, name)
@@ -142,7 +145,7 @@ func (d *Delegator) Create(
 		change.Require = append(change.Require, d.table.ByID(existing.ID))
 	}
 	credential = proto.CloneOf(credential)
-	credential.CreatedBy = d.who.Name
+	credential.CreatedBy = lineage(d.who)
 	if !expires.IsZero() {
 		credential.ExpiresUnixMs = expires.UnixMilli()
 	}
@@ -161,7 +164,8 @@ func Binding(tenant string) string {
 func (d *Delegator) newPrincipal(p *model.Principal, implicit bool) *messages.AccessRow {
 	rights := &messages.PrincipalRow{Role: string(p.Role), Grants: GrantRows(p.Grants), Implicit: implicit}
 	return &messages.AccessRow{
-		Tenant: p.Tenant, Name: p.Name, CreatedBy: d.who.Name, Kind: &messages.AccessRow_Principal{Principal: rights},
+		Tenant: p.Tenant, Name: p.Name, CreatedBy: lineage(d.who),
+		Kind: &messages.AccessRow_Principal{Principal: rights},
 	}
 }
 
@@ -183,6 +187,9 @@ func (d *Delegator) SetPrincipal(p *model.Principal) (*messages.ChangeAccess, er
 		}
 		stored := proto.CloneOf(d.table.ByID(old.ID))
 		stored.Kind = row.Kind
+		if Includes(old, p) != nil {
+			stored.CreatedBy = Union(stored.CreatedBy, row.CreatedBy)
+		}
 		row = stored
 	}
 	change := d.Change()
@@ -237,13 +244,8 @@ func (d *Delegator) Delete(row *messages.AccessRow) (*messages.ChangeAccess, err
 // Resume plans to end the suspension of rows, in as many changes as the limits of a command need. It fails unless the
 // caller controls all of them.
 func (d *Delegator) Resume(rows []*messages.AccessRow) (changes []*messages.ChangeAccess, err error) {
-	const batchBytes = 128 << 10 // leaves room for a row and its principal of the largest size
-	var change *messages.ChangeAccess
 	for _, row := range rows {
-		if change == nil || len(change.Put)+len(change.Require)+2 > MaxChangeRows || proto.Size(change) > batchBytes {
-			change = d.Change()
-			changes = append(changes, change)
-		}
+		change := d.batch(&changes)
 		if err := d.control(change, row); err != nil {
 			return nil, err
 		}
@@ -252,4 +254,18 @@ func (d *Delegator) Resume(rows []*messages.AccessRow) (changes []*messages.Chan
 		change.Put = append(change.Put, row)
 	}
 	return changes, nil
+}
+
+// batch returns the last of the changes. It first appends a new one, unless the last has room for another row.
+func (d *Delegator) batch(changes *[]*messages.ChangeAccess) *messages.ChangeAccess {
+	const batchBytes = 128 << 10 // leaves room for a row and its principal of the largest size
+	if n := len(*changes); n > 0 {
+		last := (*changes)[n-1]
+		if len(last.Put)+len(last.Delete)+len(last.Require)+2 <= MaxChangeRows && proto.Size(last) <= batchBytes {
+			return last
+		}
+	}
+	change := d.Change()
+	*changes = append(*changes, change)
+	return change
 }

@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -53,11 +54,11 @@ func checkIssuer(issuer *messages.IssuerRow) error {
 // id, which ends the sessions of the old one.
 func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*messages.ChangeAccess, error) {
 	change, issuer := d.Change(), proto.CloneOf(issuer)
-	row := &messages.AccessRow{Name: name, CreatedBy: d.who.Name, Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
+	row := &messages.AccessRow{Name: name, Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
 	if err := d.control(change, row); err != nil {
 		return nil, err
 	}
-	if err := checkIssuer(issuer); err != nil {
+	if err := cmp.Or(checkIssuer(issuer), d.checkDepth()); err != nil {
 		return nil, err
 	}
 	if err := d.bindMappings(change, issuer.Mappings); err != nil {
@@ -68,6 +69,7 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		row.ExpiresUnixMs = d.who.Expires.UnixMilli()
 	}
 	old := d.table.Row(messages.AccessKind_ACCESS_ISSUER, "", name)
+	d.attribute(row, old)
 	if old == nil {
 		if len(d.table.Rows(messages.AccessKind_ACCESS_ISSUER)) >= maxIssuers {
 			return nil, model.Errorf(model.CodeConflict, opDelegate,
@@ -88,6 +90,28 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		change.Require, change.Delete = append(change.Require, old), append(change.Delete, old)
 	}
 	return change, nil
+}
+
+// attribute sets the creators of an issuer that replaces old, which may be nil. Whatever stays keeps its creators, so
+// that a later change hides nobody. The caller is added to new mappings, and to an issuer that accepts more tokens.
+func (d *Delegator) attribute(row, old *messages.AccessRow) {
+	row.CreatedBy = old.GetCreatedBy()
+	if old == nil || !verifiesAllOf(old.GetIssuer(), row.GetIssuer()) {
+		row.CreatedBy = Union(row.CreatedBy, lineage(d.who))
+	}
+	for _, m := range row.GetIssuer().Mappings {
+		m.CreatedBy = lineage(d.who)
+		for _, before := range old.GetIssuer().GetMappings() {
+			if sameMapping(m, before) {
+				m.CreatedBy = before.CreatedBy
+			}
+		}
+	}
+}
+
+func sameMapping(a, b *messages.ClaimMapping) bool {
+	return a.PrincipalId == b.PrincipalId &&
+		slices.EqualFunc(a.Claims, b.Claims, func(x, y *messages.ClaimMatch) bool { return proto.Equal(x, y) })
 }
 
 // bindMappings sets the ids of the principals. Implicit ones become explicit, so that they outlive their last token.
@@ -112,12 +136,15 @@ func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*mess
 
 // trustsAllOf reports whether a certainly gives each token all principals that b gives it.
 func (d *Delegator) trustsAllOf(a, b *messages.IssuerRow) bool {
-	sameMapping := func(ofA, ofB *messages.ClaimMapping) bool {
-		return d.table.ByID(ofB.PrincipalId) == nil || proto.Equal(ofA, ofB)
-	}
+	return verifiesAllOf(a, b) && containsAll(a.Mappings, b.Mappings, func(ofA, ofB *messages.ClaimMapping) bool {
+		return d.table.ByID(ofB.PrincipalId) == nil || sameMapping(ofA, ofB)
+	})
+}
+
+// verifiesAllOf reports whether a certainly accepts each signature and audience that b accepts.
+func verifiesAllOf(a, b *messages.IssuerRow) bool {
 	return a.Url == b.Url && a.CaPem == b.CaPem && hasAllKeys(a.Jwks, b.Jwks) &&
-		containsAll(a.Audiences, b.Audiences, func(x, y string) bool { return x == y }) &&
-		containsAll(a.Mappings, b.Mappings, sameMapping)
+		containsAll(a.Audiences, b.Audiences, func(x, y string) bool { return x == y })
 }
 
 // hasAllKeys reports whether the JWKS a has each key of b, in the same spelling.

@@ -121,3 +121,52 @@ func TestDelegator_ASignInCreatesNothingThatOutlivesItsIssuer(t *testing.T) {
 		assert.Equal(t, expiryOf(issuer), latest)
 	}
 }
+
+func TestRevoke_EndsTheMappingsSignInsAndSessionsOfOnePerson(t *testing.T) {
+	now, owner := time.Unix(1000, 0), newParty(20, &model.Principal{Tenant: "acme"}).row
+	table, issuer := TableOf(owner), &messages.IssuerRow{Url: "https://a", Audiences: []string{"a"}}
+	as := func(name string) *Delegator {
+		return &Delegator{table: table, who: &model.Principal{Name: name, Role: model.RoleAdmin}}
+	}
+	for _, name := range []string{"ops", "eve", "bob"} { // each adds a mapping
+		issuer.Mappings = append(issuer.Mappings, mappingOf("sub="+name))
+		change, err := as(name).SetIssuer("idp", issuer)
+		require.NoError(t, err)
+		change.Put[1].Id = 5
+		table = TableOf(owner, change.Put[1])
+	}
+	row := table.ByID(5)
+	changes, err := as("root").Revoke("", "/eve")
+	require.NoError(t, err)
+	assert.NotContains(t, changes[0].Put[0].String(), "eve")
+	assert.Len(t, changes[0].Put[0].GetIssuer().Mappings, 2)
+	changes, err = as("root").Revoke("", "/ops")
+	require.NoError(t, err)
+	assert.Equal(t, "idp", changes[0].Delete[0].Name)
+
+	jwt := &VerifiedJWT{row, "a:b", now, now.Add(time.Hour), row.GetIssuer().Mappings[1:2]}
+	who, err := jwt.Principals(table, now)
+	require.NoError(t, err)
+	parent := SessionOfIssuer(&who[0], now)
+	parent.Access = "PARENT"
+	session, err := parent.Narrow("", "", jwt.Expires)
+	require.NoError(t, err)
+	session.Access = "CHILD"
+	for _, c := range []struct {
+		tenant, person  string
+		at              time.Time
+		signIn, session bool // they end
+	}{
+		{"", "idp:a:b", now, true, true}, {"acme", "idp", now, true, true}, {"", "/eve", now, true, true},
+		{"", "PARENT", now, false, true}, {"", "CHILD", now, false, true}, {"", "idp:a", now, false, false},
+		{"", "/bob", now, false, false}, {"lab", "idp", now, false, false}, {"", "idp", time.Unix(1, 0), false, false},
+	} {
+		change, err := as("root").EndSessions(c.tenant, c.person, c.at)
+		require.NoError(t, err)
+		after := TableOf(owner, row, change.Put[0])
+		_, err = jwt.Principals(after, now)
+		assert.Equal(t, c.signIn, err != nil, c)
+		_, err = session.Principal(after, nil, now)
+		assert.Equal(t, c.session, err != nil, c)
+	}
+}

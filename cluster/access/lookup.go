@@ -30,7 +30,7 @@ type Table struct {
 	ids       btree.Map[uint64, *item]
 	suspended int
 	unseal    func(*messages.AccessRow) ([]byte, error)
-	lists     [messages.AccessKind_ACCESS_AUDIT_RULE + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
+	lists     [messages.AccessKind_ACCESS_REVOCATIONS + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
 
 	generation           uint64 // distinguishes the tables that share the caches
 	tokenCache, keyCache *callerCache

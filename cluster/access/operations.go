@@ -49,6 +49,7 @@ var (
 	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")
 
 	Write       = onObjects(model.ActionWrite, s3Put)
+	WritePublic = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put, "s3:PutObjectAcl")
 	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
 	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,9 @@ const (
 // chosenSubject begins a subject that the caller has chosen, so that it cannot pass for a verified identity.
 const chosenSubject = "session:"
 
+// maxSessionCreators limits a chain of sessions, because each audit record lists it.
+const maxSessionCreators = 64
+
 // Session is the content of a session token. It holds no rights, only the origin from which they are looked up.
 type Session struct {
 	Access  string `json:"a"`
@@ -34,6 +38,10 @@ type Session struct {
 	CredentialID uint64 `json:"c,omitempty"` // of the key or the issuer
 	ParentKey    string `json:"k,omitempty"` // empty for an issuer
 	ParentDigest []byte `json:"d,omitempty"` // identifies a key of the token file, which has no id
+
+	// CreatedBy is the lineage of the key or the sign-in, followed by the access keys of the sessions in between.
+	CreatedBy []string `json:"b,omitempty"`
+	Started   int64    `json:"t"` // Unix milliseconds; of the first of those sessions
 }
 
 // KeyLookup returns the secret key and the principal of an access key.
@@ -43,7 +51,7 @@ type KeyLookup = func(access string, now time.Time) (secret string, who *model.P
 func SessionOfKey(access, secret string, who *model.Principal, now time.Time) Session {
 	return Session{
 		PrincipalID: who.ID, CredentialID: who.CredentialID, ParentKey: access, ParentDigest: parentDigest(secret, who),
-		Expires: now.Add(MaxSession).Unix(),
+		Expires: now.Add(MaxSession).Unix(), CreatedBy: lineage(who), Started: now.UnixMilli(),
 	}
 }
 
@@ -52,7 +60,8 @@ func SessionOfKey(access, secret string, who *model.Principal, now time.Time) Se
 func SessionOfIssuer(who *model.Principal, now time.Time) Session {
 	return Session{
 		PrincipalID: who.ID, CredentialID: who.CredentialID, Subject: who.Subject,
-		Expires: max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
+		Expires:   max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
+		CreatedBy: lineage(who), Started: now.UnixMilli(),
 	}
 }
 
@@ -68,21 +77,31 @@ func (s Session) Narrow(name, policy string, until time.Time) (Session, error) {
 		return Session{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
 			"a session with a policy cannot start another one; use the credentials that started it")
 	}
+	if len(s.CreatedBy) >= maxSessionCreators {
+		return Session{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
+			"these credentials were delegated too often to start a session; use those that created them")
+	}
 	if s.Subject == "" && name != "" {
 		s.Subject = chosenSubject + name
+	}
+	if s.Access != "" {
+		s.CreatedBy = append(slices.Clip(s.CreatedBy), s.Access)
 	}
 	s.Access, s.Secret, s.Policy, s.Expires = "", "", policy, min(s.Expires, until.Unix())
 	return s, nil
 }
 
 // Principal returns the sender of the session's requests, with its current rights. It returns unauthenticated once the
-// key, the issuer or the principal is unusable. The caller checks s.Expires.
+// key, the issuer or the principal is unusable, or the session is revoked. The caller checks s.Expires.
 func (s Session) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
 	who, err := s.origin(t, keys, now)
 	if err != nil {
 		return nil, err
 	}
-	who.Source, who.Subject, who.SessionPolicy = model.SourceSession, s.Subject, s.Policy
+	if err := t.checkRevoked(who.Tenant, append(slices.Clip(s.CreatedBy), s.Access), s.Started); err != nil {
+		return nil, err
+	}
+	who.Source, who.Subject, who.SessionPolicy, who.CreatedBy = model.SourceSession, s.Subject, s.Policy, s.CreatedBy
 	who.Expires = earlierExpiry(who.Expires, time.Unix(s.Expires, 0))
 	return who, nil
 }

@@ -81,11 +81,12 @@ func (r *rig) randomAccess(rng *rand.Rand) *messages.ChangeAccess {
 			{Kind: &messages.AccessRow_Authority{Authority: &messages.AuthorityRow{}}},
 			{Kind: &messages.AccessRow_SealingKey{SealingKey: &messages.SealingKeyRow{}}},
 			{Kind: &messages.AccessRow_AuditRule{AuditRule: &messages.AuditRuleRow{}}},
-		}[rng.IntN(5<<rng.IntN(2))]
+			{Kind: &messages.AccessRow_Revocations{Revocations: &messages.RevocationsRow{}}},
+		}[rng.IntN(5+6*rng.IntN(2))]
 		if row.Name == "" {
 			row.Name = name
 		}
-		row.Tenant, row.Id, row.CreatedBy = tenant, rng.Uint64N(100), "ops"
+		row.Tenant, row.Id, row.CreatedBy = tenant, rng.Uint64N(100), []string{"/ops"}
 		row.ExpiresUnixMs, row.Suspended = rng.Int64N(2), rng.IntN(8) == 0
 		switch old := r.accessRow(row); {
 		case old == nil:

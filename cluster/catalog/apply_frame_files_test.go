@@ -313,6 +313,7 @@ func (t tree) setVersioning(m *messages.SetVersioning) {
 	t.mayIf(m.SetKeep, keep, "+ keep_versions_seconds")
 	if m.State != off {
 		t.may(rule, "+ state")
+		t.mayIf(m.ByAdmin || rowBefore[*messages.VersioningRow](t.frame, rule).GetState() != m.State, rule, "by_admin")
 		t.mayIf(rowBefore[*messages.VersioningRow](t.frame, rule).GetState() != enabled, rule, "complete_stamp")
 		t.mayIf(m.Lock != nil, rule, "lock")
 		return

@@ -39,7 +39,7 @@ func (s *randomSite) lock() *messages.ObjectLock {
 	period := 1000 * (1 + s.some(40))
 	return &messages.ObjectLock{
 		Mode: 1 + uint32(s.some(2)), UntilUnixMs: s.nowMs + int64(period), PeriodMs: period,
-		LegalHold: oneOf(s, nil, nil, new(true), new(false)),
+		LegalHold: oneOf(s, nil, nil, new(true), new(false)), HoldByAdmin: s.index%2 == 0,
 	}
 }
 
@@ -165,7 +165,7 @@ func (s *randomSite) lifecycleRules(prefix string) []*messages.LifecycleRule {
 func (s *randomSite) setVersioning(prefix string) {
 	m := &messages.SetVersioning{
 		Tenant: s.tenant, Prefix: prefix, State: oneOf(s, enabled, enabled, suspended, off), SetKeep: s.oneIn(4),
-		KeepSeconds: s.some(60),
+		KeepSeconds: s.some(60), ByAdmin: s.index%4 == 0,
 	}
 	if s.oneIn(4) {
 		m.Lock = oneOf(s, &messages.LockRule{}, &messages.LockRule{Mode: uint32(model.Compliance), Seconds: 9})
@@ -191,7 +191,7 @@ func (s *randomSite) rules() {
 		s.send(&messages.SetEncoding{
 			Tenant: s.tenant, Rule: &messages.EncodingRule{
 				Prefix: prefix, Compress: s.oneIn(2), Erasure: uint32(s.index%2) * uint32(model.SchemeOf(2, 2)),
-			}, Remove: s.oneIn(3),
+			}, Remove: s.oneIn(3), ByAdmin: s.index%3 == 0,
 		})
 	case 6:
 		s.send(&messages.Evict{Needs: []*messages.Evict_Need{{Disk: s.node(), Bytes: 1 + s.some(400)}}})

@@ -87,7 +87,7 @@ var frames = map[string]func(*frame){
 			t.amend(m.Path, m.VersionId, "lock.mode lock.until_unix_ms lock.ends_ms")
 		}
 		if m.Lock != nil && m.Lock.LegalHold != nil {
-			t.amend(m.Path, m.VersionId, "lock.legal_hold")
+			t.amend(m.Path, m.VersionId, "lock.legal_hold lock.hold_by_admin")
 		}
 	}),
 	"set_lifecycle": treeFrame(func(t tree, m *messages.SetLifecycle) {

@@ -51,7 +51,7 @@ func (s *randomSite) bucket() {
 	text := decimal(s.index)
 	s.send(&messages.ChangeBucket{Tenant: s.tenant, Name: oneOf(s, "m", "m2"), Row: oneOf(s, nil, &messages.BucketRow{
 		Policy: text, PolicyByAdmin: true, Cors: text, Location: text, Ownership: text, PublicAccessBlock: text,
-		Tags: text, PublicRead: true,
+		Tags: text, PublicRead: true, BlockByAdmin: true, OwnershipByAdmin: true,
 	})})
 }
 

@@ -122,3 +122,35 @@ func TestLock_ALinkChangesOnlyTagsAndACLOfALockedVersion(t *testing.T) {
 		assert.Len(t, b.versions(), 2, "forged %s", name)
 	}
 }
+
+func TestGuard_OnlyAnAdminWeakensTheVersioningAndTheHoldsOfAnAdmin(t *testing.T) {
+	r := newRig(t)
+	byAdmin := func(cmd *messages.Command) *messages.Command {
+		cmd.GetSetVersioning().ByAdmin = true
+		return cmd
+	}
+	r.mustDo(versioning("/v/tmp/", suspended))
+	r.refuses(model.CodeConflict, byAdmin(versioning("/v/", enabled)))
+	r.mustDo(byAdmin(versioning("/v/tmp/", suspended)))
+	r.mustDo(byAdmin(versioning("/v/", enabled)))
+	r.mustDo(byAdmin(lockRule("/m/", model.Compliance, 60)))
+	r.mustDo(r.put("/m/f", 10))
+	r.mustDo(setLock("/m/f", 0, &messages.ObjectLock{LegalHold: new(true), HoldByAdmin: true}))
+	for _, harmless := range []*messages.Command{
+		versioning("/v/", enabled), versioning("/v/a/", enabled), versioning("/v/tmp/a/", suspended),
+		lockRule("/m/", model.Compliance, 60), lockRule("/m/a/", model.Compliance, 90), versioning("/m/a/", off),
+		setLock("/m/f", 0, legalHold(true)),
+		setLock("/m/f", 0, &messages.ObjectLock{Mode: uint32(model.Compliance), UntilUnixMs: 1 << 42}),
+	} {
+		r.mustDo(harmless)
+	}
+	for _, lifts := range []*messages.Command{
+		versioning("/v/", suspended), versioning("/v/", off), versioning("/v/a/b/", suspended), lockRule("/m/", 0, 0),
+		lockRule("/m/", model.Governance, 90), lockRule("/m/a/", model.Compliance, 59),
+		setLock("/m/f", 0, legalHold(false)),
+	} {
+		r.refuses(model.CodePermissionDenied, lifts)
+	}
+	r.mustDo(byAdmin(versioning("/v/", off)))
+	r.mustDo(setLock("/m/f", 0, &messages.ObjectLock{LegalHold: new(false), HoldByAdmin: true}))
+}

@@ -109,10 +109,10 @@ func Check(set *messages.SetEncoding) error {
 }
 
 // CheckWriter returns permission_denied if a command needs an admin, because it removes or overrides the encryption of
-// a rule, or its named key. S3 may change a rule that it has created.
+// a rule, or its named key. S3 may change a rule that it has created, unless that is an admin's.
 func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) error {
 	old, encrypts := At(rules, set.Rule.Prefix), set.Rule.Encrypt && !set.Remove
-	if set.OnlyEncryption && old.GetInherits() {
+	if set.OnlyEncryption && old.GetInherits() && !old.ByAdmin {
 		rules, old = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old }),
 			nil
 	}
@@ -138,6 +138,10 @@ func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.En
 		rules = slices.Insert(rules, at, r)
 	}
 	for i := at; i < len(rules) && strings.HasPrefix(rules[i].Prefix, set.Rule.Prefix); i++ {
+		if guard := Guard(rules, rules[i].Prefix); !meets(rules[i], guard) { // it may be older than the guard
+			rules[i] = proto.CloneOf(rules[i])
+			rules[i].Encrypt, rules[i].KeyName = true, guard.KeyName
+		}
 		if rules[i].Inherits {
 			above := longest(rules[:i], rules[i].Prefix)
 			rules[i] = proto.CloneOf(rules[i])
@@ -163,6 +167,7 @@ func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *
 	return &messages.EncodingRule{
 		Prefix: set.Rule.Prefix, Erasure: layout.GetErasure(), Compress: layout.GetCompress(),
 		Encrypt: encryption.GetEncrypt(), KeyName: encryption.GetKeyName(), Inherits: inherits,
+		ByAdmin: set.ByAdmin || old.GetByAdmin() && old.Encrypt == encryption.GetEncrypt(),
 	}
 }
 

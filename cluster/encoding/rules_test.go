@@ -20,7 +20,9 @@ func command(text string) *messages.SetEncoding {
 	if has("4+2") {
 		rule.Erasure = uint32(model.SchemeOf(4, 2))
 	}
-	return &messages.SetEncoding{Tenant: "t", Rule: rule, Remove: has("rm"), OnlyEncryption: has("s3")}
+	return &messages.SetEncoding{
+		Tenant: "t", Rule: rule, Remove: has("rm"), OnlyEncryption: has("s3"), ByAdmin: has("admin"),
+	}
 }
 
 func after(commands string) (rules *messages.EncodingRules) {
@@ -100,5 +102,17 @@ func TestFor_EncryptsAnObjectIfAnyOfItsPossiblePathsIsEncrypted(t *testing.T) {
 	} {
 		rule := encoding.For(rules, area+"f00d")
 		assert.Equal(t, []any{key != "", key, uint32(7)}, []any{rule.Encrypt, rule.KeyName, rule.Erasure}, area)
+	}
+}
+
+func TestGuard_HoldsAgainstOlderRulesAndRenames(t *testing.T) {
+	rules := after("/m/a/x/ compress; /m/a/raw/ admin; /own/ encrypt key=k; /m/a/ admin encrypt key=k").Rules
+	assert.Equal(t, "k", encoding.For(rules, "/m/a/x/f").KeyName)
+	assert.False(t, encoding.For(rules, "/m/a/raw/f").Encrypt, "an admin's exception")
+	for move, allowed := range map[[2]string]bool{
+		{"/m/a/f", "/m/a/x/f"}: true, {"/m/a/", "/out/"}: true, {"/f", "/m/a/raw/f"}: true, {"/f", "/m"}: true,
+		{"/f", "/m/a/x/f"}: false, {"/own/f", "/m/a/f"}: false, {"/d/", "/m/"}: false, {"/m/a/", "/m/a/b/"}: false,
+	} {
+		assert.Equal(t, allowed, encoding.CheckMove(rules, move[0], move[1]) == nil, move)
 	}
 }

@@ -63,7 +63,7 @@ func Forbids(l, next *messages.ObjectLock, now Now, bypass bool) string {
 // Retain returns l with the retention of next, which may be none. Unless the date moves closer, the end on the expiry
 // clock does not either: otherwise repeating a retention under a wrong clock would shorten it.
 func Retain(l, next *messages.ObjectLock, now Now) *messages.ObjectLock {
-	out := &messages.ObjectLock{LegalHold: holdOf(l)}
+	out := &messages.ObjectLock{LegalHold: holdOf(l), HoldByAdmin: l.GetHoldByAdmin()}
 	if next.GetMode() != 0 {
 		out.Mode, out.UntilUnixMs = next.Mode, next.UntilUnixMs
 		out.EndsMs = now.RunningMs + max(next.PeriodMs, now.left(next.UntilUnixMs))
@@ -74,12 +74,19 @@ func Retain(l, next *messages.ObjectLock, now Now) *messages.ObjectLock {
 	return orNil(out)
 }
 
-// Hold returns l with the legal hold of next, if next sets one on or off.
+// Hold returns l with the legal hold of next, if next sets one on or off. An admin's hold stays one until its release.
 func Hold(l, next *messages.ObjectLock) *messages.ObjectLock {
-	return orNil(&messages.ObjectLock{
+	out := &messages.ObjectLock{
 		Mode: l.GetMode(), UntilUnixMs: l.GetUntilUnixMs(), EndsMs: l.GetEndsMs(),
 		LegalHold: cmp.Or(holdOf(next), holdOf(l)),
-	})
+	}
+	out.HoldByAdmin = out.GetLegalHold() && (l.GetHoldByAdmin() || next.GetLegalHold() && next.HoldByAdmin)
+	return orNil(out)
+}
+
+// Weaker reports whether a rule protects new versions less than another in any respect. nil is no object lock.
+func Weaker(r, than *messages.LockRule) bool {
+	return than != nil && (r == nil || r.Mode < than.Mode || r.Seconds < than.Seconds)
 }
 
 // New returns the lock of a new version: the requested one, or else with the directory's default retention. It returns
@@ -115,11 +122,11 @@ func Merge(l, incoming *messages.ObjectLock, now Now) *messages.ObjectLock {
 
 // Portable returns a lock without what only its own cluster can use. It returns nil for one that is not valid.
 func Portable(l *messages.ObjectLock) *messages.ObjectLock {
-	out := &messages.ObjectLock{Mode: l.GetMode(), UntilUnixMs: l.GetUntilUnixMs(), LegalHold: holdOf(l)}
+	out := &messages.ObjectLock{Mode: l.GetMode(), UntilUnixMs: l.GetUntilUnixMs()}
 	if !Valid(out) {
 		return nil
 	}
-	return orNil(out)
+	return Hold(out, l)
 }
 
 // RemoveAt postpones the time on the expiry clock at which a lifecycle rule removes a version, or some of its

@@ -43,6 +43,9 @@ type Principal struct {
 	Expires      time.Time // zero: never
 	// SessionPolicy narrows the rights of a session. It is an IAM policy in JSON, or empty.
 	SessionPolicy string
+	// CreatedBy names the people through whom the credential was delegated, the earliest first.
+	CreatedBy    []string
+	IssuedUnixMs int64 // of a JWT
 }
 
 // CredentialSource says where a credential is defined.

@@ -45,6 +45,7 @@ type Lock struct {
 	Until time.Time // with Mode
 	// Period is the time left until then, by the clock of the node that took the request. The retention lasts at least
 	// this long, even if the master's clock is ahead.
-	Period    time.Duration
-	LegalHold *bool // nil: not set
+	Period      time.Duration
+	LegalHold   *bool // nil: not set
+	HoldByAdmin bool  // with LegalHold
 }

@@ -25,11 +25,11 @@ type Credential struct {
 	Principal string     `json:"principal"`
 	Role      string     `json:"role"`
 	Grants    []Grant    `json:"grants"`
-	Source    string     `json:"source"`     // cluster, or file: the token file of the responding node
-	State     string     `json:"state"`      // active, expired or suspended
-	ExpiresAt *Timestamp `json:"expires_at"` // null: never
-	CreatedAt *Timestamp `json:"created_at"` // null: not known
-	CreatedBy string     `json:"created_by"`
+	Source    string     `json:"source"`               // cluster, or file: the token file of the responding node
+	State     string     `json:"state"`                // active, expired or suspended
+	ExpiresAt *Timestamp `json:"expires_at"`           // null: never
+	CreatedAt *Timestamp `json:"created_at"`           // null: not known
+	CreatedBy []string   `json:"created_by,omitempty"` // through every delegation, the earliest first
 	AccessKey string     `json:"access_key,omitempty"`
 	SecretKey string     `json:"secret_key,omitempty"`
 	Token     string     `json:"token,omitempty"`
@@ -82,4 +82,17 @@ type ResumeRequest struct {
 // Resumed counts the credentials and issuers that work again.
 type Resumed struct {
 	Resumed int64 `json:"resumed"`
+}
+
+// RevokeRequest revokes the credentials of a person, and all that go back to them.
+type RevokeRequest struct {
+	Person string `json:"person"`           // as in Credential.CreatedBy, or the access key of an STS session
+	Tenant string `json:"tenant,omitempty"` // default: all that the caller manages
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// Revoked is the response to a RevokeRequest. Its lists have texts such as "token acme/trainer".
+type Revoked struct {
+	Revoked []string `json:"revoked"`
+	Review  []string `json:"review"` // principals whose rights the person has set or widened; they stay
 }

@@ -38,6 +38,8 @@ type AuditRecord struct {
 	Tenant   string `json:"tenant,omitempty"`   // of the principal; empty: bound to the cluster
 	Operator bool   `json:"operator,omitempty"` // the principal may manage the cluster
 	Remote   string `json:"remote,omitempty"`
+	// CreatedBy names the people through whom the credential was delegated, the earliest first.
+	CreatedBy []string `json:"created_by,omitempty"`
 
 	Affected  string `json:"affected_tenant,omitempty"`
 	Method    string `json:"method,omitempty"`
@@ -60,7 +62,7 @@ type AuditFilter struct {
 	Action    string // a part of the method, operation, path or body, ignoring case
 	Outcome   string
 	Kind      string
-	Principal string // or the name of a credential, or an identity
+	Principal string // or the name of a credential, an identity, or a creator
 	Tenant    string // of the principal, or the affected one
 }
 

@@ -24,9 +24,10 @@ type IssuerRequest struct {
 type Issuer struct {
 	Name string `json:"name"`
 	IssuerRequest
-	State     string     `json:"state"`             // active, expired or suspended
-	Problem   string     `json:"problem,omitempty"` // why the responding node cannot fetch its keys or endpoints
-	ExpiresAt *Timestamp `json:"expires_at"`        // null: never
+	State     string     `json:"state"`                // active, expired or suspended
+	Problem   string     `json:"problem,omitempty"`    // why the responding node cannot fetch its keys or endpoints
+	ExpiresAt *Timestamp `json:"expires_at"`           // null: never
+	CreatedBy []string   `json:"created_by,omitempty"` // of the issuer and of its mappings
 }
 
 // IssuerList has all issuers, by name.

@@ -55,7 +55,7 @@ type JoinToken struct {
 	Rejoin    bool       `json:"rejoin"`
 	State     string     `json:"state"` // active, expired or suspended
 	ExpiresAt *Timestamp `json:"expires_at"`
-	CreatedBy string     `json:"created_by"`
+	CreatedBy []string   `json:"created_by,omitempty"` // through every delegation, the earliest first
 	Token     string     `json:"token,omitempty"`
 	Command   string     `json:"command,omitempty"`
 }

@@ -25,6 +25,7 @@ func By(a Action, who *model.Principal, at time.Time) Action {
 	if who != nil {
 		a.Principal, a.Role, a.Tenant, a.Operator = who.Name, string(who.Role), who.Tenant, IsOperator(who)
 		a.Name, a.Source, a.Identity = cmp.Or(who.Credential, who.Name), string(who.Source), who.Subject
+		a.CreatedBy = who.CreatedBy
 	}
 	return a
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -119,12 +120,14 @@ func showIssuer(c *request.Call, row *messages.AccessRow, now time.Time) api.Iss
 	issuer := row.GetIssuer()
 	shown := api.Issuer{
 		Name: row.Name, State: stateOf(row), ExpiresAt: render.OptionalTimestamp(row.ExpiresUnixMs),
+		CreatedBy: row.CreatedBy,
 		IssuerRequest: api.IssuerRequest{
 			URL: issuer.Url, Audiences: issuer.Audiences, ClientID: issuer.ClientId, Scopes: issuer.Scopes,
 			CAPEM: issuer.CaPem, JWKS: issuer.Jwks,
 		},
 	}
 	for _, m := range issuer.Mappings {
+		shown.CreatedBy = access.Union(shown.CreatedBy, m.CreatedBy)
 		claims := map[string]string{}
 		for _, match := range m.Claims {
 			claims[match.Claim] = match.Pattern

@@ -55,7 +55,7 @@ func openForChange(c *request.Call, s scope) (*view, error) {
 	if c.Env.Config.Tokens == nil {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"this node has no authentication, so a credential would restrict nobody; start it with --secure or "+
-				"--secure or --auth-tokens")
+				"--auth-tokens")
 	}
 	if !s.unnamed {
 		c.AuditTenant = s.tenant

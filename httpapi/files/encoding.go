@@ -112,13 +112,23 @@ func RemoveEncoding(c *request.Call) error {
 func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, err error) {
 	// The audit log cuts a body short, so padding could hide the rule.
 	c.AuditDetail = fmt.Sprintf("tenant=%s prefix=%q encrypt=%t", set.Tenant, set.Rule.Prefix, set.Rule.Encrypt)
-	if !access.Holds(c.Who, model.ActionAdmin) {
+	set.ByAdmin = access.Holds(c.Who, model.ActionAdmin)
+	if !set.ByAdmin {
 		rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant)
 		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
 			return false, err
 		}
 	}
 	return c.Env.Gateway.SetEncoding(c.Context(), set)
+}
+
+// checkMove rejects a rename that would get around the encryption of an admin's rule.
+func checkMove(c *request.Call, from, to string) error {
+	if access.Holds(c.Who, model.ActionAdmin) {
+		return nil
+	}
+	rules, err := c.Env.Gateway.EncodingRules(c.Context(), c.Tenant())
+	return cmp.Or(err, encoding.CheckMove(rules, from, to))
 }
 
 func answerEstimate(c *request.Call, set *messages.SetEncoding) error {

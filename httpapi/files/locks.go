@@ -32,6 +32,7 @@ func ChangeLock(c *request.Call) error {
 		f.Check(c.Authorize(access.SetRetention, access.File, path))
 	}
 	if f.Has("legal_hold") {
+		change.Lock.HoldByAdmin = access.Holds(c.Who, model.ActionAdmin)
 		f.Check(c.Authorize(access.SetLegalHold, access.File, path))
 	}
 	if bypass {

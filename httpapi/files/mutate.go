@@ -69,6 +69,9 @@ func Move(c *request.Call) error {
 		return moveDirectory(c, f)
 	}
 	r, err := readRelocation(c, f, access.MoveFrom)
+	if err == nil {
+		err = checkMove(c, r.from, r.to)
+	}
 	if err != nil {
 		return err
 	}
@@ -95,6 +98,9 @@ func moveDirectory(c *request.Call, f *parse.Fields) error {
 		return err
 	}
 	if err := c.Authorize(access.CopyTo, access.Tree, to); err != nil {
+		return err
+	}
+	if err := checkMove(c, from, to); err != nil {
 		return err
 	}
 	files, err := Releases(c).MoveDirectory(c.Context(), from, to, overwrite)

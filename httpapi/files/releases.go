@@ -140,6 +140,9 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 		return model.Errorf(model.CodePermissionDenied, "publish",
 			"the owner of this staging area can still change it; approve its content with expect_digest")
 	}
+	if taking == access.MoveFrom {
+		return checkMove(c, from, dir)
+	}
 	return nil
 }
 

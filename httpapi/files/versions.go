@@ -265,7 +265,7 @@ func ChangeVersioning(c *request.Call) error {
 	state, known := versioningStates[name]
 	f.Require(known, `the field "state" must be "enabled", "suspended" or "off"`)
 	rule := &messages.SetVersioning{
-		Tenant: c.Tenant(), State: state, Prefix: f.Text("prefix"),
+		Tenant: c.Tenant(), State: state, Prefix: f.Text("prefix"), ByAdmin: access.Holds(c.Who, model.ActionAdmin),
 		SetKeep: f.Has("keep_seconds"), KeepSeconds: f.Count("keep_seconds"), Lock: decodeLockRule(f),
 	}
 	if f.Err != nil {

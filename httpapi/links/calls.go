@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
+	"tiercel/internal/data/links"
 	"tiercel/messages"
 )
 
@@ -56,7 +57,7 @@ func ServeCall(c *request.Call) error {
 	if err := x.reserveAnswer(asked); err != nil {
 		return err
 	}
-	answer, err := c.Env.Config.Links.Serve(c.Context(), asked)
+	answer, err := c.Env.Config.Links.Serve(links.WithCaller(c.Context(), c.Who.Name), asked)
 	if cfg := &c.Env.Config; cfg.Audit != nil {
 		Audit{By: *c.AuditAction(), Write: cfg.Audit, Watched: cfg.Watched}.Call(asked, answer, err)
 	}

@@ -15,6 +15,7 @@ type Need struct {
 	Open    bool          // no token at all
 	Anybody bool          // a valid token, even one without grants
 	Actions model.Actions // at least one of them, on some path
+	Also    model.Actions // if set, all of these and of Actions, on all paths
 	Tenant  bool          // concerns one tenant's files; other routes ignore X-Tenant-ID
 	Audited bool          // a management action: it goes into the audit log, refused ones too
 	Form    bool          // token and tenant may come as an HTML form
@@ -36,6 +37,8 @@ var (
 	NeedMetrics = Need{Actions: model.ActionMetrics}
 	NeedWatch   = Need{Actions: model.ActionMonitor}
 	NeedManage  = Need{Actions: model.ActionManage, Audited: true}
+	// Backups and links take the data of any tenant out of the cluster.
+	NeedExport = Need{Actions: model.ActionManage, Also: model.FileActions | model.ActionAdmin, Audited: true}
 	// The route for another cluster. The handler checks the tenant, which is in the body.
 	NeedLink = Need{Actions: model.ActionLink}
 )
@@ -114,6 +117,10 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 func (n Need) Check(who *model.Principal) error {
 	if n.Open || n.Anybody {
 		return nil
+	}
+	if n.Also != 0 {
+		all := &access.Request{Who: who, Path: "/", Actions: n.Actions | n.Also}
+		return access.Decide(all).Err(all)
 	}
 	r := access.Request{Who: who, Path: "/", Scope: access.Somewhere}
 	for r.Actions = 1; r.Actions <= n.Actions; r.Actions <<= 1 {

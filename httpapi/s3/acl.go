@@ -90,7 +90,7 @@ func (r *request) addBucketACL(row *bucketRow) error {
 	case public && err == nil: // the directory may have files already
 		err = r.mayMakePublic()
 	}
-	row.PublicRead, row.Ownership = public, ownership
+	row.PublicRead, row.Ownership, row.OwnershipByAdmin = public, ownership, ownership == ownerEnforced && r.isAdmin()
 	return err
 }
 

@@ -71,7 +71,8 @@ func (r *request) attributes() (a *attributes, err error) {
 		a.meta.Headers[i] = r.field(name)
 	}
 	a.meta.Headers[model.ContentEncoding] = plainEncoding(a.meta.Headers[model.ContentEncoding])
-	return a, cmp.Or(model.CheckContentType(a.contentType), r.addRedirect(a), r.addTags(a), r.addACL(a), r.addLock(a))
+	return a, cmp.Or(model.CheckContentType(a.contentType), r.addRedirect(a), r.addTags(a), r.addACL(a), r.addLock(a),
+		r.checkKeyOf(a))
 }
 
 // request returns a write of an empty file with these attributes.

@@ -195,12 +195,13 @@ func (r *request) deleteBucket() error {
 		}
 		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
-	if err := cmp.Or(r.checkNoReleases(), r.checkNoStaging()); err != nil {
+	if err := cmp.Or(r.mayDeleteSettings(b), r.checkNoReleases(), r.checkNoStaging()); err != nil {
 		return err
 	}
 	for _, rule := range slices.Backward(rules) {
 		if err == nil && rule.Prefix != "/" {
-			err = r.Store.SetVersioning(r.ctx, &messages.SetVersioning{Tenant: r.Tenant, Prefix: rule.Prefix})
+			err = r.Store.SetVersioning(r.ctx,
+				&messages.SetVersioning{Tenant: r.Tenant, Prefix: rule.Prefix, ByAdmin: r.isAdmin()})
 		}
 	}
 	if err == nil {

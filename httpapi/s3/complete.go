@@ -135,7 +135,9 @@ func (c *completion) choose(file *messages.FileAttributes, stored multipart.Part
 	}
 	file.Lock = deferredLock(upload)
 	meta := model.DecodeMeta(file.Meta)
-	for _, key := range []model.SystemKey{metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold} {
+	for _, key := range []model.SystemKey{
+		metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold, metaAdminHold,
+	} {
 		meta.Set(key, "")
 	}
 	file.Digests = &messages.Digests{

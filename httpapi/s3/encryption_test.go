@@ -251,3 +251,45 @@ func TestCustomerKey_IsNeededToSeeTheChecksumsOfAnUpload(t *testing.T) {
 		assert.Contains(t, s.want("", "writer", r[0], r[1], key...), "<ChecksumCRC", r[0])
 	}
 }
+
+func TestGuards_OnlyAnAdminLiftsThoseOfAnAdmin(t *testing.T) {
+	block := "<" + rootPublicBlock + "><BlockPublicAcls>true</BlockPublicAcls></" + rootPublicBlock + ">"
+	owner := "<OwnershipControls><Rule><ObjectOwnership>" + ownerEnforced +
+		"</ObjectOwnership></Rule></OwnershipControls>"
+	named := strings.Replace(encryptAll, "AES256</SSEAlgorithm>",
+		"aws:kms</SSEAlgorithm><KMSMasterKeyID>k</KMSMasterKeyID>", 1)
+	for setting, c := range map[string]struct{ guard, weaker string }{
+		"publicAccessBlock": {block, strings.ReplaceAll(block, "BlockPublicAcls", "BlockPublicPolicy")},
+		"ownershipControls": {owner, strings.Replace(owner, ownerEnforced, "ObjectWriter", 1)},
+		"encryption":        {named, encryptAll},
+		"policy":            {policyText(says(deny, "reader", "*", "/*")), policyText(says(deny, "reader", "*", "/a"))},
+	} {
+		s, target := siteOf(t, &rowStore{rows: map[string]*messages.FileRow{}}), " /pail?"+setting
+		s.want("", "writer", "PUT /pail", "")
+		s.want("", "writer", "PUT"+target, c.guard)
+		s.want("", "writer", "DELETE"+target, "")
+		s.want("", "admin", "PUT"+target, c.guard)
+		s.send(s.request("writer", "PUT"+target, c.guard)) // repeating it must not make it the writer's
+		s.want(forbidden, "writer", "PUT"+target, c.weaker)
+		s.want(forbidden, "writer", "DELETE"+target, "")
+		s.want(forbidden, "writer", "DELETE /pail", "")
+		s.want("", "admin", "DELETE"+target, "")
+		s.want("", "writer", "DELETE /pail", "")
+	}
+}
+
+func TestGuards_HeadersOfAWriteDoNotOverrideThem(t *testing.T) {
+	s := loopbackSite(t)
+	s.store.encodings = []*messages.EncodingRule{{Prefix: "/pail/", Encrypt: true, KeyName: "k", ByAdmin: true}}
+	s.store.versioning = []*messages.VersioningRow{
+		{Prefix: "/pail/", ByAdmin: true, Lock: &messages.LockRule{Mode: uint32(model.Compliance), Seconds: 60}},
+	}
+	until := fieldLockUntil + ": 2999-01-01T00:00:00Z"
+	for _, h := range [][]string{{withDefault}, withNamed("x"), withKey(1), {until, fieldLockMode + ": GOVERNANCE"}} {
+		s.want(forbidden, "writer", "PUT /pail/a", "", h...)
+		s.want(forbidden, "writer", "POST /pail/a?uploads", "", h...)
+		s.want(forbidden, "writer", "PUT /pail/a", "", append(h, "x-amz-copy-source: pail/open/a")...)
+		s.want("", "admin", "PUT /pail/a", "", h...)
+	}
+	s.want("", "writer", "PUT /pail/a", "", append(withNamed("k"), until, fieldLockMode+": COMPLIANCE")...)
+}

@@ -80,7 +80,7 @@ func TestPolicy_ADenyOutlastsTheKey(t *testing.T) {
 		s.want(forbidden, "NEW", "GET /pail/shut/a", "")
 		text := s.want("", "writer", "GET /pail?policy", "")
 		assert.Contains(t, text, stored)
-		s.want("", "writer", "PUT /pail?policy", text)
+		s.want("", "admin", "PUT /pail?policy", text)
 	}
 }
 

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
@@ -28,6 +30,7 @@ const (
 	metaLockMode  model.SystemKey = model.MetaHidden + "lock"
 	metaLockUntil model.SystemKey = model.MetaHidden + "until" // unix milliseconds
 	metaLegalHold model.SystemKey = model.MetaHidden + "hold"
+	metaAdminHold model.SystemKey = model.MetaHidden + "admin" // set if the hold is an admin's
 )
 
 var (
@@ -135,6 +138,21 @@ func (r *request) addLock(a *attributes) error {
 	if err == nil && rule.GetLock() == nil {
 		return s3err.InvalidRequest("Bucket is missing ObjectLockConfiguration")
 	}
+	a.lock.HoldByAdmin = hold == "ON" && r.isAdmin()
+	return cmp.Or(err, r.checkRetentionOf(a))
+}
+
+// checkRetentionOf rejects a new object that asks for a weaker retention than the default of an admin's rule.
+func (r *request) checkRetentionOf(a *attributes) error {
+	const skew = 15 * time.Minute // of the client's clock, as for its signature
+	if a.lock.Mode == model.NoRetention || r.isAdmin() {
+		return nil
+	}
+	reply, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.VersioningQuery{Prefix: a.path})
+	asked := &messages.LockRule{Mode: uint32(a.lock.Mode), Seconds: uint64(a.lock.Period.Seconds() + skew.Seconds())}
+	if rules := reply.GetRules(); len(rules) > 0 {
+		return r.mayLift(rules[0].ByAdmin && lock.Weaker(asked, rules[0].Lock), "default retention")
+	}
 	return err
 }
 
@@ -143,6 +161,9 @@ func (r *request) deferLock(a *attributes) {
 	if a.meta.Set(metaLegalHold, r.field(fieldLegalHold)); a.lock.Mode != model.NoRetention {
 		a.meta.Set(metaLockMode, modeName(a.lock.Mode))
 		a.meta.Set(metaLockUntil, strconv.FormatInt(messages.LockOf(a.lock).UntilUnixMs, 10))
+	}
+	if a.lock.HoldByAdmin {
+		a.meta.Set(metaAdminHold, "true")
 	}
 	a.lock = model.Lock{}
 }
@@ -153,7 +174,7 @@ func deferredLock(upload *messages.FileRow) *messages.ObjectLock {
 	until := time.UnixMilli(unixMs)
 	return messages.LockOf(model.Lock{
 		Mode: lockModes[metaLockMode.In(upload.Meta)], Until: until, Period: time.Until(until),
-		LegalHold: holds[metaLegalHold.In(upload.Meta)],
+		LegalHold: holds[metaLegalHold.In(upload.Meta)], HoldByAdmin: metaAdminHold.In(upload.Meta) != "",
 	})
 }
 
@@ -224,7 +245,8 @@ func (r *request) putLegalHold() error {
 	if r.decode("LegalHold", &in) != nil || holds[in.Status] == nil {
 		return s3err.MalformedXML
 	}
-	return r.changeLock(&messages.ChangeVersion{Lock: messages.LockOf(model.Lock{LegalHold: holds[in.Status]})})
+	hold := model.Lock{LegalHold: holds[in.Status], HoldByAdmin: r.isAdmin()}
+	return r.changeLock(&messages.ChangeVersion{Lock: messages.LockOf(hold)})
 }
 
 // changeLock applies a change to the version by which the request was authorized.

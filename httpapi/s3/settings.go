@@ -122,7 +122,55 @@ func (r *request) putPublicAccessBlock() error {
 	if err != nil {
 		return err
 	}
-	return r.changeSettings(func(b *bucketRow) { b.PublicAccessBlock = string(text[len(xml.Header):]) }, nil)
+	return r.setBlock(in, string(text[len(xml.Header):]))
+}
+
+func (r *request) deletePublicAccessBlock() error {
+	return r.noContent(r.setBlock(publicAccessBlock{}, ""))
+}
+
+// setBlock replaces the public access block. text is its stored form.
+func (r *request) setBlock(block publicAccessBlock, text string) error {
+	return r.changeSettings(func(b *bucketRow) {
+		b.PublicAccessBlock, b.BlockByAdmin = text, block != publicAccessBlock{} && (b.BlockByAdmin || r.isAdmin())
+	}, func(b *record) error {
+		return r.mayLift(b.row.GetBlockByAdmin() && !block.includes(b.block), "public access block")
+	})
+}
+
+// includes reports whether b has all flags of other.
+func (b publicAccessBlock) includes(other publicAccessBlock) bool {
+	return (b.BlockPublicAcls || !other.BlockPublicAcls) && (b.IgnorePublicAcls || !other.IgnorePublicAcls) &&
+		(b.BlockPublicPolicy || !other.BlockPublicPolicy) && (b.RestrictPublicBuckets || !other.RestrictPublicBuckets)
+}
+
+// mayLift rejects a request that lifts a guard of an admin, unless it comes from an admin.
+func (r *request) mayLift(lifts bool, guard string) error {
+	if lifts && !r.isAdmin() {
+		return s3err.Denied("an admin has set the %s; weakening or removing it needs the action admin", guard)
+	}
+	return nil
+}
+
+// mayDeleteSettings rejects the deletion of a bucket if the next one of that name would lack a guard of an admin. The
+// catalog guards its versioning.
+func (r *request) mayDeleteSettings(b *record) error {
+	rule, err := r.encodingRule("/" + r.bucket + "/")
+	return cmp.Or(err, r.mayLift(b.row.GetBlockByAdmin(), "public access block"),
+		r.mayLift(b.row.GetOwnershipByAdmin(), "object ownership"),
+		r.mayLift(rule.GetInherits() && rule.ByAdmin, "default encryption"))
+}
+
+// checkKeyOf rejects a new object that asks for another key than the one in an admin's rule.
+func (r *request) checkKeyOf(a *attributes) error {
+	if a.encryption.Mode == model.NotEncrypted || r.isAdmin() {
+		return nil
+	}
+	rules, err := r.Store.EncodingRules(r.ctx, r.Tenant)
+	if name := encoding.Guard(rules, a.path).GetKeyName(); name != "" && name != a.encryption.KeyName {
+		return s3err.Denied("an admin's rule requires the key %q here; name it, or send no encryption header", name)
+	}
+	return err
 }
 
 const (
@@ -155,11 +203,20 @@ func (r *request) putOwnership() error {
 	if r.decode(rootOwnership, &in) != nil || len(in.Rules) != 1 || !slices.Contains(ownerships, in.Rules[0]) {
 		return s3err.MalformedXML
 	}
-	return r.changeSettings(func(b *bucketRow) { b.Ownership = in.Rules[0] }, func(b *record) error {
-		if in.Rules[0] == ownerEnforced && b.row.GetPublicRead() {
+	return r.setOwnership(in.Rules[0])
+}
+
+func (r *request) deleteOwnership() error { return r.noContent(r.setOwnership("")) }
+
+func (r *request) setOwnership(ownership string) error {
+	enforced := ownership == ownerEnforced
+	return r.changeSettings(func(b *bucketRow) {
+		b.Ownership, b.OwnershipByAdmin = ownership, enforced && (b.OwnershipByAdmin || r.isAdmin())
+	}, func(b *record) error {
+		if enforced && b.row.GetPublicRead() {
 			return errACLWithOwnership
 		}
-		return nil
+		return r.mayLift(b.row.GetOwnershipByAdmin() && !enforced, "object ownership")
 	})
 }
 
@@ -263,7 +320,7 @@ func (r *request) deleteEncryption() error { return r.noContent(r.setEncryption(
 // setEncryption changes the encryption in the bucket's encoding rule. Without encrypt, the next shorter rule decides.
 func (r *request) setEncryption(encrypt bool, keyName string) error {
 	set := &messages.SetEncoding{
-		Tenant: r.Tenant, OnlyEncryption: true,
+		Tenant: r.Tenant, OnlyEncryption: true, ByAdmin: r.isAdmin(),
 		Rule: &messages.EncodingRule{Prefix: "/" + r.bucket + "/", Encrypt: encrypt, KeyName: keyName},
 	}
 	if !r.isAdmin() {

@@ -51,7 +51,7 @@ func (r *request) putVersioning() error {
 	if err := r.decode(rootVersioning, &in); err != nil {
 		return err
 	}
-	rule := &messages.SetVersioning{Tenant: r.Tenant, Prefix: "/" + r.bucket + "/"}
+	rule := &messages.SetVersioning{Tenant: r.Tenant, Prefix: "/" + r.bucket + "/", ByAdmin: r.isAdmin()}
 	switch {
 	case in.MfaDelete != "" && in.MfaDelete != "Disabled":
 		return s3err.Unsupported("MfaDelete is not supported; nothing was changed")
@@ -154,6 +154,7 @@ func (d defaultRetention) rule() (*messages.LockRule, error) {
 func (r *request) setLockRule(lock *messages.LockRule) error {
 	return r.Store.SetVersioning(r.ctx, &messages.SetVersioning{
 		Tenant: r.Tenant, Prefix: "/" + r.bucket + "/", State: messages.VersioningState_VERSIONING_ENABLED, Lock: lock,
+		ByAdmin: r.isAdmin(),
 	})
 }
 

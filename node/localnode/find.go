@@ -78,5 +78,8 @@ func read(dir string, trustDir bool) (*Node, error) {
 	if err != nil || !strings.HasPrefix(n.Server, "https://") {
 		return nil, errors.New("it is damaged; restart the node") // the parser's error may quote the token
 	}
-	return &n, nil
+	if n.Socket != "" {
+		err = n.fetchToken()
+	}
+	return &n, err
 }

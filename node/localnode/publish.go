@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -24,9 +25,11 @@ type Node struct {
 	Server     string `yaml:"server"`     // the URL for this machine
 	Advertised string `yaml:"advertised"` // the URL for other machines
 	CA         string `yaml:"tls-ca"`
-	Token      string `yaml:"token"`
+	Token      string `yaml:"token,omitempty"`
+	Socket     string `yaml:"token-socket,omitempty"` // in the file instead of Token; see Listen
 
-	locked *os.File // the published file; its lock shows that a running process has written it
+	listener *net.UnixListener // of Socket
+	locked   *os.File          // the published file; its lock shows that a running process has written it
 }
 
 // admin has a reserved name, so no other principal can be mistaken for it.
@@ -41,7 +44,11 @@ func (n *Node) Publish(dir string) (err error) {
 		return err
 	}
 	return atomicfile.Write(filepath.Join(dir, FileName), func(f *os.File) error {
-		text, err := yaml.Marshal(n)
+		stored := *n
+		if n.Socket != "" {
+			stored.Token = ""
+		}
+		text, err := yaml.Marshal(stored)
 		if err == nil {
 			_, err = f.Write(text)
 		}

@@ -69,7 +69,14 @@ func (s *serving) publishLocal() {
 				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
 			}
 		}
-		if err = local.Publish(s.cfg.DataDir); err == nil {
+		if s.hasKeyring() {
+			err = local.Listen()
+		}
+		if err == nil {
+			err = local.Publish(s.cfg.DataDir)
+		}
+		if err == nil {
+			s.secrets.local = local
 			s.identity.AddBearer(local.Identify)
 		}
 	}

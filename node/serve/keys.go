@@ -16,8 +16,19 @@ import (
 const keyCommandEvery = time.Minute
 
 func keyringSource(cfg config.Server) keyring.Source {
-	return keyring.Source{File: cfg.Keyring, Command: cfg.KeyringCommand, DataDir: cfg.DataDir}
+	source := keyring.Source{
+		File: cfg.Keyring, Command: cfg.KeyringCommand, DataDir: cfg.DataDir,
+		Secrets:      []string{cfg.AuthTokens, cfg.LinkSecrets, cfg.TLSKey, cfg.Hub.Upstream.TokenFile},
+		NeedsDefault: cfg.Managed() || cfg.AuthTokens != "",
+	}
+	for _, disk := range cfg.Disks {
+		source.Disks = append(source.Disks, disk.Path)
+	}
+	return source
 }
+
+// hasKeyring reports whether secrets must be kept out of the data directory, or be encrypted there.
+func (s *serving) hasKeyring() bool { return s.cfg.Keyring != "" || s.cfg.KeyringCommand != "" }
 
 // openKeyring reads the keyring, and reads it again when its file changes and on SIGHUP.
 func (s *serving) openKeyring() (err error) {

@@ -16,9 +16,11 @@ type nodeLinks struct {
 }
 
 func (s *serving) newLinks() *nodeLinks {
-	return &nodeLinks{client: s.client, Service: links.New(links.Config{
-		Cluster: s.client, Env: s.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink,
-	})}
+	cfg := links.Config{Cluster: s.client, Env: s.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink}
+	if s.authenticates() {
+		cfg.Policies = s.policies.All
+	}
+	return &nodeLinks{client: s.client, Service: links.New(cfg)}
 }
 
 // Plan implements httpapi.Links.

@@ -26,7 +26,7 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 	managed, err := authority.Open(ctx, authority.Config{
 		Env: s.env, DataDir: s.cfg.DataDir, CAFile: s.cfg.ManagedCA(), Join: s.cfg.Join, JoinToken: s.cfg.JoinToken,
 		TLSLifetime: s.cfg.TLSLifetime, Identity: s.data.Dir.Identity(), Names: names, Keys: s.secrets.keys,
-		Records: s.secrets.audit, Log: s.log,
+		Wrappers: s.secrets.keys.Defaults, Records: s.secrets.audit, Log: s.log,
 	})
 	if err != nil {
 		return nil, err
@@ -69,8 +69,12 @@ func (s *serving) printJoinCommand(stdout io.Writer) {
 	if s.secrets.managed == nil || s.secrets.managed.FirstCommand() == "" {
 		return
 	}
-	s.log.Info("other nodes join with the command in this file",
-		"path", filepath.Join(s.cfg.DataDir, authority.CommandFile))
+	if s.hasKeyring() {
+		s.log.Info("to add a node, get a token with 'tiercel access join-token create'")
+	} else {
+		s.log.Info("other nodes join with the command in this file",
+			"path", filepath.Join(s.cfg.DataDir, authority.CommandFile))
+	}
 	if s.cfg.Audit.Collector != config.Stdout && s.cfg.LogFormat != "json" && os.Getenv("JOURNAL_STREAM") == "" &&
 		os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
 		fmt.Fprintf(stdout, "To add a node, run this on it:\n%s\n", s.secrets.managed.FirstCommand())

@@ -21,6 +21,7 @@ import (
 	"tiercel/internal/trust/licensing"
 	"tiercel/internal/trust/tokens"
 	"tiercel/node/config"
+	"tiercel/node/localnode"
 	"tiercel/node/peer"
 	"tiercel/node/watch"
 )
@@ -33,6 +34,7 @@ type secrets struct {
 	tokens  *tokens.Live    // nil: anybody may do anything
 	certs   *certs.Live     // nil: plain TCP
 	managed *authority.Node // nil: certs come from files
+	local   *localnode.Node // nil: there is no local token
 	audit   *audit.Log
 	peers   *peer.Dialer
 	keys    *keyring.Live

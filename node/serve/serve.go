@@ -249,7 +249,8 @@ func (s *serving) startNode(ctx context.Context) error {
 	}
 	s.attachManaged()
 	s.registerMetrics()
-	s.links, s.policies = s.newLinks(), s3.NewBucketCache(s.client)
+	s.policies = s3.NewBucketCache(s.client)
+	s.links = s.newLinks()
 	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
 	s.replayer = &recovery.Replayer{Cluster: s.client, FS: s.data.Dir.FS, Log: s.log}
 	s.ofFiles.Store(new(s.fileWarnings()))

@@ -32,6 +32,7 @@ func (s *serving) tasks() []task.Task {
 	addIf(s.authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
 	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
+	addIf(sec.local != nil && sec.local.Socket != "", task.Task{Name: "local-token", Run: sec.local.Serve})
 	addIf(s.mirror != nil, task.Task{Name: "mirror", Run: s.runMirror})
 	addIf(sec.certs.Nodes() != nil, task.Task{Name: "removed-nodes", Run: s.excludeRemoved})
 	return append(tasks, sec.reloads...)

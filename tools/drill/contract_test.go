@@ -125,6 +125,7 @@ var refused = map[string]int{}
 var needAuthentication = []string{
 	"setIssuer", "deleteIssuer",
 	"createToken", "revokeToken", "createKey", "revokeKey", "setPrincipal", "deletePrincipal", "resumeAccess",
+	"revokePerson",
 }
 
 // needManaged are the operations that a node without --secure rejects with 409.

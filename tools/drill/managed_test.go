@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"encoding/json"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -267,4 +268,53 @@ func TestContract_TheOperationsOfAManagedCluster(t *testing.T) {
 	for _, id := range needManaged {
 		w.try(operations[slices.IndexFunc(operations, func(o *operation) bool { return o.OperationID == id })], true)
 	}
+}
+
+func TestManaged_WithAKeyringTheDiskHasNoSecretAndSurvivesARotation(t *testing.T) {
+	ring, n := filepath.Join(t.TempDir(), "keyring.yaml"), newManagedNode(t)
+	n.must("keyring", "create", ring)
+	n.start("--secure").ready()
+	require.Contains(t, string(n.file("tls/node.json")), `"key"`)
+	n.start("--keyring", ring).ready().put("/f")
+	before := string(n.file("tls/node.json"))
+	assert.NotRegexp(t, `"key"|tiercel_\w{30}|tiercel_join`, before+string(n.file("local.yaml")))
+	assert.NoFileExists(t, n.path("tls/join-command"))
+
+	n.must("keyring", "rotate", ring)
+	n.soon("keyring", "rewrite")
+	n.await("both versions wrap the key", func() bool {
+		var stored struct{ Wrapped [][]byte }
+		return json.Unmarshal(n.file("tls/node.json"), &stored) == nil && len(stored.Wrapped) == 2
+	})
+	n.start().exits("--keyring")
+	text, err := os.ReadFile(ring)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(ring, text[strings.LastIndex(string(text), "- {"):], 0o600))
+	n.start("--keyring", ring).ready().must("ls", "/")
+}
+
+func TestManaged_OneCommandRevokesAllThatAPersonHasCreated(t *testing.T) {
+	n := newManagedNode(t).start("--secure").ready()
+	create := func(name string, flags ...string) string {
+		return strings.TrimSpace(n.must(append(strings.Fields("access token create -q --cluster "+name), flags...)...))
+	}
+	eve, bob := create("eve", "--role=admin"), create("bob", "--role=admin")
+	hop := create("hop", "--role=admin", "--token="+eve)
+	last := create("last", "--principal=bob", "--token="+hop)
+	n.must("access", "key", "create", "job", "--role=read-only", "--token", last)
+	n.must("access", "join-token", "create", "--token", last)
+	n.must("access", "token", "revoke", "hop")
+	assert.Contains(t, n.must("access", "key", "list"), "/node:local > /eve > /hop > /bob:last")
+	n.await("the audit log names her", func() bool {
+		return strings.Contains(n.must("audit", "--principal", "/eve"), "bob(last)")
+	})
+	out, _ := n.try("access", "revoke", "/eve", "--token", last)
+	assert.Contains(t, out, "your own credential")
+	const all = `(?s)join_token /join.*token /eve.*token /last.*key default/job`
+	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--dry-run"))
+	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--token", bob))
+	assert.NotContains(t, n.must("access", "token", "list", "--token", bob), "/eve")
+
+	out, _ = n.try("backup", n.dir+".backup", "--token", create("manager", "--grant=manage,monitor:/"))
+	assert.Contains(t, out, "has no grant of read", "the action manage alone exposes no data")
 }

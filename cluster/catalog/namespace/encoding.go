@@ -32,6 +32,11 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 		return refused
 	}
 	old, result := c.Encodings[set.Tenant].GetRules(), &messages.CommandResult{Version: e.Index}
+	// The interface has checked this, but perhaps before the guard was set.
+	guard := encoding.Guard(old, set.Rule.Prefix)
+	if guard != nil && !set.ByAdmin && encoding.CheckWriter(old, set) != nil {
+		return refusal.New("admin_guard", "guard", "encryption", "path", guard.Prefix)
+	}
 	if encoding.At(old, set.Rule.Prefix) != nil {
 		result.Id = 1
 	}

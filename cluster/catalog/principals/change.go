@@ -86,6 +86,9 @@ func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 			p.totals.RestrictedAt = e.Index
 		}
 	}
+	if slices.ContainsFunc(m.Put, func(row *messages.AccessRow) bool { return row.GetRevocations() != nil }) {
+		p.totals.RestrictedAt = e.Index
+	}
 	p.commit()
 	return &result{Version: e.Index}
 }

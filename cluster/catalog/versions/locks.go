@@ -39,6 +39,9 @@ func (c *State) setLock(e core.Entry, change *messages.ChangeVersion, row *messa
 	if refused := c.CheckLock(change.Tenant, change.Path, change.Lock); refused != nil {
 		return refused
 	}
+	if row.Lock.GetHoldByAdmin() && !change.Lock.GetHoldByAdmin() && !lock.Hold(row.Lock, change.Lock).GetLegalHold() {
+		return refusal.New("admin_guard", "guard", "legal hold", "path", change.Path)
+	}
 	if change.SetRetention {
 		if why := lock.Forbids(row.Lock, change.Lock, c.Now(e), change.BypassGovernance); why != "" {
 			return c.refuseLocked(e, why, row)

@@ -45,7 +45,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case set.KeepSeconds > model.MaxKeepSeconds:
 		return refusal.TooLarge("keep_seconds", model.MaxKeepSeconds)
 	}
-	switch refused := c.checkLockRule(set); {
+	switch refused := cmp.Or(c.checkLockRule(set), c.checkGuard(set)); {
 	case refused != nil:
 		return refused
 	case set.State == messages.VersioningState_VERSIONING_OFF:
@@ -53,16 +53,17 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case c.Versioning[tenant][prefix] == nil && len(c.Versioning[tenant]) >= core.MaxRulesPerTenant:
 		return refusal.New("rules_full", "rules", strconv.Itoa(core.MaxRulesPerTenant))
 	}
-	if c.Versioning[tenant][prefix] == nil {
+	before, old := c.RuleFor(tenant, prefix), c.Versioning[tenant][prefix]
+	if old == nil {
 		if refused := c.CheckHolding(tenant, table.VersioningRules.Prefix, 1); refused != nil {
 			return refused
 		}
 	}
-	before := c.RuleFor(tenant, prefix)
 	rule := &messages.VersioningRow{
 		Prefix: prefix, State: set.State,
 		CompleteStamp: c.completeStamp(e, tenant, before),
-		Lock:          cmp.Or(proto.CloneOf(set.Lock), c.Versioning[tenant][prefix].GetLock()),
+		Lock:          cmp.Or(proto.CloneOf(set.Lock), old.GetLock()),
+		ByAdmin:       set.ByAdmin || old.GetByAdmin() && old.State == set.State,
 	}
 	if set.SetKeep {
 		c.SetKeep(tenant, prefix, new(set.KeepSeconds))

@@ -39,6 +39,10 @@ func (s *Service) read(
 			return nil, invalid("piece %d of the call is outside of the link", i)
 		}
 	}
+	policies, err := s.denials(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
 	r := reading{Service: s, ref: ref, room: model.MaxExtentBytes, failed: map[uint64]error{}}
 	pieces = slices.Clone(pieces)
 	for n, i := range at {
@@ -50,7 +54,9 @@ func (s *Service) read(
 		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil && !now.Stamp.Published {
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
-		if err := r.fill(ctx, p, now.Row); err != nil {
+		if policies.denyRead(p.Entry.Path) {
+			p.Length, p.Part, p.Error = 0, false, readDenied
+		} else if err := r.fill(ctx, p, now.Row); err != nil {
 			p.Body, p.Length, p.Part, p.Error = nil, 0, false, "it cannot be read: "+reason(err)
 		}
 		pieces[i] = p
@@ -116,7 +122,7 @@ func (r *reading) open(ctx context.Context, p *messages.LinkPiece, now *messages
 		if err != nil {
 			return nil, err
 		}
-		f = &openFile{row: proto.CloneOf(now)}
+		f = &openFile{path: p.Entry.Path, row: proto.CloneOf(now)}
 		f.row.Extents, f.row.Manifest = extents, 0
 		f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents)
 		if err != nil {
@@ -137,8 +143,9 @@ type openFiles struct {
 }
 
 type openFile struct {
-	row *messages.FileRow
-	pin model.Pin
+	path string // policies judge a read by it
+	row  *messages.FileRow
+	pin  model.Pin
 }
 
 const maxOpenFiles = 64
@@ -148,7 +155,7 @@ func (o *openFiles) find(linkID uint64, wanted *messages.LinkEntry) *openFile {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for i, f := range o.files {
-		if f.row.LinkStamp.Link == linkID && link.HasContent(f.row, wanted) {
+		if f.row.LinkStamp.Link == linkID && f.path == wanted.Path && link.HasContent(f.row, wanted) {
 			o.files = append(slices.Delete(o.files, i, i+1), f)
 			return f
 		}
@@ -192,6 +199,10 @@ func (s *Service) store(
 	if err != nil {
 		return nil, err
 	}
+	policies, err := s.denials(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
 	var puts []*messages.Put
 	var outcomes, written []*messages.LinkPiece
 	locks := s.lockCheck(ref)
@@ -211,6 +222,8 @@ func (s *Service) store(
 		}
 		switch outcomes = append(outcomes, outcome); {
 		case outcome.Error != "":
+		case policies.denyChange(entry):
+			outcome.Error = changeDenied
 		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C || !hasHash(p.Body, file.Digests.GetSha256()):
 			outcome.Error = "its content was damaged on the way"
 		default:

@@ -108,6 +108,8 @@ func (t *transfer) decided(verdict messages.LinkVerdict) bool {
 		t.done(noQuota)
 	case messages.LinkVerdict_LINK_NO_LOCK:
 		t.done(noLock)
+	case messages.LinkVerdict_LINK_DENIED:
+		t.done(changeDenied)
 	case messages.LinkVerdict_LINK_CURRENT:
 		t.done(isCurrent)
 	case messages.LinkVerdict_LINK_BOUND:
@@ -135,7 +137,7 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE || verdict == messages.LinkVerdict_LINK_BUSY
 		switch t.ack.Queue = l.queueFor(max(size, entry.Pending.Bytes)); {
 		case t.decided(verdict):
-		case (entry.Pending.Reason == noQuota || entry.Pending.Reason == noLock) && size > 0: // it is accepted now
+		case slices.Contains([]string{noQuota, noLock, changeDenied}, entry.Pending.Reason) && size > 0: // accepted now
 			t.ack.Queue = messages.LinkQueue_LINK_FRESH
 		case t.ack.Queue != l.queue:
 		case isRelease:

@@ -37,19 +37,3 @@ func (c *lockCheck) drops(ctx context.Context, e *messages.LinkEntry) (_ bool, e
 		return rule.Lock != nil && strings.HasPrefix(e.Path, rule.Prefix)
 	}), err
 }
-
-// withhold removes the entries whose lock would be dropped from an offer, which may be nil. It returns their former
-// positions, in ascending order.
-func (c *lockCheck) withhold(ctx context.Context, offer *messages.LinkEntries) (withheld []int, _ error) {
-	for i, e := range offer.GetEntries() {
-		if drops, err := c.drops(ctx, e); err != nil {
-			return nil, err
-		} else if drops {
-			withheld = append(withheld, i)
-		}
-	}
-	for _, i := range slices.Backward(withheld) {
-		offer.Entries = slices.Delete(offer.Entries, i, i+1)
-	}
-	return withheld, nil
-}

@@ -116,6 +116,9 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	if err != nil {
 		return err
 	}
+	if policies, err := s.denials(ctx, ref); err != nil || policies.denyChange(entry) {
+		return cmp.Or(err, conflict(changeDenied))
+	}
 	u := s.upload(ref, entry)
 	_, err = u.Complete(ctx, multipart.Completion{
 		Path: entry.Path,

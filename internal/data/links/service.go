@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/download"
@@ -41,6 +42,8 @@ type Config struct {
 	Log  *slog.Logger
 	// Audit, if not nil, gets each successful call that a driver makes to its own cluster.
 	Audit func(*messages.LinkCall, *messages.LinkAnswer)
+	// Policies, if not nil, returns the bucket policies of a tenant by bucket.
+	Policies func(ctx context.Context, tenant string) (map[string]*policy.Policy, error)
 	// PieceBytes is the most content that one call carries; 0: 4 MiB. The simulator's files are smaller.
 	PieceBytes uint64
 }

@@ -79,7 +79,7 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if err != nil {
 		return nil, err
 	}
-	withheld, err := s.lockCheck(ref).withhold(ctx, change.GetOffer())
+	withheld, err := s.withhold(ctx, ref, change.GetOffer())
 	if err != nil {
 		return nil, err
 	}
@@ -91,10 +91,45 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if s.hashReusable(ctx, ref.Tenant, change.GetOffer().GetEntries(), verdicts) {
 		return busy, nil
 	}
-	for _, i := range withheld {
-		verdicts = slices.Insert(verdicts, min(i, len(verdicts)), byte(messages.LinkVerdict_LINK_NO_LOCK))
+	for _, w := range withheld {
+		verdicts = slices.Insert(verdicts, min(w.position, len(verdicts)), byte(w.verdict))
 	}
 	return verdicts, nil
+}
+
+// rejection is the verdict on an entry of an offer that does not reach the catalog.
+type rejection struct {
+	position int
+	verdict  messages.LinkVerdict
+}
+
+// withhold removes the entries that a policy denies, or whose lock would be dropped, from an offer, which may be nil.
+// It returns them in ascending order.
+func (s *Service) withhold(
+	ctx context.Context, ref *messages.LinkRef, offer *messages.LinkEntries,
+) (withheld []rejection, _ error) {
+	if offer == nil {
+		return nil, nil
+	}
+	policies, err := s.denials(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	locks := s.lockCheck(ref)
+	for i, e := range offer.Entries {
+		switch drops, err := locks.drops(ctx, e); {
+		case err != nil:
+			return nil, err
+		case policies.denyChange(e):
+			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_DENIED})
+		case drops:
+			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_NO_LOCK})
+		}
+	}
+	for _, w := range slices.Backward(withheld) {
+		offer.Entries = slices.Delete(offer.Entries, w.position, w.position+1)
+	}
+	return withheld, nil
 }
 
 // checkPieces refuses pieces that are not within a stamped file of the link, or too many.

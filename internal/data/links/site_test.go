@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
@@ -295,4 +296,37 @@ func TestServe_StoresAFileOnlyWithItsTrueSHA256(t *testing.T) {
 		_, err = c.serve(t, 7, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: whole.Entry}})
 		assert.Len(t, c.commands, stored, "%v", err)
 	}
+}
+
+func TestServe_ObeysTheDenyOfABucketPolicy(t *testing.T) {
+	p, err := policy.Parse([]byte(`{"Statement":[
+		{"Effect":"Deny","Principal":{"AWS":"east"},"Action":"s3:*","Resource":"arn:aws:s3:::m/shut"},
+		{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"*",
+			"Condition":{"Bool":{"aws:SecureTransport":"false"}}},
+		{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"*",
+			"Condition":{"NotIpAddress":{"aws:SourceIp":"0.0.0.0/32"}}}]}`), "m")
+	require.NoError(t, err)
+	c := &oneLink{}
+	s := New(Config{Cluster: c, Env: sequential{}})
+	s.cfg.Policies = func(context.Context, string) (map[string]*policy.Policy, error) {
+		return map[string]*policy.Policy{"m": p}, nil
+	}
+	serve := func(call *messages.LinkCall) *messages.LinkAnswer {
+		call.Ref = &messages.LinkRef{Name: "dr", Id: 7, Tenant: "t"}
+		answer, err := s.Serve(WithCaller(t.Context(), "east"), call)
+		require.NoError(t, err)
+		return answer
+	}
+	shut, open, moved := onlyPart(7, "/m/shut"), onlyPart(7, "/m/open"), onlyPart(7, "/m/moved").Entry
+	assert.Equal(t, changeDenied, serve(storeCall(shut, open)).Pieces[0].Error)
+	assert.Equal(t, []string{"/m/open"}, c.touched)
+	fetch := &messages.LinkCall_Fetch{Fetch: storeCall(shut).GetStore()}
+	assert.Equal(t, readDenied, serve(&messages.LinkCall{Kind: fetch}).Pieces[0].Error)
+
+	moved.Pending = &messages.LinkPending{MovedFrom: "/m/shut"}
+	offer := &messages.LinkEntries{Entries: []*messages.LinkEntry{shut.Entry, {Path: "/m/shut"}, moved, open.Entry}}
+	verdicts := serve(changeCall(&messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: offer}})).Verdicts
+	const denied = byte(messages.LinkVerdict_LINK_DENIED)
+	assert.Equal(t, []byte{denied, denied, denied}, verdicts)
+	assert.Len(t, c.changes[0].GetOffer().Entries, 1)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
@@ -20,7 +21,7 @@ func matches(f *Filter, a *api.AuditRecord) bool {
 	among := func(wanted string, values ...string) bool { return wanted == "" || slices.Contains(values, wanted) }
 	return (!a.At.Before(f.Since) || !a.Until.Before(f.Since)) &&
 		among(f.Outcome, a.Outcome) && among(f.Kind, a.Kind) && among(f.Tenant, a.Tenant, a.Affected) &&
-		among(f.Principal, a.Principal, a.Name, a.Identity) &&
+		(among(f.Principal, a.Principal, a.Name, a.Identity) || access.Among(a.CreatedBy, f.Principal)) &&
 		(f.Action == "" || strings.Contains(strings.ToLower(Summary(a)+" "+a.Body), strings.ToLower(f.Action)))
 }
 

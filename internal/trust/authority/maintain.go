@@ -214,7 +214,7 @@ func (n *Node) offerToken(change *messages.ChangeAccess, a *certs.Authority) err
 		}
 	}
 	row := token.Row(firstToken, n.cfg.Env.Now().Add(access.JoinTokenLifetime))
-	row.CreatedBy, s.Offered, change.Put = "node", token.Text(), append(change.Put, row)
+	row.CreatedBy, s.Offered, change.Put = []string{"/node"}, token.Text(), append(change.Put, row)
 	n.state.Store(new(s))
 	s.Roots = nil // the next start must not rely on an authority that may not be committed
 	return n.save(s)
@@ -233,8 +233,9 @@ func (n *Node) FirstCommand() string {
 	return ""
 }
 
+// writeCommand keeps CommandFile current. With a keyring there is none, because it would admit the finder of the disk.
 func (n *Node) writeCommand() error {
-	if command := n.FirstCommand(); command != "" {
+	if command := n.FirstCommand(); command != "" && len(n.cfg.Wrappers()) == 0 {
 		return update(n.path(CommandFile), []byte(command+"\n"), 0o600)
 	}
 	return os.RemoveAll(n.path(CommandFile))

@@ -42,6 +42,7 @@ type Config struct {
 	Identity datadir.NodeFile
 	Names    []string // for its certificate
 	Keys     model.Keys
+	Wrappers func() []model.Key // encrypt the secrets of StateFile, the newest first; none without a keyring
 	Records  *audit.Log
 	Log      *slog.Logger
 }
@@ -66,6 +67,9 @@ type Node struct {
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, Certs: certs.NewManaged(cfg.Env.Now)}
 	s, err := readState(cfg.DataDir)
+	if err == nil {
+		err = s.unwrap(cfg.Wrappers())
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tiercel/cluster/model"
 	"tiercel/internal/atomicfile"
+	"tiercel/internal/trust/sealing"
 	"tiercel/store/datadir"
 )
 
@@ -24,14 +26,58 @@ const (
 
 // state is the content of StateFile. Certificates and keys are DER.
 type state struct {
-	Key   []byte   `json:"key"`
+	secrets
+	// Wrapped replaces secrets in the file of a node with a keyring. It has one copy for each recent version of the
+	// default key, so the node starts as long as any of them is left.
+	Wrapped [][]byte `json:"wrapped,omitempty"`
+
 	Chain [][]byte `json:"chain"` // the node's certificate, then the cross-signed authorities
 	Roots [][]byte `json:"roots"`
 	Names []string `json:"names"` // with which the node has signed its certificate; none if a peer has
 	// Rows is an AccessPage with the authorities and the sealing keys, for a renewal without the cluster.
 	Rows     []byte `json:"rows"`
 	Redeemed []byte `json:"redeemed"` // hash of the last join token that this node has used
-	Offered  string `json:"offered"`  // the cluster's first join token, while it is valid
+}
+
+// secrets is the part of a state with which its holder can act as a node.
+type secrets struct {
+	Key     []byte `json:"key,omitempty"`
+	Offered string `json:"offered,omitempty"` // the cluster's first join token, while it is valid
+}
+
+const (
+	wrapPurpose = "node secrets"
+	maxWrappers = 8
+)
+
+// encode returns the content of StateFile.
+func (s *state) encode(wrappers []model.Key) ([]byte, error) {
+	plain, err := json.Marshal(s.secrets)
+	if err != nil {
+		return nil, err
+	}
+	stored := *s
+	for _, key := range wrappers[:min(len(wrappers), maxWrappers)] {
+		stored.secrets, stored.Wrapped = secrets{}, append(stored.Wrapped, sealing.Wrap(key, wrapPurpose, plain))
+	}
+	return json.MarshalIndent(stored, "", " ")
+}
+
+// unwrap decrypts the secrets of a state that was read, if they are encrypted.
+func (s *state) unwrap(wrappers []model.Key) error {
+	if len(s.Wrapped) == 0 {
+		return nil
+	}
+	for _, wrapped := range s.Wrapped {
+		for _, key := range wrappers {
+			if plain, err := sealing.Unwrap(key, wrapPurpose, wrapped); err == nil {
+				s.Wrapped = nil
+				return json.Unmarshal(plain, &s.secrets)
+			}
+		}
+	}
+	return fmt.Errorf("the key of this node is encrypted; give it --keyring with the default key that it last had. "+
+		"If that is lost, delete %s. If the cluster has other nodes, then %s", StateFile, rejoinAdvice)
 }
 
 // parse returns the node's key pair and the authorities.
@@ -73,8 +119,10 @@ func readState(dataDir string) (s state, err error) {
 	} else if err != nil {
 		return s, err
 	}
-	if err = json.Unmarshal(text, &s); err == nil {
+	if err = json.Unmarshal(text, &s); err == nil && len(s.Wrapped) == 0 {
 		_, _, err = s.parse()
+	} else if err == nil {
+		_, err = x509.ParseCertificates(slices.Concat(slices.Concat(s.Chain, s.Roots)...))
 	}
 	if err != nil {
 		return s, fmt.Errorf("%s is damaged (%w); delete it. If the cluster has other nodes, %s", StateFile, err,
@@ -104,7 +152,7 @@ func mark(dataDir string) error {
 func (n *Node) path(name string) string { return filepath.Join(n.cfg.DataDir, name) }
 
 func (n *Node) save(s state) error {
-	text, err := json.MarshalIndent(s, "", " ")
+	text, err := s.encode(n.cfg.Wrappers())
 	if err := errors.Join(err, mark(n.cfg.DataDir)); err != nil {
 		return err
 	}

@@ -89,6 +89,7 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 		}
 	}
 	return &access.VerifiedJWT{
-		Issuer: row, Subject: claims.Subject(), Expires: id.Expiry.UTC(), Mappings: claims.Matching(issuer.Mappings),
+		Issuer: row, Subject: claims.Subject(), Issued: id.IssuedAt, Expires: id.Expiry.UTC(),
+		Mappings: claims.Matching(issuer.Mappings),
 	}, nil
 }

@@ -87,6 +87,17 @@ func (l *Live) Held() (ids []uint64) {
 	return ids
 }
 
+// Defaults returns the versions of the default key in the keyring, the newest first. It needs no cluster.
+func (l *Live) Defaults() (all []model.Key) {
+	newestFirst := func(a, b Version) int { return cmp.Compare(b.Number, a.Number) }
+	for _, v := range slices.SortedFunc(slices.Values(l.ring()), newestFirst) {
+		if v.Name == model.DefaultKeyName {
+			all = append(all, v.Key)
+		}
+	}
+	return all
+}
+
 // Active implements model.Keys. If the key has no active version yet, it tries to activate one.
 func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, error) {
 	name = cmp.Or(name, model.DefaultKeyName)

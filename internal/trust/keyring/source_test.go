@@ -53,6 +53,19 @@ func TestSource_ReadsOnlyAPrivateFileOutsideTheDataDirectory(t *testing.T) {
 	}
 }
 
+func TestSource_RejectsAKeyringThatWouldLeaveASecretOnADataDisk(t *testing.T) {
+	ring, _, err := Append(nil, "named", 1, []string{"*"})
+	require.NoError(t, err)
+	for want, s := range map[string]Source{
+		"no default key":        {NeedsDefault: true},
+		"in the data directory": {DataDir: t.TempDir(), Disks: []string{"."}, Secrets: []string{"", "doc.go"}},
+	} {
+		s.Command = "echo '" + string(ring) + "'"
+		_, err := s.Read(t.Context(), env.Live{})
+		assert.ErrorContains(t, err, want)
+	}
+}
+
 // expiredEnv lets every timeout expire immediately.
 type expiredEnv struct{ env.Live }
 

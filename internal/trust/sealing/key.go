@@ -51,9 +51,27 @@ func (k key) cipher(header []byte) (aead cipher.AEAD, nonce []byte) {
 }
 
 func (k key) seal(purpose string, plain []byte) []byte {
+	salt := make([]byte, headerBytes-idBytes)
+	_, _ = rand.Read(salt) // it never fails
+	return k.sealWith(salt, purpose, plain)
+}
+
+// Wrap encrypts a secret of this node with a key of the keyring. The salt is derived from the secret, so the result
+// changes only with the arguments.
+func Wrap(with model.Key, purpose string, plain []byte) []byte {
+	k := key(*with.Secret)
+	return k.sealWith(k.derive("salt of "+purpose+"\x00", plain), purpose, plain)
+}
+
+// Unwrap is the inverse of Wrap. It fails for another key.
+func Unwrap(with model.Key, purpose string, wrapped []byte) ([]byte, error) {
+	return key(*with.Secret).open(purpose, wrapped)
+}
+
+func (k key) sealWith(salt []byte, purpose string, plain []byte) []byte {
 	header := make([]byte, headerBytes)
 	binary.BigEndian.PutUint64(header, k.id())
-	_, _ = rand.Read(header[idBytes:]) // it never fails
+	copy(header[idBytes:], salt)
 	aead, nonce := k.cipher(header)
 	return aead.Seal(header, nonce, plain, []byte(purpose))
 }

@@ -15,7 +15,7 @@ and 'tiercel key' edit a node's token file instead.`,
   tiercel access token revoke trainer`,
 	})
 	cmd.AddCommand(clusterTokens.command(), clusterKeys.command(), principalCommand(), resumeAccessCommand())
-	cmd.AddCommand(issuerCommand())
+	cmd.AddCommand(issuerCommand(), revokePersonCommand())
 	cmd.AddCommand(joinTokenCommand(), authorityCommand(), rotateSealingCommand())
 	return cmd
 }

@@ -123,9 +123,11 @@ the token file of the responding node.`,
 	}, func(c *cli.Call, s tiercel.Scope) error {
 		list, err := cli.Collect(k.list(c.Conn, c.Context(), s, c.Arg()))
 		return c.Show(map[string]any{k.noun + "s": list}, err, func() {
-			for row, t := range cli.Table(c, "NAME\tBOUND TO\tPRINCIPAL\tSOURCE\tSTATE\tEXPIRES\tRIGHTS", list) {
+			const header = "NAME\tBOUND TO\tPRINCIPAL\tSOURCE\tSTATE\tEXPIRES\tRIGHTS\tCREATED BY"
+			for row, t := range cli.Table(c, header, list) {
 				row(strings.TrimSpace(t.Name+" "+t.AccessKey), access.Binding(cli.Text(t.Tenant)), t.Principal,
-					t.Source, t.State, formatExpiry(t.ExpiresAt), formatRights(t.Role, t.Grants))
+					t.Source, t.State, formatExpiry(t.ExpiresAt), formatRights(t.Role, t.Grants),
+					formatCreators(t.CreatedBy))
 			}
 		})
 	})
@@ -156,6 +158,43 @@ principal stay valid. --tenant or --cluster is needed only if the name is ambigu
 		}
 		return c.Result(map[string]any{"name": c.Arg(), "revoked": true}, nil, "revoked the %s %s\n", k.noun, c.Arg())
 	})
+}
+
+func formatCreators(people []string) string { return cmp.Or(shown(strings.Join(people, " > ")), "-") }
+
+func revokePersonCommand() *cli.Command {
+	var dryRun bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "revoke PERSON",
+		Short: "Revoke a person's credentials, and all that they have created",
+		Long: `Revokes the tokens, keys, sign-ins and STS sessions of a person, and all credentials, issuers and
+mappings that go back to them through any number of delegations. Try --dry-run first.
+
+PERSON is a name from the column CREATED BY of 'tiercel access token list': ISSUER:SUBJECT,
+TENANT/PRINCIPAL, or /PRINCIPAL for the cluster. The access key of an STS session ends that session.
+Also disable the person at their issuer, or remove them from the token file.`,
+		Example: "  tiercel access revoke corp:alice@example.com --dry-run\n  tiercel access revoke acme/owner",
+	}, func(c *cli.Call) error {
+		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
+		done, err := c.Conn.RevokePerson(c.Context(), r)
+		if err == nil && len(done.Revoked) == 0 {
+			c.Notef("warning: no stored credential goes back to %q; 'tiercel access token list' shows the names",
+				r.Person)
+		}
+		for _, principal := range done.Review {
+			c.Notef("warning: they have given rights to the %s, which stays; check it", principal)
+		}
+		outcome := "revoked "
+		if dryRun {
+			outcome = "would revoke "
+		}
+		lines := append([]string{"any sign-ins and sessions of " + r.Person}, done.Revoked...)
+		return c.Result(done, err, "%s%s\n", outcome, strings.Join(lines, "\n"+outcome))
+	})
+	cli.Writes(cmd)
+	cmd.Flags().Lookup("tenant").Usage = "only in this `TENANT` (default: all that you manage); also TIERCEL_TENANT"
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be revoked")
+	return cmd
 }
 
 func resumeAccessCommand() *cli.Command {

@@ -20,7 +20,7 @@ func joinTokenCommand() *cli.Command {
 		list, err := c.Conn.JoinTokens(c.Context())
 		return c.Show(list, err, func() {
 			for row, t := range cli.Table(c, "NAME\tREJOIN\tSTATE\tEXPIRES\tCREATED BY", list.JoinTokens) {
-				row(t.Name, t.Rejoin, t.State, formatExpiry(t.ExpiresAt), t.CreatedBy)
+				row(t.Name, t.Rejoin, t.State, formatExpiry(t.ExpiresAt), formatCreators(t.CreatedBy))
 			}
 		})
 	})

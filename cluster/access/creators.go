@@ -1,0 +1,155 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const (
+	// maxCreatorBytes limits the names in a credential, and so the depth of delegation. No name is ever dropped.
+	maxCreatorBytes = 1 << 10
+
+	revocationsName = "revocations"
+	// keepRevocations exceeds MaxSession, and the lifetime of usual JWTs.
+	keepRevocations = 30 * 24 * time.Hour
+	// revocationSkew is how far the clock of an issuer or of another node may be ahead.
+	revocationSkew = time.Minute
+)
+
+// Person names the holder of a credential: ISSUER:SUBJECT after a sign-in, and otherwise TENANT/PRINCIPAL, followed by
+// :CREDENTIAL if that has another name. The name of an issuer has no slash, so neither form can pass for the other.
+func Person(who *model.Principal) string {
+	switch {
+	case who.Source == model.SourceIssuer:
+		return who.Credential + ":" + who.Subject
+	case who.Credential == "" || who.Credential == who.Name:
+		return who.Tenant + "/" + who.Name
+	}
+	return who.Tenant + "/" + who.Name + ":" + who.Credential
+}
+
+// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders.
+func Among(people []string, person string) bool {
+	return slices.ContainsFunc(people, func(name string) bool {
+		group, _, _ := strings.Cut(name, ":")
+		return name == person || group == person
+	})
+}
+
+// lineage returns the creators of a credential, followed by its holder.
+func lineage(who *model.Principal) []string { return append(slices.Clip(who.CreatedBy), Person(who)) }
+
+// Union returns a, followed by the names of b that it lacks.
+func Union(a, b []string) []string {
+	for _, name := range b {
+		if !slices.Contains(a, name) {
+			a = append(slices.Clip(a), name)
+		}
+	}
+	return a
+}
+
+// checkDepth returns permission_denied if a new credential of the caller could not name all its creators.
+func (d *Delegator) checkDepth() error {
+	if len(strings.Join(lineage(d.who), ", ")) > maxCreatorBytes {
+		return model.Errorf(model.CodePermissionDenied, opDelegate,
+			"your credential was delegated too often to create another; use one that has fewer creators")
+	}
+	return nil
+}
+
+// checkRevoked returns unauthenticated if one of the people behind a JWT or a session was revoked after its issue.
+func (t *Table) checkRevoked(tenant string, people []string, issuedUnixMs int64) error {
+	for _, owner := range [...]string{"", tenant} {
+		row := t.Row(messages.AccessKind_ACCESS_REVOCATIONS, owner, revocationsName)
+		for _, r := range row.GetRevocations().GetEntries() {
+			if issuedUnixMs < r.IssuedBeforeUnixMs && Among(people, r.Person) {
+				return unauthenticated("an admin has revoked the credentials of %q", r.Person)
+			}
+		}
+	}
+	return nil
+}
+
+// EndSessions plans to end the current sign-ins and STS sessions that go back to a person. The tenant "" means all.
+func (d *Delegator) EndSessions(tenant, person string, now time.Time) (*messages.ChangeAccess, error) {
+	row := cmp.Or(proto.CloneOf(d.table.Row(messages.AccessKind_ACCESS_REVOCATIONS, tenant, revocationsName)),
+		&messages.AccessRow{Tenant: tenant, Name: revocationsName})
+	entries := slices.DeleteFunc(row.GetRevocations().GetEntries(), func(r *messages.Revocation) bool {
+		return r.Person == person || r.IssuedBeforeUnixMs < now.Add(-keepRevocations).UnixMilli()
+	})
+	added := &messages.Revocation{Person: person, IssuedBeforeUnixMs: now.Add(revocationSkew).UnixMilli()}
+	row.Kind = &messages.AccessRow_Revocations{Revocations: &messages.RevocationsRow{Entries: append(entries, added)}}
+	change := d.Change()
+	change.Put = append(change.Put, row)
+	return change, d.control(change, row)
+}
+
+// Revoke plans to delete the tokens and keys of a person, and all credentials, issuers and mappings that go back to
+// them. The tenant "" means all, and the cluster. A row that a change puts is an issuer without those mappings. It
+// fails unless the caller controls all of them, and keeps their own credential.
+func (d *Delegator) Revoke(tenant, person string) (changes []*messages.ChangeAccess, err error) {
+	if err := d.Covers(&model.Principal{Name: person, Tenant: tenant, Role: model.RoleAdmin}); err != nil {
+		return nil, err
+	}
+	if d.who.CredentialID != 0 && Among(lineage(d.who), person) {
+		return nil, model.Errorf(model.CodeConflict, opDelegate,
+			"your own credential goes back to %q; use another, such as a node's local token", person)
+	}
+	for _, row := range d.rowsOf(tenant,
+		messages.AccessKind_ACCESS_JOIN_TOKEN, messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY) {
+		holder := &model.Principal{Tenant: row.Tenant, Name: OwnerName(row), Credential: row.Name}
+		if !Among(row.CreatedBy, person) && !Among(lineage(holder), person) {
+			continue
+		}
+		// The change does not require the principal, or the person could prevent it by changing that again and again.
+		if err := d.control(&messages.ChangeAccess{}, row); err != nil {
+			return nil, err
+		}
+		change := d.batch(&changes)
+		change.Delete = append(change.Delete, row)
+	}
+	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_ISSUER) {
+		change, narrowed := d.Change(), proto.CloneOf(row)
+		issuer := narrowed.GetIssuer()
+		issuer.Mappings = slices.DeleteFunc(issuer.Mappings, func(m *messages.ClaimMapping) bool {
+			return Among(row.CreatedBy, person) || Among(m.CreatedBy, person)
+		})
+		switch len(issuer.Mappings) {
+		case len(row.GetIssuer().Mappings):
+			continue
+		case 0:
+			change.Delete = append(change.Delete, row)
+		default: // it keeps its id, and so the sessions of its other mappings
+			change.Put = append(change.Put, narrowed)
+		}
+		changes = append(changes, change)
+	}
+	return changes, nil
+}
+
+// WidenedBy returns the explicit principals whose rights a person has set or added to. The tenant "" means all.
+func (d *Delegator) WidenedBy(tenant, person string) []*messages.AccessRow {
+	return slices.DeleteFunc(d.rowsOf(tenant, messages.AccessKind_ACCESS_PRINCIPAL), func(r *messages.AccessRow) bool {
+		return r.GetPrincipal().Implicit || !Among(r.CreatedBy, person)
+	})
+}
+
+// rowsOf returns a new slice with the rows of a tenant, or with "" those of all tenants and the cluster.
+func (d *Delegator) rowsOf(tenant string, kinds ...messages.AccessKind) (rows []*messages.AccessRow) {
+	for _, kind := range kinds {
+		if tenant == "" {
+			rows = append(rows, d.table.Rows(kind)...)
+		} else {
+			rows = append(rows, d.table.TenantRows(kind, tenant)...)
+		}
+	}
+	return rows
+}

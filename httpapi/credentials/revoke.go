@@ -1,0 +1,106 @@
+package credentials
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+const (
+	maxPersonBytes = 512
+	// revokeRounds limits how often a revocation looks for credentials that were created while it ran.
+	revokeRounds = 32
+)
+
+// revocation is one request to revoke a person.
+type revocation struct {
+	c      *request.Call
+	scope  scope // without a tenant: all
+	person string
+	done   api.Revoked
+}
+
+// Revoke answers POST /access/revoke. A request that has failed part way can be repeated.
+func Revoke(c *request.Call) error {
+	f := c.ReadObject("person", "tenant", "dry_run")
+	r := &revocation{c, bodyScope(c, f), f.Text("person"), api.Revoked{Revoked: []string{}, Review: []string{}}}
+	dryRun := f.Flag("dry_run")
+	f.Require(r.person != "" && len(r.person) <= maxPersonBytes, `give a "person", as "created_by" shows it`)
+	if f.Err != nil {
+		return f.Err
+	}
+	v, err := openForChange(c, r.scope)
+	if err != nil {
+		return err
+	}
+	if v.allTenants {
+		r.scope.tenant = ""
+	}
+	changes, err := v.Revoke(r.scope.tenant, r.person)
+	if err != nil {
+		return err
+	}
+	for _, row := range v.WidenedBy(r.scope.tenant, r.person) {
+		r.done.Review = append(r.done.Review, describe(row))
+	}
+	if dryRun {
+		r.note(changes...)
+		return c.AnswerValue(r.done)
+	}
+	// Sign-ins end first, so that they create nothing more. A full table can reject that, but not the deletions.
+	err = commit(c, r.scope, func(v *view) (*messages.ChangeAccess, error) {
+		return v.EndSessions(r.scope.tenant, r.person, time.Now())
+	})
+	err = cmp.Or(r.deleteAll(), err)
+	c.AuditDetail = fmt.Sprintf("revoked %q and %d entries: %s", r.person, len(r.done.Revoked),
+		strings.Join(r.done.Revoked, ", "))
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(r.done)
+}
+
+// deleteAll returns nil once a fresh table has nothing that goes back to the person.
+func (r *revocation) deleteAll() error {
+	for range revokeRounds {
+		v, err := openView(r.c, r.scope)
+		if err != nil {
+			return err
+		}
+		changes, err := v.Revoke(r.scope.tenant, r.person)
+		if len(changes) == 0 {
+			return err
+		}
+		for _, change := range changes {
+			switch err := r.c.Env.Config.Access.Change(r.c.Context(), change); {
+			case err == nil:
+				r.note(change)
+			case model.CodeOf(err) != model.CodeConflict && model.CodeOf(err) != model.CodeNotFound:
+				return err
+			}
+		}
+	}
+	return model.Errorf(model.CodeOverloaded, op, "the credentials of %q keep changing; repeat this request", r.person)
+}
+
+func (r *revocation) note(changes ...*messages.ChangeAccess) {
+	for _, change := range changes {
+		for _, row := range change.Delete {
+			r.done.Revoked = append(r.done.Revoked, describe(row))
+		}
+		for _, row := range change.Put {
+			r.done.Revoked = append(r.done.Revoked, "mappings of "+describe(row))
+		}
+	}
+}
+
+func describe(row *messages.AccessRow) string {
+	return access.KindName(row) + " " + row.Tenant + "/" + row.Name
+}
