@@ -71,7 +71,8 @@ func (c *Client) Verified(ctx context.Context, r api.Release) (*Client, Manifest
 	if err != nil {
 		return nil, nil, err
 	}
-	if digest := m.Digest(r.Directory); digest == "" || model.CommitID(r.Directory, digest, r.Parent, r.Message) != r.ID {
+	digest := m.Digest(r.Directory)
+	if digest == "" || model.CommitID(r.Directory, digest, r.Parent, r.Message) != r.ID {
 		return nil, nil, model.Errorf(model.CodeCorrupt, "verify "+r.Directory,
 			"the files that the server lists do not have the id %s; the server or a proxy has changed them", r.ID)
 	}

@@ -25,7 +25,8 @@ func TestStaging(t *testing.T) {
 	for name, rights := range map[string]string{
 		"owner": "--grant=write,publish:/", "guest": "--role=read-write", "admin": "--role=admin",
 	} {
-		tokens[name] = strings.TrimSpace(c.must("token", "create", "--file", file, "--name", name, "--tenant=a", rights))
+		token := c.must("token", "create", "--file="+file, "--name="+name, "--tenant=a", rights)
+		tokens[name] = strings.TrimSpace(token)
 	}
 	c.node = startNode(t, "--auth-tokens", file)
 	c.environ = []string{"TIERCEL_SERVER=" + c.node, "TIERCEL_TOKEN=" + tokens["admin"]}
@@ -94,7 +95,8 @@ func (c *releaseShell) resumes(token string) {
 		}
 		return completed != 2
 	})
-	put := []string{"put", source, c.dir, "--release=v1", "--jobs=1", "--no-spread", "--server", server, "--token", token}
+	put := []string{"put", source, c.dir, "--release=v1", "--jobs=1", "--no-spread", "--server", server,
+		"--token", token}
 	var out lockedBuffer
 	assert.NotZero(t, (&cli.App{Stdout: &out, Stderr: &out}).Run(ctx, rootCommand(), put))
 	assert.Contains(t, out.String(), "repeat the command to resume")

@@ -102,7 +102,8 @@ func Publish(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	if err := authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From), p.ExpectDigest); err != nil {
+	err = authorizePublish(c, model.AsDirectory(p.Directory), model.AsDirectory(p.From), p.ExpectDigest)
+	if err != nil {
 		return err
 	}
 	if p.Move || p.Replaces != "" { // a new tag needs only the right to publish

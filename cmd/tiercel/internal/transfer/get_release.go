@@ -43,7 +43,7 @@ func (g *getter) openRelease(ctx context.Context, source string, r api.Release) 
 		byID = false
 	default:
 		return model.Errorf(model.CodePreconditionFailed, op, "%s cannot be verified, because the server returned a "+
-			"release with another id; for an upstream commit, pin the id from 'tiercel release ls --output json', or %s",
+			"release with another id; for an upstream commit, pin the id from 'tiercel release ls -o json', or %s",
 			ref, TrustAdvice)
 	}
 	if !byID && dir != r.Directory {

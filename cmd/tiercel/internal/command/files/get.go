@@ -53,7 +53,8 @@ release, all files are verified against that id, so the server need not be trust
 			return err
 		}
 		o := transfer.GetOptions{
-			Past: chosen, Delete: prune, TrustServer: trust, Jobs: c.Jobs, Fsync: fsync, Stdout: cli.Unescaped(c.Stdout),
+			Past: chosen, Delete: prune, TrustServer: trust, Jobs: c.Jobs, Fsync: fsync,
+			Stdout: cli.Unescaped(c.Stdout),
 		}
 		source, err := sourceOfGet(c, &o)
 		switch {
