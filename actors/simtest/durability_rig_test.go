@@ -18,6 +18,7 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
+	"tiercel/internal/data/edge"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -208,12 +209,14 @@ func (w *rackWorld) store(n *siteNode, dir string, size int) error {
 }
 
 // load reads a file as a client does.
-func (w *rackWorld) load(n *siteNode, path string) error {
+func (w *rackWorld) load(n *siteNode, path string) error { return w.loadWith(n, n.edge, path) }
+
+func (w *rackWorld) loadWith(n *siteNode, reader *edge.Client, path string) error {
 	stat, err := n.edge.Stat(n.ctx, clientTenant, path, false)
 	if err != nil {
 		return err
 	}
-	r, err := n.edge.Content(n.ctx, clientTenant, path, stat.Row, 0, stat.Row.SizeBytes)
+	r, err := reader.Content(n.ctx, clientTenant, path, stat.Row, 0, stat.Row.SizeBytes)
 	if err != nil {
 		return err
 	}

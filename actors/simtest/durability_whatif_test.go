@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/edge"
 	"tiercel/messages"
 )
 
@@ -70,6 +71,9 @@ func (w *rackWorld) checkWhatIf(lose []string) {
 	w.until("the remaining nodes serve", w.a.serving)
 	paths := all.paths()
 	results := w.concurrently(len(paths)+len(rackDirs), func(n *siteNode, i int) error {
+		if i < len(paths) && unreadable[paths[i]] { // a job may have left its content in the cache
+			return w.loadWith(n, edge.New(n.config), paths[i])
+		}
 		if i < len(paths) {
 			return w.load(n, paths[i])
 		}

@@ -21,6 +21,8 @@ type hosts struct {
 	// Sets of disks, each a part of the one before: those that no operator has drained or removed, those that are not
 	// leaving, those that take new volumes now, and those that have room for more.
 	owned, staying, online, roomy durability.Topology
+	// sound has the staying disks that have not failed. Repair can use them, at the latest when their workers return.
+	sound durability.Topology
 	// fast has the online disks that are neither slow nor behind a slow link. Only those get new coded volumes.
 	fast durability.Topology
 	// down has the disks that the log has as failed, missing, unreachable or gone.
@@ -57,6 +59,7 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 		}
 		writable := !h.leaving[disk] && !h.down[disk] && !s.Offline[disk] && !s.Maintenance[disk] && !s.broken[disk]
 		add(&h.owned, row.State != messages.WorkerState_LEFT && !row.Draining)
+		add(&h.sound, !h.leaving[disk] && state == messages.DiskState_DISK_HEALTHY)
 		add(&h.online, writable)
 		add(&h.fast, writable && s.Disks[disk].GetSlow() == "" && s.Disks[disk].GetSlowLink() == nil)
 		add(&h.roomy, writable && !s.crowded(disk))

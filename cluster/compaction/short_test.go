@@ -29,10 +29,21 @@ func TestNeedsSalvage_WhenOnlyAShortReplicaRemains(t *testing.T) {
 		assert.False(t, compaction.NewRest(s).AtRest(row), member)
 		s, row = withFollower(messages.WorkerState_HEALTHY, member)
 		assert.False(t, s.NeedsSalvage(row), member)
+		assert.Equal(t, want || member.Job != 0, s.NeedsSalvage(damage(row, 1)), member)
 	}
 }
 
 func TestKeeps_CountsAFollowerThatMissedTheSeal(t *testing.T) {
 	s, row := withFollower(messages.WorkerState_HEALTHY, &messages.VolumeMember{})
 	assert.Equal(t, durability.Survival{1, 1, 0, 0}, s.Keeps(row))
+}
+
+func TestKeeps_AConversionAwaitsOnlyAPossibleRepair(t *testing.T) {
+	s, row := withFollower(messages.WorkerState_HEALTHY, &messages.VolumeMember{Verified: true})
+	row.ConvertBytes = map[uint32]int64{1: 1}
+	failed := &messages.WorkerRow{Disks: []*messages.DiskRow{{Id: "a", State: messages.DiskState_DISK_MISSING}}}
+	for a, want := range map[*messages.WorkerRow]int{{State: messages.WorkerState_UNREACHABLE}: 1, failed: 0} {
+		s.SetDisks(&messages.ClusterRow{ReplicationFactor: 2}, []string{"a", "b"}, []*messages.WorkerRow{a, {}})
+		assert.EqualValues(t, want, s.Keeps(row).Message().Hosts)
+	}
 }

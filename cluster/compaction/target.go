@@ -58,7 +58,7 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 	isDown := func(m *messages.VolumeMember) bool { return s.hosts.down[m.Disk] }
 	if !urgent && len(row.ConvertBytes) > 0 && slices.ContainsFunc(row.Members, isDown) {
 		// Repair may replace that member while a conversion is in flight.
-		if repaired, better := s.hosts.staying.Above(s.hosts.shape(formOf(row)), now); better {
+		if repaired, better := s.hosts.sound.Above(s.hosts.shape(formOf(row)), now); better {
 			return repaired.Survives
 		}
 	}
@@ -170,8 +170,8 @@ func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool {
 	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down)
 }
 
-// onlyShortCopies reports whether all replicas that are known to reach the end of a volume are down, but another one,
-// which lagged or missed the seal, is not. That one may have most records, or all that were committed.
+// onlyShortCopies reports whether all replicas that are known to reach the end of a volume are down or damaged, but
+// another one, which lagged or missed the seal, is not. That one may have most records, or all that were committed.
 func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
 	var lost, short bool
 	for _, m := range row.GetMembers() {
@@ -179,7 +179,7 @@ func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
 		if full && !down[m.Disk] {
 			return false
 		}
-		lost, short = lost || full, short || hasRecords(m) && !down[m.Disk]
+		lost, short = lost || full || m.Damaged, short || hasRecords(m) && !down[m.Disk]
 	}
 	return lost && short && row.LiveBytes > 0 && !row.Scheme().Coded()
 }

@@ -145,7 +145,7 @@ func (c *Compactor) onBeginAgain(ctx *runtime.Context, id beginAgain) {
 }
 
 // reportUnreadable reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs
-// an error once.
+// an error once, unless an intact copy may return.
 func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	at := m.named
 	if !c.space.NeedsSalvage(c.rows[at.Extent.Volume]) {
@@ -154,7 +154,7 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	ctx.Send(ctx.Runtime().Local(messages.RepairPath), &messages.FileUnread{
 		Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version,
 	})
-	if !c.loggedUnreadable[at.Version] {
+	if !c.loggedUnreadable[at.Version] && rules.Damaged(c.rows[at.Extent.Volume]) {
 		if len(c.loggedUnreadable) >= maxLoggedUnreadable {
 			clear(c.loggedUnreadable)
 		}
