@@ -641,6 +641,7 @@ type List struct {
 	DirectoryFile    string `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
 	Release          string `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`
 	ReleaseDirectory string `protobuf:"bytes,14,opt,name=release_directory,json=releaseDirectory,proto3" json:"release_directory,omitempty"` // of RELEASE_FILES; as in ReleaseQuery
+	ReleaseKey       string `protobuf:"bytes,15,opt,name=release_key,json=releaseKey,proto3" json:"release_key,omitempty"`                   // chooses among releases with that id, whose files may differ in their attributes
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -762,6 +763,13 @@ func (x *List) GetRelease() string {
 func (x *List) GetReleaseDirectory() string {
 	if x != nil {
 		return x.ReleaseDirectory
+	}
+	return ""
+}
+
+func (x *List) GetReleaseKey() string {
+	if x != nil {
+		return x.ReleaseKey
 	}
 	return ""
 }
@@ -4959,7 +4967,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xdb\x03\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xfc\x03\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4975,7 +4983,9 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x0edirectory_file\x18\n" +
 	" \x01(\tR\rdirectoryFile\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"<\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\x12\x1f\n" +
+	"\vrelease_key\x18\x0f \x01(\tR\n" +
+	"releaseKey\"<\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +

@@ -225,7 +225,8 @@ func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) 
 	f.mayBelow("m/"+hex16(f.index), "+")
 	old := t.current(file.Path)
 	same := file.Conditions.GetSameContent() ||
-		link.SameVersion(old, file.LinkStamp, file.ModifiedUnixMs) && old.Lock == nil
+		link.SameVersion(old, file.LinkStamp, file.ModifiedUnixMs) && old.Lock == nil &&
+			(old.Digests.GetSha256() == nil || string(old.Digests.Sha256) == string(file.Digests.GetSha256()))
 	t.writeRow(file, content, same && old != nil && old.SizeBytes == file.SizeBytes && old.Crc32C == file.Crc32C)
 	if l, ok := t.linkOver(file.Path); ok && file.LinkStamp != nil {
 		l.receive(file.Path)

@@ -66,6 +66,18 @@ func TestReleaseID_OfEqualReleasesLastsAsLongAsEither(t *testing.T) {
 	assert.Nil(t, r.find(llm, a.Id[:7]), "the short id of a deleted release")
 }
 
+func TestShortID_AndANameNeverTakeEachOthersPlace(t *testing.T) {
+	r, other := newRig(t), newRig(t)
+	short := r.published("a", 1).Id[:8]
+	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "a"))
+	r.mustDo(publishFrom(r.areaWith(llm, 2, "w"), llm, "b", onBranch(short)))
+	assert.Nil(t, r.find(llm, short))
+
+	from := other.areaWith(llm, 1, "w")
+	other.mustDo(publishFrom(other.areaWith(llm, 2, "w"), llm, short, onBranch("dev")))
+	other.refusesFor(model.ReasonIDBound, publishFrom(from, llm, "a"))
+}
+
 func TestPublish_NeedsTheHashOfExactlyThisVersion(t *testing.T) {
 	r, sum := newRig(t), make([]byte, 32)
 	put := r.put(llm+"w", 1)
@@ -131,6 +143,10 @@ func TestLink_AnOfferCannotGiveStoredContentAnotherHash(t *testing.T) {
 	stored := b.c.Version("default", llm+"w", 0)
 	require.EqualValues(t, 9, stored.ModifiedUnixMs)
 	assert.Equal(t, row.SHA256(), stored.SHA256())
+
+	in.Stamp.TimeUs++ // other bytes that pass for the same version
+	b.mustDo(putFile(&messages.PutFile{File: link.Attributes("default", in), Extents: b.extents(1, 20)}))
+	assert.NotEqual(t, stored.VersionID(), b.c.Version("default", llm+"w", 0).VersionID())
 }
 
 func TestBranch_TakesCommitsBesideMainAndCrossesALink(t *testing.T) {

@@ -179,7 +179,8 @@ func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
 		if full && !down[m.Disk] {
 			return false
 		}
-		lost, short = lost || full || m.Damaged, short || hasRecords(m) && !down[m.Disk]
+		lost = lost || full || m.Fenced && !m.Damaged && hasDamage(row) // an unfenced one may still prove complete
+		short = short || hasRecords(m) && !down[m.Disk]
 	}
 	return lost && short && row.LiveBytes > 0 && !row.Scheme().Coded()
 }

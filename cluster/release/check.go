@@ -3,6 +3,7 @@ package release
 import (
 	"cmp"
 	"crypto/sha256"
+	"math"
 	"slices"
 	"strings"
 
@@ -130,6 +131,7 @@ func ValidRecord(r *messages.Release) bool {
 	optional := func(hash string) bool { return hash == "" || model.IsReleaseID(hash) }
 	return validRefs(r.Tags, model.MaxReleaseTags) && validRefs(r.Branches, model.MaxReleaseBranches) &&
 		model.IsReleaseID(r.Key) && optional(r.Id) && optional(r.Staged) && optional(r.Parent) &&
+		r.Order < math.MaxInt64 && // so that later ones cannot wrap around
 		len(r.PushedTo) <= model.MaxReleaseNameBytes && checkDescription(r.Message, r.Author) == nil
 }
 

@@ -84,7 +84,7 @@ func (c call) sendCommits(head *messages.Release) error {
 func (c call) releaseAt(revision string) (*messages.Release, error) {
 	c.revision = revision
 	r, err := c.getRelease(c.directory(), c.ref())
-	if isGone(err) {
+	if isGone(err) || r.GetDeleted() {
 		return nil, c.explainMissing(c.ref())
 	}
 	return r, err
@@ -150,7 +150,7 @@ func (c call) createBranch() error {
 	if err != nil {
 		return err
 	}
-	switch err := c.moveBranch(branch, head.GetId(), start.Id); {
+	switch err := c.moveBranch(branch, head.GetId(), start.Name); {
 	case model.ReasonOf(err) == model.ReasonIfCurrent && !req.Overwrite:
 		return exists
 	case model.CodeOf(err) == model.CodeConflict:
@@ -161,7 +161,7 @@ func (c call) createBranch() error {
 	return c.AnswerValue(struct{}{})
 }
 
-// moveBranch moves a branch, or with an empty name main, from one id to another.
+// moveBranch moves a branch, or with an empty name main, from one release to another.
 func (c call) moveBranch(branch, from, to string) error {
 	if branch != "" {
 		return c.retry(func(ctx context.Context) error {

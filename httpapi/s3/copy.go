@@ -186,6 +186,9 @@ func (c *copying) copyContent(
 	for _, key := range contentKeys {
 		delete(req.Meta, string(key))
 	}
+	if algorithm == checksum.SHA256 && row.LinkStamp != nil && row.SHA256() == nil {
+		req.CopyOf = nil // the peer could replace the records of this version while they are hashed
+	}
 	summed := &content{body: body, size: req.Size}
 	summed.begin(algorithm)
 	return c.putContent(summed, req)

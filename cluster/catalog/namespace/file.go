@@ -245,9 +245,6 @@ func (c *State) ReplaceFile(
 		row.AgesFromMs, row.ModifiedUnixMs, row.ReplayOf = old.AgesFromMs, old.ModifiedUnixMs, old.ReplayOf
 		row.FirstVersion, row.Digests = old.VersionID(), old.Digests // so its ETags stay
 		row.Origin = old.Origin
-		if file.LinkStamp != nil { // only the peer says that the content is the same
-			row.Digests = row.Digests.WithSHA256(file.Digests.GetSha256())
-		}
 	}
 	switch {
 	case c.RuleFor(file.Tenant, file.Path) == nil:

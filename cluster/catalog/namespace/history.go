@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"bytes"
 	"cmp"
 	"strings"
 
@@ -99,7 +100,9 @@ func (c *State) FreedBy(tenant, path string, current *messages.FileRow) quota.Us
 // version, or a link names it. Size and CRC only detect a damaged copy. A link may lie, so its bytes never replace
 // those of a locked version.
 func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
-	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil
+	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil &&
+		// Only the peer says that the content is the same, and copies rely on the hash of a version.
+		(len(current.Digests.GetSha256()) == 0 || bytes.Equal(current.Digests.Sha256, file.Digests.GetSha256()))
 	return (file.Conditions.GetSameContent() || linked) && current != nil &&
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }

@@ -68,6 +68,12 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 	if r.Id != release.ID(r) {
 		return refusal.New(model.ReasonIDBound, "release", r.Id)
 	}
+	// A publisher can choose the first digits of an id, and would make a name such as 20260101 ambiguous.
+	_, names := c.similarRefs(tenant, r.Directory, r.Id[:model.MinShortIDDigits])
+	i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(r.Id, name) })
+	if i >= 0 && c.Binding(tenant, r.Directory, r.Id) == nil {
+		return refusal.New(model.ReasonIDBound, "release", names[i])
+	}
 	for _, ref := range []string{r.Id, r.Name} {
 		if !model.IsReleaseID(ref) {
 			continue
@@ -96,29 +102,28 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string) *messages.Comm
 		own && c.boundBelow(m.Tenant, dir, ref):
 		return refusal.New(model.ReasonNameUsed, "release", ref)
 	case model.IsShortID(ref):
-		if ids, elsewhere := c.completions(m.Tenant, m.Directory, ref); len(ids) > 0 || elsewhere {
+		if ids, _ := c.similarRefs(m.Tenant, m.Directory, ref); len(ids) > 0 {
 			return refusal.New(model.ReasonNameUsed, "release", ref)
 		}
 	}
 	return nil
 }
 
-// completions returns up to two ids or upstream commits that a directory has had, and that begin with a short id.
-// elsewhere reports whether the short id may also have been a name, or have meant a release of an inner or outer
-// directory.
-func (c *State) completions(tenant, dir, short string) (ids []string, elsewhere bool) {
-	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
-		digits, other, _ := strings.Cut(rest, "\x00")
-		switch isID := model.IsReleaseID(short + digits); {
-		case c.Exhausted():
-			elsewhere = true
+// similarRefs returns the ids and the short names of hex digits that begin with some digits, and that dir or an inner
+// or outer directory has had. If the budget ends the search, it adds an id that no release has.
+func (c *State) similarRefs(tenant, dir, digits string) (ids, names []string) {
+	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+digits, func(rest, _ string) bool {
+		switch ref, other, _ := strings.Cut(digits+rest, "\x00"); {
+		case c.Work().Rows > 2*table.BudgetRows:
+			ids = append(ids, "")
 			return false
-		case isID && other == dir:
-			ids = append(ids, short+digits)
-		case isID || digits == "":
-			elsewhere = elsewhere || release.Overlap(dir, other)
+		case !release.Overlap(dir, other):
+		case model.IsReleaseID(ref):
+			ids = append(ids, ref)
+		case model.IsShortID(ref):
+			names = append(names, ref)
 		}
-		return len(ids) < 2
+		return true
 	})
-	return ids, elsewhere
+	return ids, names
 }

@@ -111,6 +111,9 @@ func (c *State) DirectoriesWithReleases(tenant, prefix string, limit int) (dirs 
 func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
 	r, err := c.QueryRelease(m.Tenant,
 		&messages.ReleaseQuery{Ref: m.Release, Directory: m.ReleaseDirectory, Prefix: m.Prefix})
+	if same := c.ReleaseWithKey(m.Tenant, m.ReleaseDirectory, m.ReleaseKey); same != nil && same.Id == r.GetId() {
+		r = same
+	}
 	reply := &messages.ListReply{Error: messages.FromError(err)}
 	if r == nil {
 		return reply

@@ -68,11 +68,15 @@ func (c *State) matches(tenant, dir, ref string) (found []*messages.Release) {
 	if !model.IsShortID(ref) {
 		return found
 	}
-	ids, elsewhere := c.completions(tenant, dir, ref)
-	for _, id := range ids {
+	ids, names := c.similarRefs(tenant, dir, ref)
+	meanings := len(ids)
+	if found != nil || slices.Contains(names, ref) {
+		meanings++
+	}
+	for _, id := range ids[:min(len(ids), 2)] {
 		add(c.FindRelease(tenant, dir, id))
 	}
-	if found != nil && (len(ids) > 1 || len(ids) == 1 && elsewhere) { // it has meant another release, which may be gone
+	if len(found) == 1 && meanings > 1 { // the other release is gone, or in an inner or outer directory
 		found = append(found, found[0])
 	}
 	return found

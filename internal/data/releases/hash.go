@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,6 +26,8 @@ const (
 	hashedAtOnce = 4
 	// maxHashRounds limits how often a publish hashes a source that keeps getting new files.
 	maxHashRounds = 3
+	// maxHashStalls limits the consecutive calls of Hash that leave no fewer bytes.
+	maxHashStalls = 12
 )
 
 // Progress says how much of a directory has its SHA-256s.
@@ -142,12 +145,23 @@ func (s Service) publish(ctx context.Context, dir string, m *messages.ChangeRele
 		if model.ReasonOf(err) != model.ReasonUnhashed || round == maxHashRounds {
 			return res, err
 		}
-		for done := false; !done; {
-			p, err := s.Hash(ctx, dir, m.From)
-			if err != nil {
-				return nil, err
-			}
-			done = p.Done()
+		if err := s.hashAll(ctx, dir, m.From); err != nil {
+			return nil, err
 		}
 	}
+}
+
+// hashAll calls Hash until no hash is missing, or until it makes no progress.
+func (s Service) hashAll(ctx context.Context, dir, from string) error {
+	for least, stalls := uint64(math.MaxUint64), 0; stalls < maxHashStalls; stalls++ {
+		p, err := s.Hash(ctx, dir, from)
+		if err != nil || p.Done() {
+			return err
+		}
+		if left := p.TotalBytes - p.HashedBytes; left < least {
+			least, stalls = left, 0
+		}
+	}
+	return model.Errorf(model.CodeOverloaded, "publish",
+		"the files change faster than this node can hash them, or it is busy with others; try again")
 }

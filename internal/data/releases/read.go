@@ -122,7 +122,7 @@ func (s Service) Read(
 func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	return s.Store.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant,
-		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id,
+		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id, ReleaseKey: r.Key,
 		Prefix: req.Prefix, Delimiter: req.Delimiter, After: req.After, Limit: req.Limit,
 	})
 }
