@@ -283,11 +283,9 @@ func (d *encrypted) purge() {
 	d.must("DELETE", "/encoding?prefix=/sessions/", "")
 	d.run("keyring", "rewrite")
 	d.run("config", "set", "compaction.purge=true")
-	require.True(d.t, procs.Until(procs.Timeout, func() bool {
-		s := d.status().Space
-		return s != nil && s.UnpurgedVolumes != nil && *s.UnpurgedVolumes == 0
-	}), d.run("status"))
-	assert.Regexp(d.t, `purge +no volume left`, d.run("status"))
+	done := regexp.MustCompile(`purge +no volume left`) // a new master lacks this line until its first report
+	require.True(d.t, procs.Until(procs.Timeout, func() bool { return done.MatchString(d.run("status")) }),
+		d.run("status"))
 	d.run("config", "set", "compaction.purge=false")
 	require.True(d.t, procs.Until(procs.Timeout, func() bool { return len(d.search(plainMarker)) == 0 }))
 }
