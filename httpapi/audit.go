@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strings"
 
 	"tiercel/httpapi/api"
@@ -8,15 +9,15 @@ import (
 )
 
 // auditKinds classifies the routes below BasePath whose needs do not. Data access is recorded where it is authorized,
-// and only under an audit rule.
+// and only under an audit rule. A request about releases is routine, because the catalog records what it changes.
 var auditKinds = map[string]string{
 	"PUT /versioning": api.AuditChange, "PUT /lock": api.AuditChange,
 	"PUT /lifecycle": api.AuditChange, "DELETE /lifecycle": api.AuditChange,
 	"PUT /encoding": api.AuditChange, "DELETE /encoding": api.AuditChange,
-	"POST /releases": api.AuditChange, "DELETE /releases": api.AuditChange,
-	"POST /releases/activate": api.AuditChange, "POST /releases/keep": api.AuditChange,
-	"POST /releases/tags": api.AuditChange, "DELETE /releases/tags": api.AuditChange,
-	"POST /releases/branches": api.AuditChange, "DELETE /releases/branches": api.AuditChange,
+	"POST /releases": api.AuditRoutine, "DELETE /releases": api.AuditRoutine,
+	"POST /releases/activate": api.AuditRoutine, "POST /releases/keep": api.AuditRoutine,
+	"POST /releases/tags": api.AuditRoutine, "DELETE /releases/tags": api.AuditRoutine,
+	"POST /releases/branches": api.AuditRoutine, "DELETE /releases/branches": api.AuditRoutine,
 	"GET /cluster/backup": api.AuditChange,
 
 	"PUT /files/{path:*}": api.AuditData, "DELETE /files/{path:*}": api.AuditData, "POST /download": api.AuditData,
@@ -45,4 +46,12 @@ func auditKind(method, pattern string, needs request.Need) (kind string, classif
 		return api.AuditRoutine, true
 	}
 	return "", true
+}
+
+// revokes reports whether a route only removes credentials. Their creation has limited how often it can succeed.
+func revokes(method, pattern string) bool {
+	return slices.Contains([]string{
+		"DELETE /tokens/{name}", "DELETE /keys/{name}", "DELETE /principals/{name}", "DELETE /issuers/{name}",
+		"DELETE /cluster/join-tokens/{name}", "POST /access/revoke",
+	}, method+" "+strings.TrimPrefix(pattern, request.BasePath))
 }

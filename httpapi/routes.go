@@ -258,7 +258,7 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 	kind, _ := auditKind(d.method, pattern, d.needs)
 	return &request.Route{
 		Method: d.method, Pattern: pattern, Needs: d.needs, Audit: kind, Serve: d.serve, Expect: d.expect,
-		Metrics: s.env.Meters.Route(request.PlainPattern(pattern), d.method),
+		Metrics: s.env.Meters.Route(request.PlainPattern(pattern), d.method), Revokes: revokes(d.method, pattern),
 	}
 }
 

@@ -36,7 +36,7 @@ var (
 		api.NodeCertificate{}, api.AuthorityChange{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{}, api.Decision{},
 		api.Actors{}, api.Actor{}, api.NodeList{}, api.Node{}, api.Locations{}, api.Location{},
-		api.AuditPage{}, api.AuditRecord{}, api.AuditRules{},
+		api.AuditEffect{}, api.AuditPage{}, api.AuditRecord{}, api.AuditRules{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{},
 		api.PlacedVolume{}, api.Survival{}, api.WhatIf{}, api.LossEffect{},

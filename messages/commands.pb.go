@@ -160,8 +160,9 @@ type Command struct {
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"` // the client's, with PutFile and CommitUpload
 	Reserved       uint64 `protobuf:"varint,8,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // the write whose quota reservation this settles; never in the log
 	// The clock of ExpiryRow, as the master has it now; 0: not known.
-	RunningMs uint64 `protobuf:"varint,9,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	NoRoom    bool   `protobuf:"varint,100,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"` // set by the master while disks have no room for metadata: no usage may grow
+	RunningMs uint64       `protobuf:"varint,9,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	NoRoom    bool         `protobuf:"varint,100,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"` // set by the master while disks have no room for metadata: no usage may grow
+	Author    *AuditAuthor `protobuf:"bytes,194,opt,name=author,proto3" json:"author,omitempty"`                // of a request that is audited
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Command_Bootstrap
@@ -226,6 +227,7 @@ type Command struct {
 	//	*Command_ChangeDisks
 	//	*Command_SetEncoding
 	//	*Command_ChangeAccess
+	//	*Command_AckAudit
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -336,6 +338,13 @@ func (x *Command) GetNoRoom() bool {
 		return x.NoRoom
 	}
 	return false
+}
+
+func (x *Command) GetAuthor() *AuditAuthor {
+	if x != nil {
+		return x.Author
+	}
+	return nil
 }
 
 func (x *Command) GetKind() isCommand_Kind {
@@ -903,6 +912,15 @@ func (x *Command) GetChangeAccess() *ChangeAccess {
 	return nil
 }
 
+func (x *Command) GetAckAudit() *AckAudit {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AckAudit); ok {
+			return x.AckAudit
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1155,6 +1173,10 @@ type Command_ChangeAccess struct {
 	ChangeAccess *ChangeAccess `protobuf:"bytes,260,opt,name=change_access,json=changeAccess,proto3,oneof"`
 }
 
+type Command_AckAudit struct {
+	AckAudit *AckAudit `protobuf:"bytes,294,opt,name=ack_audit,json=ackAudit,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1278,6 +1300,8 @@ func (*Command_ChangeDisks) isCommand_Kind() {}
 func (*Command_SetEncoding) isCommand_Kind() {}
 
 func (*Command_ChangeAccess) isCommand_Kind() {}
+
+func (*Command_AckAudit) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -5806,7 +5830,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xa8!\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x90\"\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5819,7 +5843,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\breserved\x18\b \x01(\x04R\breserved\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\t \x01(\x04R\trunningMs\x12\x17\n" +
-	"\ano_room\x18d \x01(\bR\x06noRoom\x125\n" +
+	"\ano_room\x18d \x01(\bR\x06noRoom\x120\n" +
+	"\x06author\x18\xc2\x01 \x01(\v2\x17.tiercel.v1.AuditAuthorR\x06author\x125\n" +
 	"\tbootstrap\x18\x14 \x01(\v2\x15.tiercel.v1.BootstrapH\x00R\tbootstrap\x12<\n" +
 	"\fopen_session\x18\x15 \x01(\v2\x17.tiercel.v1.OpenSessionH\x00R\vopenSession\x120\n" +
 	"\bput_file\x18\x16 \x01(\v2\x13.tiercel.v1.PutFileH\x00R\aputFile\x12?\n" +
@@ -5892,7 +5917,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12<\n" +
 	"\fchange_disks\x18[ \x01(\v2\x17.tiercel.v1.ChangeDisksH\x00R\vchangeDisks\x12=\n" +
 	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncoding\x12@\n" +
-	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccessB\x06\n" +
+	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccess\x124\n" +
+	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAuditB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -6410,164 +6436,168 @@ var file_messages_commands_proto_goTypes = []any{
 	nil,                         // 64: tiercel.v1.FileAttributes.MetaEntry
 	(*ChangeVersion_Step)(nil),  // 65: tiercel.v1.ChangeVersion.Step
 	(*Evict_Need)(nil),          // 66: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),          // 67: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 68: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 69: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 70: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 71: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 72: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 73: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 74: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 75: tiercel.v1.ChangeAccess
-	(*TierRow)(nil),             // 76: tiercel.v1.TierRow
-	(*Settings)(nil),            // 77: tiercel.v1.Settings
-	(*Survival)(nil),            // 78: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 79: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 80: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 81: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 82: tiercel.v1.Digests
-	(*Encryption)(nil),          // 83: tiercel.v1.Encryption
-	(*Extent)(nil),              // 84: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 85: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 86: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 87: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 88: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 89: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 90: tiercel.v1.DiskRow
-	(*Election)(nil),            // 91: tiercel.v1.Election
-	(WorkerState)(0),            // 92: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 93: tiercel.v1.StormBrake
-	(JobKind)(0),                // 94: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 95: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 96: tiercel.v1.JobWalk
-	(JobState)(0),               // 97: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 98: tiercel.v1.LicenseRow
+	(*AuditAuthor)(nil),         // 67: tiercel.v1.AuditAuthor
+	(*ChangeLink)(nil),          // 68: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 69: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 70: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 71: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 72: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 73: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 74: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 75: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 76: tiercel.v1.ChangeAccess
+	(*AckAudit)(nil),            // 77: tiercel.v1.AckAudit
+	(*TierRow)(nil),             // 78: tiercel.v1.TierRow
+	(*Settings)(nil),            // 79: tiercel.v1.Settings
+	(*Survival)(nil),            // 80: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 81: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 82: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 83: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 84: tiercel.v1.Digests
+	(*Encryption)(nil),          // 85: tiercel.v1.Encryption
+	(*Extent)(nil),              // 86: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 87: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 88: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 89: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 90: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 91: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 92: tiercel.v1.DiskRow
+	(*Election)(nil),            // 93: tiercel.v1.Election
+	(WorkerState)(0),            // 94: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 95: tiercel.v1.StormBrake
+	(JobKind)(0),                // 96: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 97: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 98: tiercel.v1.JobWalk
+	(JobState)(0),               // 99: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 100: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
-	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
-	4,   // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
-	7,   // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
-	9,   // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
-	10,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
-	11,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	23,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	24,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	25,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	26,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	28,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	29,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	31,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	39,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	32,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	33,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	34,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	37,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	38,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	41,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	42,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	43,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	45,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	47,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	48,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	49,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	51,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	52,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	53,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	54,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	55,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	56,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	57,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	58,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	59,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	60,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	61,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	62,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	35,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	36,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	18,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
-	13,  // 42: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
-	15,  // 43: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
-	19,  // 44: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	20,  // 45: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	21,  // 46: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	67,  // 47: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	63,  // 48: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	44,  // 49: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	46,  // 50: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	68,  // 51: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	69,  // 52: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	70,  // 53: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	22,  // 54: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	71,  // 55: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	72,  // 56: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	73,  // 57: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	50,  // 58: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	30,  // 59: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
-	74,  // 60: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	75,  // 61: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	76,  // 62: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	77,  // 63: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	55,  // 64: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	78,  // 65: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	79,  // 66: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	64,  // 67: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 68: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	80,  // 69: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	81,  // 70: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	82,  // 71: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	83,  // 72: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 73: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	84,  // 74: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 75: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	84,  // 76: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 77: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 78: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 79: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	79,  // 80: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 81: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	79,  // 82: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 83: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 84: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 85: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 86: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 87: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	85,  // 88: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 89: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	86,  // 90: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	87,  // 91: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	88,  // 92: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 93: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	65,  // 94: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	81,  // 95: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	66,  // 96: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	84,  // 97: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 98: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	89,  // 99: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	90,  // 100: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	91,  // 101: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	92,  // 102: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	92,  // 103: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	93,  // 104: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	40,  // 105: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	40,  // 106: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	84,  // 107: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	84,  // 108: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	84,  // 109: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	84,  // 110: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	94,  // 111: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	95,  // 112: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	96,  // 113: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	97,  // 114: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	77,  // 115: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	76,  // 116: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	98,  // 117: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	40,  // 118: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	119, // [119:119] is the sub-list for method output_type
-	119, // [119:119] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	67,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
+	3,   // 1: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
+	4,   // 2: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
+	7,   // 3: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
+	9,   // 4: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
+	10,  // 5: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
+	11,  // 6: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
+	23,  // 7: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	24,  // 8: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	25,  // 9: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	26,  // 10: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	28,  // 11: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	29,  // 12: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	31,  // 13: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	39,  // 14: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	32,  // 15: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	33,  // 16: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	34,  // 17: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	37,  // 18: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	38,  // 19: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	41,  // 20: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	42,  // 21: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	43,  // 22: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	45,  // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	47,  // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	48,  // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	49,  // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	51,  // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	52,  // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	53,  // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	54,  // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	55,  // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	56,  // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	57,  // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	58,  // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	59,  // 35: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	60,  // 36: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	61,  // 37: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	62,  // 38: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	35,  // 39: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	36,  // 40: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	12,  // 41: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	18,  // 42: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	13,  // 43: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
+	15,  // 44: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
+	19,  // 45: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	20,  // 46: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	21,  // 47: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	68,  // 48: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	63,  // 49: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	44,  // 50: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	46,  // 51: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	69,  // 52: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	70,  // 53: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	71,  // 54: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	22,  // 55: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	72,  // 56: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	73,  // 57: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	74,  // 58: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	50,  // 59: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	30,  // 60: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
+	75,  // 61: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	76,  // 62: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	77,  // 63: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
+	78,  // 64: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	79,  // 65: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	55,  // 66: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	80,  // 67: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	81,  // 68: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	64,  // 69: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 70: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	82,  // 71: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	83,  // 72: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	84,  // 73: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	85,  // 74: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 75: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	86,  // 76: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 77: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	86,  // 78: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 79: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 80: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 81: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	81,  // 82: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 83: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	81,  // 84: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 85: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 86: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 87: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 88: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 89: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	87,  // 90: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 91: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	88,  // 92: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	89,  // 93: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	90,  // 94: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 95: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	65,  // 96: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	83,  // 97: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	66,  // 98: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	86,  // 99: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 100: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	91,  // 101: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	92,  // 102: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	93,  // 103: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	94,  // 104: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	94,  // 105: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	95,  // 106: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	40,  // 107: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	40,  // 108: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	86,  // 109: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	86,  // 110: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	86,  // 111: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	86,  // 112: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	96,  // 113: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	97,  // 114: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	98,  // 115: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	99,  // 116: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	79,  // 117: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	78,  // 118: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	100, // 119: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	40,  // 120: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	121, // [121:121] is the sub-list for method output_type
+	121, // [121:121] is the sub-list for method input_type
+	121, // [121:121] is the sub-list for extension type_name
+	121, // [121:121] is the sub-list for extension extendee
+	0,   // [0:121] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6576,6 +6606,7 @@ func file_messages_commands_proto_init() {
 		return
 	}
 	file_messages_access_proto_init()
+	file_messages_audit_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
@@ -6648,6 +6679,7 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeDisks)(nil),
 		(*Command_SetEncoding)(nil),
 		(*Command_ChangeAccess)(nil),
+		(*Command_AckAudit)(nil),
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}

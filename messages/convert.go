@@ -58,7 +58,7 @@ func SizeAtMost(c *Command) int {
 	const numbersAndTags, perEntry = 350, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
-	if f == nil || f.Part != nil ||
+	if f == nil || f.Part != nil || c.Author != nil ||
 		len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil || f.Encryption != nil {
 		return proto.Size(c)
 	}
@@ -138,7 +138,7 @@ func CopyCommand(c *Command) *Command {
 	return &Command{
 		Origin: c.Origin, Proposal: c.Proposal, Session: c.Session, Sequence: c.Sequence, LowWater: c.LowWater,
 		ProposedUnixMs: c.ProposedUnixMs, IdempotencyKey: c.IdempotencyKey, Kind: c.Kind,
-		Principal: c.Principal,
+		Principal: c.Principal, Author: c.Author,
 	}
 }
 

@@ -533,6 +533,7 @@ type Header struct {
 	BudgetMs        int64                  `protobuf:"varint,5,opt,name=budget_ms,json=budgetMs,proto3" json:"budget_ms,omitempty"`          // time allowed without Progress; 0: the default
 	CheckedOnly     bool                   `protobuf:"varint,6,opt,name=checked_only,json=checkedOnly,proto3" json:"checked_only,omitempty"` // of a read: it waits for a master, and is never answered unchecked
 	Background      bool                   `protobuf:"varint,7,opt,name=background,proto3" json:"background,omitempty"`                      // the request and its reply yield to the content of clients
+	Author          *AuditAuthor           `protobuf:"bytes,94,opt,name=author,proto3" json:"author,omitempty"`                              // of a change without content; it becomes Command.author
 	Traces          *TraceMarks            `protobuf:"bytes,15,opt,name=traces,proto3" json:"traces,omitempty"`                              // of a request; absent unless it carries sampled work
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -622,6 +623,13 @@ func (x *Header) GetBackground() bool {
 		return x.Background
 	}
 	return false
+}
+
+func (x *Header) GetAuthor() *AuditAuthor {
+	if x != nil {
+		return x.Author
+	}
+	return nil
 }
 
 func (x *Header) GetTraces() *TraceMarks {
@@ -809,7 +817,7 @@ var File_messages_envelope_proto protoreflect.FileDescriptor
 const file_messages_envelope_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/envelope.proto\x12\n" +
-	"tiercel.v1\"\xfe\x01\n" +
+	"tiercel.v1\x1a\x14messages/audit.proto\"\xfe\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
@@ -841,7 +849,7 @@ const file_messages_envelope_proto_rawDesc = "" +
 	"\bProgress\x12\x1a\n" +
 	"\brequests\x18\x01 \x03(\x04R\brequests\"#\n" +
 	"\aAbandon\x12\x18\n" +
-	"\arequest\x18\x01 \x01(\x04R\arequest\"\xb2\x02\n" +
+	"\arequest\x18\x01 \x01(\x04R\arequest\"\xe3\x02\n" +
 	"\x06Header\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -853,7 +861,8 @@ const file_messages_envelope_proto_rawDesc = "" +
 	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\x12\x1e\n" +
 	"\n" +
 	"background\x18\a \x01(\bR\n" +
-	"background\x12.\n" +
+	"background\x12/\n" +
+	"\x06author\x18^ \x01(\v2\x17.tiercel.v1.AuditAuthorR\x06author\x12.\n" +
 	"\x06traces\x18\x0f \x01(\v2\x16.tiercel.v1.TraceMarksR\x06traces\"9\n" +
 	"\n" +
 	"TraceMarks\x12+\n" +
@@ -890,19 +899,20 @@ func file_messages_envelope_proto_rawDescGZIP() []byte {
 var file_messages_envelope_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_messages_envelope_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_messages_envelope_proto_goTypes = []any{
-	(Priority)(0),      // 0: tiercel.v1.Priority
-	(*Envelope)(nil),   // 1: tiercel.v1.Envelope
-	(*BulkFrame)(nil),  // 2: tiercel.v1.BulkFrame
-	(*BulkPing)(nil),   // 3: tiercel.v1.BulkPing
-	(*BulkAck)(nil),    // 4: tiercel.v1.BulkAck
-	(*Requests)(nil),   // 5: tiercel.v1.Requests
-	(*Progress)(nil),   // 6: tiercel.v1.Progress
-	(*Abandon)(nil),    // 7: tiercel.v1.Abandon
-	(*Header)(nil),     // 8: tiercel.v1.Header
-	(*TraceMarks)(nil), // 9: tiercel.v1.TraceMarks
-	(*TraceMark)(nil),  // 10: tiercel.v1.TraceMark
-	(*Error)(nil),      // 11: tiercel.v1.Error
-	nil,                // 12: tiercel.v1.Error.DetailsEntry
+	(Priority)(0),       // 0: tiercel.v1.Priority
+	(*Envelope)(nil),    // 1: tiercel.v1.Envelope
+	(*BulkFrame)(nil),   // 2: tiercel.v1.BulkFrame
+	(*BulkPing)(nil),    // 3: tiercel.v1.BulkPing
+	(*BulkAck)(nil),     // 4: tiercel.v1.BulkAck
+	(*Requests)(nil),    // 5: tiercel.v1.Requests
+	(*Progress)(nil),    // 6: tiercel.v1.Progress
+	(*Abandon)(nil),     // 7: tiercel.v1.Abandon
+	(*Header)(nil),      // 8: tiercel.v1.Header
+	(*TraceMarks)(nil),  // 9: tiercel.v1.TraceMarks
+	(*TraceMark)(nil),   // 10: tiercel.v1.TraceMark
+	(*Error)(nil),       // 11: tiercel.v1.Error
+	nil,                 // 12: tiercel.v1.Error.DetailsEntry
+	(*AuditAuthor)(nil), // 13: tiercel.v1.AuditAuthor
 }
 var file_messages_envelope_proto_depIdxs = []int32{
 	0,  // 0: tiercel.v1.Envelope.priority:type_name -> tiercel.v1.Priority
@@ -910,14 +920,15 @@ var file_messages_envelope_proto_depIdxs = []int32{
 	3,  // 2: tiercel.v1.BulkFrame.ping:type_name -> tiercel.v1.BulkPing
 	5,  // 3: tiercel.v1.BulkPing.replying:type_name -> tiercel.v1.Requests
 	5,  // 4: tiercel.v1.BulkPing.cancelled:type_name -> tiercel.v1.Requests
-	9,  // 5: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
-	10, // 6: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	12, // 7: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	13, // 5: tiercel.v1.Header.author:type_name -> tiercel.v1.AuditAuthor
+	9,  // 6: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
+	10, // 7: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
+	12, // 8: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_messages_envelope_proto_init() }
@@ -925,6 +936,7 @@ func file_messages_envelope_proto_init() {
 	if File_messages_envelope_proto != nil {
 		return
 	}
+	file_messages_audit_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

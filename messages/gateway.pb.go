@@ -1002,6 +1002,7 @@ type EditVersions struct {
 	//	*EditVersions_Bucket
 	//	*EditVersions_Multipart
 	//	*EditVersions_XetEntry
+	//	*EditVersions_AckAudit
 	//	*EditVersions_Rule
 	//	*EditVersions_Version
 	//	*EditVersions_Lifecycle
@@ -1084,6 +1085,15 @@ func (x *EditVersions) GetXetEntry() *SetXetEntry {
 	return nil
 }
 
+func (x *EditVersions) GetAckAudit() *AckAudit {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_AckAudit); ok {
+			return x.AckAudit
+		}
+	}
+	return nil
+}
+
 func (x *EditVersions) GetRule() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*EditVersions_Rule); ok {
@@ -1154,6 +1164,10 @@ type EditVersions_XetEntry struct {
 	XetEntry *SetXetEntry `protobuf:"bytes,72,opt,name=xet_entry,json=xetEntry,proto3,oneof"`
 }
 
+type EditVersions_AckAudit struct {
+	AckAudit *AckAudit `protobuf:"bytes,94,opt,name=ack_audit,json=ackAudit,proto3,oneof"`
+}
+
 type EditVersions_Rule struct {
 	Rule *SetVersioning `protobuf:"bytes,2,opt,name=rule,proto3,oneof"`
 }
@@ -1183,6 +1197,8 @@ func (*EditVersions_Bucket) isEditVersions_Kind() {}
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
 
 func (*EditVersions_XetEntry) isEditVersions_Kind() {}
+
+func (*EditVersions_AckAudit) isEditVersions_Kind() {}
 
 func (*EditVersions_Rule) isEditVersions_Kind() {}
 
@@ -1825,7 +1841,7 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1907,12 +1923,13 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xc0\x04\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xf5\x04\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
 	"\tmultipart\x18G \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\tmultipart\x126\n" +
-	"\txet_entry\x18H \x01(\v2\x17.tiercel.v1.SetXetEntryH\x00R\bxetEntry\x12/\n" +
+	"\txet_entry\x18H \x01(\v2\x17.tiercel.v1.SetXetEntryH\x00R\bxetEntry\x123\n" +
+	"\tack_audit\x18^ \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAudit\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
 	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
@@ -2018,19 +2035,20 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*ChangeBucket)(nil),    // 35: tiercel.v1.ChangeBucket
 	(*ChangeMultipart)(nil), // 36: tiercel.v1.ChangeMultipart
 	(*SetXetEntry)(nil),     // 37: tiercel.v1.SetXetEntry
-	(*SetVersioning)(nil),   // 38: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 39: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 40: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 41: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 42: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),     // 43: tiercel.v1.SetEncoding
-	(*ChangeLink)(nil),      // 44: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 45: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 46: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 47: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 48: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 49: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 50: tiercel.v1.Extent
+	(*AckAudit)(nil),        // 38: tiercel.v1.AckAudit
+	(*SetVersioning)(nil),   // 39: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 40: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 41: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 42: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 43: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),     // 44: tiercel.v1.SetEncoding
+	(*ChangeLink)(nil),      // 45: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 46: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 47: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 48: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 49: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 50: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 51: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2068,39 +2086,40 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	35, // 32: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
 	36, // 33: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
 	37, // 34: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
-	38, // 35: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	39, // 36: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	40, // 37: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	41, // 38: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	42, // 39: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	43, // 40: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	24, // 41: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	44, // 42: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 43: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 44: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 45: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 46: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	45, // 47: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 48: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 49: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 50: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	45, // 51: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 52: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 53: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	46, // 54: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 55: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	47, // 56: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	48, // 57: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	49, // 58: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 59: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	50, // 60: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 61: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 62: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	38, // 35: tiercel.v1.EditVersions.ack_audit:type_name -> tiercel.v1.AckAudit
+	39, // 36: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	40, // 37: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	41, // 38: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	42, // 39: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	43, // 40: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	44, // 41: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	24, // 42: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	45, // 43: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 44: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 45: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 46: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 47: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	46, // 48: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 49: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 50: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 51: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	46, // 52: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 53: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 54: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	47, // 55: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 56: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	48, // 57: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	49, // 58: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	50, // 59: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 60: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	51, // 61: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 62: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 63: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2109,6 +2128,7 @@ func file_messages_gateway_proto_init() {
 		return
 	}
 	file_messages_access_proto_init()
+	file_messages_audit_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
@@ -2122,6 +2142,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Bucket)(nil),
 		(*EditVersions_Multipart)(nil),
 		(*EditVersions_XetEntry)(nil),
+		(*EditVersions_AckAudit)(nil),
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),

@@ -39,7 +39,8 @@ type LifecycleRule struct {
 	// At most model.MaxRuleSourceBytes. A rule with a source may have no action.
 	Source []byte `protobuf:"bytes,9,opt,name=source,proto3" json:"source,omitempty"`
 	// Of a directory's releases, the newest N stay, and so do the current one and those marked to be kept; 0: not set.
-	KeepReleases  uint32 `protobuf:"varint,10,opt,name=keep_releases,json=keepReleases,proto3" json:"keep_releases,omitempty"`
+	KeepReleases  uint32       `protobuf:"varint,10,opt,name=keep_releases,json=keepReleases,proto3" json:"keep_releases,omitempty"`
+	Author        *AuditAuthor `protobuf:"bytes,11,opt,name=author,proto3" json:"author,omitempty"` // who has last changed it; set by the catalog
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,6 +143,13 @@ func (x *LifecycleRule) GetKeepReleases() uint32 {
 		return x.KeepReleases
 	}
 	return 0
+}
+
+func (x *LifecycleRule) GetAuthor() *AuditAuthor {
+	if x != nil {
+		return x.Author
+	}
+	return nil
 }
 
 // Removes the rule of a prefix, or with `below` all rules whose prefix begins with it. Then adds `rules`, which must
@@ -486,7 +494,7 @@ var File_messages_lifecycle_proto protoreflect.FileDescriptor
 const file_messages_lifecycle_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/lifecycle.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\"\xc2\x03\n" +
+	"tiercel.v1\x1a\x14messages/audit.proto\x1a\x16messages/options.proto\"\xf3\x03\n" +
 	"\rLifecycleRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x14expire_after_seconds\x18\x02 \x01(\x04R\x12expireAfterSeconds\x12 \n" +
@@ -499,7 +507,8 @@ const file_messages_lifecycle_proto_rawDesc = "" +
 	"\x1babort_uploads_after_seconds\x18\b \x01(\x04R\x18abortUploadsAfterSeconds\x12\x16\n" +
 	"\x06source\x18\t \x01(\fR\x06source\x12#\n" +
 	"\rkeep_releases\x18\n" +
-	" \x01(\rR\fkeepReleasesB\x18\n" +
+	" \x01(\rR\fkeepReleases\x12/\n" +
+	"\x06author\x18\v \x01(\v2\x17.tiercel.v1.AuditAuthorR\x06authorB\x18\n" +
 	"\x16_keep_versions_seconds\"\x85\x01\n" +
 	"\fSetLifecycle\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
@@ -547,22 +556,24 @@ var file_messages_lifecycle_proto_goTypes = []any{
 	(*LifecycleEffect)(nil), // 3: tiercel.v1.LifecycleEffect
 	(*LifecycleTotals)(nil), // 4: tiercel.v1.LifecycleTotals
 	(*DueMove)(nil),         // 5: tiercel.v1.DueMove
+	(*AuditAuthor)(nil),     // 6: tiercel.v1.AuditAuthor
 }
 var file_messages_lifecycle_proto_depIdxs = []int32{
-	0, // 0: tiercel.v1.SetLifecycle.rules:type_name -> tiercel.v1.LifecycleRule
-	2, // 1: tiercel.v1.LifecycleEffect.covered:type_name -> tiercel.v1.FileCount
-	2, // 2: tiercel.v1.LifecycleEffect.expired:type_name -> tiercel.v1.FileCount
-	2, // 3: tiercel.v1.LifecycleEffect.moved:type_name -> tiercel.v1.FileCount
-	2, // 4: tiercel.v1.LifecycleEffect.evictable:type_name -> tiercel.v1.FileCount
-	2, // 5: tiercel.v1.LifecycleEffect.versions:type_name -> tiercel.v1.FileCount
-	2, // 6: tiercel.v1.LifecycleTotals.expired:type_name -> tiercel.v1.FileCount
-	2, // 7: tiercel.v1.LifecycleTotals.evicted:type_name -> tiercel.v1.FileCount
-	2, // 8: tiercel.v1.LifecycleTotals.versions:type_name -> tiercel.v1.FileCount
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	6,  // 0: tiercel.v1.LifecycleRule.author:type_name -> tiercel.v1.AuditAuthor
+	0,  // 1: tiercel.v1.SetLifecycle.rules:type_name -> tiercel.v1.LifecycleRule
+	2,  // 2: tiercel.v1.LifecycleEffect.covered:type_name -> tiercel.v1.FileCount
+	2,  // 3: tiercel.v1.LifecycleEffect.expired:type_name -> tiercel.v1.FileCount
+	2,  // 4: tiercel.v1.LifecycleEffect.moved:type_name -> tiercel.v1.FileCount
+	2,  // 5: tiercel.v1.LifecycleEffect.evictable:type_name -> tiercel.v1.FileCount
+	2,  // 6: tiercel.v1.LifecycleEffect.versions:type_name -> tiercel.v1.FileCount
+	2,  // 7: tiercel.v1.LifecycleTotals.expired:type_name -> tiercel.v1.FileCount
+	2,  // 8: tiercel.v1.LifecycleTotals.evicted:type_name -> tiercel.v1.FileCount
+	2,  // 9: tiercel.v1.LifecycleTotals.versions:type_name -> tiercel.v1.FileCount
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_messages_lifecycle_proto_init() }
@@ -570,6 +581,7 @@ func file_messages_lifecycle_proto_init() {
 	if File_messages_lifecycle_proto != nil {
 		return
 	}
+	file_messages_audit_proto_init()
 	file_messages_options_proto_init()
 	file_messages_lifecycle_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}

@@ -35,6 +35,7 @@ func (*CurrentReleasesQuery) resultOf(r *QueryReply) *ReleasesPage  { return r.R
 func (*ReleaseRowsQuery) resultOf(r *QueryReply) *ReleaseRowsPage   { return r.ReleaseRows }
 func (*XetEntriesQuery) resultOf(r *QueryReply) *XetEntriesPage     { return r.XetEntries }
 func (*HeldFilesQuery) resultOf(r *QueryReply) *HeldFilesPage       { return r.HeldFiles }
+func (*AuditOutboxQuery) resultOf(r *QueryReply) *AuditOutboxPage   { return r.AuditOutbox }
 func (*RenamedQuery) resultOf(r *QueryReply) *ListedFile            { return r.Renamed }
 func (*ReleaseDirectoriesQuery) resultOf(r *QueryReply) *ReleaseDirectories {
 	return r.ReleaseDirectories

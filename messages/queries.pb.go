@@ -41,6 +41,7 @@ type Query struct {
 	//	*Query_EncodingPreview
 	//	*Query_Records
 	//	*Query_Access
+	//	*Query_AuditOutbox
 	//	*Query_Buckets
 	//	*Query_Uploads
 	//	*Query_Parts
@@ -177,6 +178,15 @@ func (x *Query) GetAccess() *AccessQuery {
 	if x != nil {
 		if x, ok := x.Kind.(*Query_Access); ok {
 			return x.Access
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetAuditOutbox() *AuditOutboxQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_AuditOutbox); ok {
+			return x.AuditOutbox
 		}
 	}
 	return nil
@@ -335,6 +345,10 @@ type Query_Access struct {
 	Access *AccessQuery `protobuf:"bytes,17,opt,name=access,proto3,oneof"`
 }
 
+type Query_AuditOutbox struct {
+	AuditOutbox *AuditOutboxQuery `protobuf:"bytes,94,opt,name=audit_outbox,json=auditOutbox,proto3,oneof"`
+}
+
 type Query_Buckets struct {
 	Buckets *BucketsQuery `protobuf:"bytes,18,opt,name=buckets,proto3,oneof"`
 }
@@ -403,6 +417,8 @@ func (*Query_Records) isQuery_Kind() {}
 
 func (*Query_Access) isQuery_Kind() {}
 
+func (*Query_AuditOutbox) isQuery_Kind() {}
+
 func (*Query_Buckets) isQuery_Kind() {}
 
 func (*Query_Uploads) isQuery_Kind() {}
@@ -454,6 +470,7 @@ type QueryReply struct {
 	XetEntries         *XetEntriesPage        `protobuf:"bytes,28,opt,name=xet_entries,json=xetEntries,proto3" json:"xet_entries,omitempty"`
 	Renamed            *ListedFile            `protobuf:"bytes,29,opt,name=renamed,proto3" json:"renamed,omitempty"`
 	HeldFiles          *HeldFilesPage         `protobuf:"bytes,30,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
+	AuditOutbox        *AuditOutboxPage       `protobuf:"bytes,94,opt,name=audit_outbox,json=auditOutbox,proto3" json:"audit_outbox,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -638,6 +655,13 @@ func (x *QueryReply) GetRenamed() *ListedFile {
 func (x *QueryReply) GetHeldFiles() *HeldFilesPage {
 	if x != nil {
 		return x.HeldFiles
+	}
+	return nil
+}
+
+func (x *QueryReply) GetAuditOutbox() *AuditOutboxPage {
+	if x != nil {
+		return x.AuditOutbox
 	}
 	return nil
 }
@@ -2665,7 +2689,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\x9a\v\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xe7\v\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12E\n" +
@@ -2679,7 +2703,8 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\bencoding\x18\x0e \x01(\v2\x19.tiercel.v1.EncodingQueryH\x00R\bencoding\x12U\n" +
 	"\x10encoding_preview\x18\x0f \x01(\v2 .tiercel.v1.EncodingPreviewQueryB\x06\xf2\xf4\x18\x02\x18\x01H\x00R\x0fencodingPreview\x12<\n" +
 	"\arecords\x18\x10 \x01(\v2\x18.tiercel.v1.RecordsQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\arecords\x12;\n" +
-	"\x06access\x18\x11 \x01(\v2\x17.tiercel.v1.AccessQueryB\b\xf2\xf4\x18\x04\x10\x01(\x01H\x00R\x06access\x124\n" +
+	"\x06access\x18\x11 \x01(\v2\x17.tiercel.v1.AccessQueryB\b\xf2\xf4\x18\x04\x10\x01(\x01H\x00R\x06access\x12K\n" +
+	"\faudit_outbox\x18^ \x01(\v2\x1c.tiercel.v1.AuditOutboxQueryB\b\xf2\xf4\x18\x04\x10\x01(\x01H\x00R\vauditOutbox\x124\n" +
 	"\abuckets\x18\x12 \x01(\v2\x18.tiercel.v1.BucketsQueryH\x00R\abuckets\x124\n" +
 	"\auploads\x18\x13 \x01(\v2\x18.tiercel.v1.UploadsQueryH\x00R\auploads\x12.\n" +
 	"\x05parts\x18\x14 \x01(\v2\x16.tiercel.v1.PartsQueryH\x00R\x05parts\x127\n" +
@@ -2695,7 +2720,7 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\arenamed\x18\x1d \x01(\v2\x18.tiercel.v1.RenamedQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\arenamed\x12C\n" +
 	"\n" +
 	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFilesB\x06\n" +
-	"\x04kind\"\x9d\t\n" +
+	"\x04kind\"\xdd\t\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2724,7 +2749,8 @@ const file_messages_queries_proto_rawDesc = "" +
 	"xetEntries\x120\n" +
 	"\arenamed\x18\x1d \x01(\v2\x16.tiercel.v1.ListedFileR\arenamed\x128\n" +
 	"\n" +
-	"held_files\x18\x1e \x01(\v2\x19.tiercel.v1.HeldFilesPageR\theldFiles\"&\n" +
+	"held_files\x18\x1e \x01(\v2\x19.tiercel.v1.HeldFilesPageR\theldFiles\x12>\n" +
+	"\faudit_outbox\x18^ \x01(\v2\x1b.tiercel.v1.AuditOutboxPageR\vauditOutbox\"&\n" +
 	"\fRenamedQuery\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
@@ -2909,26 +2935,28 @@ var file_messages_queries_proto_goTypes = []any{
 	(*HeldFilesQuery)(nil),          // 37: tiercel.v1.HeldFilesQuery
 	(*HeldFilesPage)(nil),           // 38: tiercel.v1.HeldFilesPage
 	(*Header)(nil),                  // 39: tiercel.v1.Header
-	(*Error)(nil),                   // 40: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 41: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 42: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 43: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 44: tiercel.v1.UploadLeaseRow
-	(*ListedFile)(nil),              // 45: tiercel.v1.ListedFile
-	(*VersioningRow)(nil),           // 46: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 47: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 48: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 49: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 50: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 51: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 52: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 53: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 54: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 55: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 56: tiercel.v1.MultipartRef
-	(*ListedRelease)(nil),           // 57: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 58: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 59: tiercel.v1.HeldFile
+	(*AuditOutboxQuery)(nil),        // 40: tiercel.v1.AuditOutboxQuery
+	(*Error)(nil),                   // 41: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 42: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 43: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 44: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 45: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 46: tiercel.v1.ListedFile
+	(*AuditOutboxPage)(nil),         // 47: tiercel.v1.AuditOutboxPage
+	(*VersioningRow)(nil),           // 48: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 49: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 50: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 51: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 52: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 53: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 54: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 55: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 56: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 57: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 58: tiercel.v1.MultipartRef
+	(*ListedRelease)(nil),           // 59: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 60: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 61: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
 	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
@@ -2940,64 +2968,66 @@ var file_messages_queries_proto_depIdxs = []int32{
 	12, // 6: tiercel.v1.Query.encoding_preview:type_name -> tiercel.v1.EncodingPreviewQuery
 	13, // 7: tiercel.v1.Query.records:type_name -> tiercel.v1.RecordsQuery
 	16, // 8: tiercel.v1.Query.access:type_name -> tiercel.v1.AccessQuery
-	17, // 9: tiercel.v1.Query.buckets:type_name -> tiercel.v1.BucketsQuery
-	19, // 10: tiercel.v1.Query.uploads:type_name -> tiercel.v1.UploadsQuery
-	21, // 11: tiercel.v1.Query.parts:type_name -> tiercel.v1.PartsQuery
-	24, // 12: tiercel.v1.Query.stagings:type_name -> tiercel.v1.StagingsQuery
-	26, // 13: tiercel.v1.Query.release:type_name -> tiercel.v1.ReleaseQuery
-	27, // 14: tiercel.v1.Query.releases:type_name -> tiercel.v1.ReleasesQuery
-	28, // 15: tiercel.v1.Query.current_releases:type_name -> tiercel.v1.CurrentReleasesQuery
-	30, // 16: tiercel.v1.Query.release_directories:type_name -> tiercel.v1.ReleaseDirectoriesQuery
-	32, // 17: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
-	23, // 18: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
-	34, // 19: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
-	2,  // 20: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
-	37, // 21: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
-	39, // 22: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	40, // 23: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	4,  // 24: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	6,  // 25: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	8,  // 26: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	10, // 27: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	41, // 28: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	14, // 29: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	42, // 30: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	18, // 31: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	20, // 32: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	22, // 33: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	25, // 34: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	43, // 35: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	29, // 36: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	31, // 37: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	33, // 38: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	44, // 39: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	35, // 40: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	45, // 41: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
-	38, // 42: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
-	46, // 43: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	47, // 44: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	48, // 45: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	49, // 46: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	50, // 47: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	51, // 48: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	15, // 49: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	52, // 50: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	53, // 51: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	54, // 52: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	55, // 53: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	56, // 54: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	45, // 55: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	56, // 56: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	43, // 57: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	57, // 58: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 59: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	58, // 60: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	59, // 61: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	40, // 9: tiercel.v1.Query.audit_outbox:type_name -> tiercel.v1.AuditOutboxQuery
+	17, // 10: tiercel.v1.Query.buckets:type_name -> tiercel.v1.BucketsQuery
+	19, // 11: tiercel.v1.Query.uploads:type_name -> tiercel.v1.UploadsQuery
+	21, // 12: tiercel.v1.Query.parts:type_name -> tiercel.v1.PartsQuery
+	24, // 13: tiercel.v1.Query.stagings:type_name -> tiercel.v1.StagingsQuery
+	26, // 14: tiercel.v1.Query.release:type_name -> tiercel.v1.ReleaseQuery
+	27, // 15: tiercel.v1.Query.releases:type_name -> tiercel.v1.ReleasesQuery
+	28, // 16: tiercel.v1.Query.current_releases:type_name -> tiercel.v1.CurrentReleasesQuery
+	30, // 17: tiercel.v1.Query.release_directories:type_name -> tiercel.v1.ReleaseDirectoriesQuery
+	32, // 18: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
+	23, // 19: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
+	34, // 20: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
+	2,  // 21: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
+	37, // 22: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
+	39, // 23: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	41, // 24: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 25: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 26: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 27: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 28: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	42, // 29: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 30: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	43, // 31: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 32: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 33: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 34: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 35: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	44, // 36: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 37: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 38: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	33, // 39: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	45, // 40: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	35, // 41: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	46, // 42: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	38, // 43: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
+	47, // 44: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
+	48, // 45: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	49, // 46: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	50, // 47: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	51, // 48: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	52, // 49: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	53, // 50: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 51: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	54, // 52: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	55, // 53: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	56, // 54: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	57, // 55: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	58, // 56: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	46, // 57: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	58, // 58: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	44, // 59: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	59, // 60: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 61: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	60, // 62: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	61, // 63: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -3006,6 +3036,7 @@ func file_messages_queries_proto_init() {
 		return
 	}
 	file_messages_access_proto_init()
+	file_messages_audit_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
@@ -3022,6 +3053,7 @@ func file_messages_queries_proto_init() {
 		(*Query_EncodingPreview)(nil),
 		(*Query_Records)(nil),
 		(*Query_Access)(nil),
+		(*Query_AuditOutbox)(nil),
 		(*Query_Buckets)(nil),
 		(*Query_Uploads)(nil),
 		(*Query_Parts)(nil),

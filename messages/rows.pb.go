@@ -5374,6 +5374,7 @@ func (x *StagingRow) GetKey() string {
 // activation row: Q/<tenant>\0<directory>. A PUBLISH or an ACTIVATE that needs more log entries.
 type ActivationRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Author        *AuditAuthor           `protobuf:"bytes,94,opt,name=author,proto3" json:"author,omitempty"` // of the command that began it
 	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
 	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
 	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // key of the release that has the name already
@@ -5424,6 +5425,13 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *ActivationRow) GetAuthor() *AuditAuthor {
+	if x != nil {
+		return x.Author
+	}
+	return nil
 }
 
 func (x *ActivationRow) GetRequest() *ChangeRelease {
@@ -5968,7 +5976,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\x94\x03\n" +
+	"tiercel.v1\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\x94\x03\n" +
 	"\tBucketRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x16\n" +
@@ -6537,8 +6545,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05ENDED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
 	"\n" +
-	"\x06SEALED\x10\x02\"\xd1\x06\n" +
-	"\rActivationRow\x123\n" +
+	"\x06SEALED\x10\x02\"\x82\a\n" +
+	"\rActivationRow\x12/\n" +
+	"\x06author\x18^ \x01(\v2\x17.tiercel.v1.AuditAuthorR\x06author\x123\n" +
 	"\arequest\x18\x01 \x01(\v2\x19.tiercel.v1.ChangeReleaseR\arequest\x12-\n" +
 	"\arelease\x18\x02 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
 	"\arepeats\x18\x03 \x01(\tR\arepeats\x12\x14\n" +
@@ -6738,7 +6747,8 @@ var file_messages_rows_proto_goTypes = []any{
 	(*LifecycleTotals)(nil),      // 73: tiercel.v1.LifecycleTotals
 	(*KeyVersion)(nil),           // 74: tiercel.v1.KeyVersion
 	(*BackupPin)(nil),            // 75: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 76: tiercel.v1.ChangeRelease
+	(*AuditAuthor)(nil),          // 76: tiercel.v1.AuditAuthor
+	(*ChangeRelease)(nil),        // 77: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -6803,20 +6813,21 @@ var file_messages_rows_proto_depIdxs = []int32{
 	67, // 59: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
 	70, // 60: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
 	6,  // 61: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	76, // 62: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	70, // 63: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	7,  // 64: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	8,  // 65: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	24, // 66: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	24, // 67: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	24, // 68: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	70, // 69: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	59, // 70: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	76, // 62: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
+	77, // 63: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	70, // 64: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	7,  // 65: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	8,  // 66: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	24, // 67: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 68: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	24, // 69: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	70, // 70: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	59, // 71: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6824,6 +6835,7 @@ func file_messages_rows_proto_init() {
 	if File_messages_rows_proto != nil {
 		return
 	}
+	file_messages_audit_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()

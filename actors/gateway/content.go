@@ -308,7 +308,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 			}
 			o.sequence, o.command.Principal = g.window.next(), o.principal
 			o.command.Proposal, o.command.Session, o.command.Sequence = o.id, g.session, o.sequence
-			o.command.ProposedUnixMs = proposed
+			o.command.ProposedUnixMs, o.command.Author = proposed, o.author
 		}
 		g.to(ctx, o, committing)
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent

@@ -72,6 +72,7 @@ type op struct {
 	reserved bool   // the master holds a quota reservation for the write
 	sequence uint64
 	command  *messages.Command
+	author   *messages.AuditAuthor         // may be nil
 	index    uint64                        // log index of its outcome
 	build    func(o *op) *messages.Command // the command, once the content is durable
 	reply    func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)

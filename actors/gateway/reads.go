@@ -63,7 +63,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		err = cmp.Or(model.CheckTenant(m.Tenant), model.CheckStoredPrefix(m.Prefix))
 	case *messages.Query:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Query{Query: m}
-		err = m.Check()
+		err = cmp.Or(m.Check(), g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster()))
 	case *messages.ClusterStatus:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:

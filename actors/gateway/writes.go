@@ -194,6 +194,10 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant), checkFits("index", set))
 		return
 	}
+	if ack := m.GetAckAudit(); ack != nil {
+		g.admitChecked(ctx, m.Header, mutation(&messages.Command{Kind: &messages.Command_AckAudit{AckAudit: ack}}, ""))
+		return
+	}
 	if change := m.GetBucket(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeBucket{ChangeBucket: change}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("bucket", change))
@@ -254,6 +258,7 @@ func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, 
 		return
 	}
 	o.principal = h.GetPrincipal()
+	o.author = h.GetAuthor()
 	g.admit(ctx, h, o)
 }
 

@@ -164,6 +164,7 @@ func markRelease(n *siteNode, mark string) ([]messages.Headed, error) {
 		tenantQuery(&messages.CurrentReleasesQuery{Prefix: dir}),
 		tenantQuery(&messages.ReleaseDirectoriesQuery{Prefix: dir, Limit: 1}),
 		tenantQuery(&messages.ReleaseRowsQuery{}),
+		messages.NewQuery("", &messages.AuditOutboxQuery{}),
 	}, err
 }
 

@@ -40,7 +40,8 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	c.state.Principal = cmd.Principal
 	c.state.Tick(cmd)
 	c.state.NoRoom = cmd.NoRoom
-	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd}, c.state.DispatchLinked)
+	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}, c.state.DispatchLinked)
+	c.state.RecordObserved()
 	c.state.NoRoom = false
 	if err := c.finishEntry(index); err != nil {
 		return nil, err

@@ -55,6 +55,7 @@ func (r *rig) applyInFrame(cmd *messages.Command) *frame {
 	f.anyEntry()
 	if allow := frames[kindOf(cmd)]; allow != nil && res.Code == "" && !f.repeatsSequence() {
 		f.mayBelow("y/", "+ -") // events
+		f.recordEffects()
 		allow(f)
 	}
 	if found := f.violations(); len(found) > 0 {

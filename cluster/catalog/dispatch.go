@@ -43,6 +43,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetSetLifecycle, s.SetLifecycle),
 		on((*command).GetSetEncoding, s.SetEncoding),
 		on((*command).GetChangeLink, s.ChangeLink),
+		on((*command).GetAckAudit, anyEntry(s.AckAudit)),
 	)
 	all.add(masterOnly,
 		on((*command).GetBootstrap, c.bootstrap),

@@ -44,6 +44,8 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 	case *messages.Query_Access:
 		r.Access = s.Access().Page(k.Access.AfterVersion)
 		r.Access.Nodes = uint32(len(s.WorkerByNode))
+	case *messages.Query_AuditOutbox:
+		r.AuditOutbox = s.AuditOutboxPage()
 	case *messages.Query_Buckets:
 		r.Buckets = s.BucketsPage(q.Tenant, k.Buckets)
 	case *messages.Query_Uploads:

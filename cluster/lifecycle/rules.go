@@ -14,8 +14,32 @@ type Rules []*messages.LifecycleRule
 
 // At returns the rule with exactly this prefix, or nil.
 func (r Rules) At(prefix string) *messages.LifecycleRule {
-	if i := slices.IndexFunc(r, func(rule *messages.LifecycleRule) bool { return rule.Prefix == prefix }); i >= 0 {
+	i, found := slices.BinarySearchFunc(r, prefix, func(rule *messages.LifecycleRule, prefix string) int {
+		return strings.Compare(rule.Prefix, prefix)
+	})
+	if found {
 		return r[i]
+	}
+	return nil
+}
+
+// Causing returns the rule that has caused a deletion at a path, or nil.
+func (r Rules) Causing(kind messages.AuditEffect_Kind, path string) *messages.LifecycleRule {
+	for _, rule := range slices.Backward(r) {
+		var sets bool
+		switch kind {
+		case messages.AuditEffect_EXPIRE:
+			sets = rule.ExpireAfterSeconds != 0
+		case messages.AuditEffect_EXPIRE_VERSIONS:
+			sets = rule.KeepVersionsSeconds != nil
+		case messages.AuditEffect_EVICT:
+			sets = rule.Evict
+		default:
+			sets = rule.KeepReleases != 0
+		}
+		if sets && strings.HasPrefix(path, rule.Prefix) {
+			return rule
+		}
 	}
 	return nil
 }

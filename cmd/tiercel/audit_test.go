@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -153,4 +155,38 @@ func TestAudit_WhatItIsIsSaidWhereOperatorsLook(t *testing.T) {
 	}
 	assert.Equal(t, time.Minute, audit.Window)
 	assert.Contains(t, c.must("config", "--help"), "audit/audit.log")
+}
+
+func TestAudit_AFloodIsRejectedAndItsAuthorCanBeRevoked(t *testing.T) {
+	tokens, local, files := filepath.Join(t.TempDir(), "tokens"), &shell{t: t}, t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(files, "w"), []byte("x"), 0o600))
+	root := local.must("token", "create", "--file", tokens, "--name", "root", "--role", "admin", "--cluster")
+	node := "http://" + startNode(t, "--auth-tokens", tokens, "--s3", "off", "--audit-allowance", "8KiB")
+	as := func(token string) *shell {
+		return &shell{t: t, environ: []string{"TIERCEL_SERVER=" + node, "TIERCEL_TOKEN=" + strings.TrimSpace(token)}}
+	}
+	admin := as(root)
+	ci := admin.must("token", "create", "--name", "ci", "--role", "read-write", "--tenant", "default")
+	as(ci).must("put", files+"/", "/m/", "--release", "v1")
+	flood := func(token, method, route, body string) int {
+		for n := range 30 {
+			req, err := http.NewRequest(method, node+someAPI+route, strings.NewReader(fmt.Sprintf(body, n)))
+			require.NoError(t, err)
+			req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+			resp, err := http.DefaultClient.Do(req)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			if resp.StatusCode/100 != 2 {
+				require.Equal(t, http.StatusTooManyRequests, resp.StatusCode)
+				return n
+			}
+			admin.must("audit") // empties the outbox
+		}
+		require.FailNow(t, "the flood is not stopped", route)
+		return 0
+	}
+	published := 1 + flood(ci, "POST", "/releases", `{"directory":"/m/","name":"r%d"}`)
+	assert.Equal(t, published, strings.Count(admin.must("audit", "--kind", "change"), " in /m/; "))
+	assert.Positive(t, flood(root, "PUT", "/lifecycle", `{"prefix":"/p%d/","keep_releases":1}`))
+	admin.must("token", "revoke", "ci")
 }

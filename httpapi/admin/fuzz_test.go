@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/messages"
 )
 
 // FuzzTier lays any JSON over the row of a tier: what is taken is within the limits
@@ -27,7 +28,11 @@ func FuzzTier(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte, tier uint8) {
 		tier = tier%3 + 1
-		set, err := decodeTier(body, fixtures.Cluster(), model.Tier(tier))
+		given, err := parse.DecodeTree(body)
+		if fixtures.Refused(t, err) {
+			return
+		}
+		set, err := decodeTier(given, fixtures.Cluster(), model.Tier(tier))
 		if fixtures.Refused(t, err) {
 			return
 		}
@@ -142,10 +147,10 @@ func FuzzMergePatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		old := fixtures.Cluster().Settings
-		if s, _, err := decodePatch(raw, nil); !fixtures.Refused(t, err) {
+		if s, _, err := patchOf(raw, nil); !fixtures.Refused(t, err) {
 			require.InDelta(t, 1, s.WeightFree+s.WeightDisk+s.WeightLoad+s.WeightLatency, 0.002)
 		}
-		s, _, err := decodePatch(raw, old)
+		s, _, err := patchOf(raw, old)
 		require.True(t, proto.Equal(fixtures.Cluster().Settings, old), "what was there is not touched")
 		if fixtures.Refused(t, err) {
 			return
@@ -157,8 +162,16 @@ func FuzzMergePatch(f *testing.F) {
 		// The whole document, laid over the old one, is the same settings again.
 		doc, err := json.Marshal(ConfigTree(s))
 		require.NoError(t, err)
-		again, _, err := decodePatch(doc, old)
+		again, _, err := patchOf(doc, old)
 		require.NoError(t, err, "%s", doc)
 		require.True(t, proto.Equal(s, again), fmt.Sprint(s, again))
 	})
+}
+
+func patchOf(body []byte, old *messages.Settings) (*messages.Settings, []string, error) {
+	patch, err := parse.DecodeTree(body)
+	if err != nil {
+		return nil, nil, err
+	}
+	return decodePatch(patch, old)
 }

@@ -58,6 +58,7 @@ func StartMaintenance(c *request.Call) error {
 	order := &messages.ChangeMaintenance{
 		DurationMs: int64(seconds) * 1000, DryRun: f.Flag("dry_run"), Force: f.Flag("force"),
 	}
+	c.AuditRoutine = order.DryRun
 	if f.Err != nil {
 		return f.Err
 	}
@@ -85,7 +86,7 @@ func changeMaintenance(c *request.Call, order *messages.ChangeMaintenance) (err 
 
 // StartHostDrain answers POST /cluster/hosts/{id}/drain?dry_run=: 202 with the jobs, and a dry run 200 with the plan.
 func StartHostDrain(c *request.Call) error {
-	dryRun, err := parse.HasFlag(c.Query, "dry_run")
+	dryRun, err := c.DryRun()
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 func StartRebalance(c *request.Call) error {
 	f := c.ReadOptionalObject("dry_run", parse.BandwidthField)
 	order := &messages.StartRebalance{DryRun: f.Flag("dry_run"), BytesPerSecond: f.Count(parse.BandwidthField)}
+	c.AuditRoutine = order.DryRun
 	return startJob(c, order, order.DryRun, f.Err)
 }
 
@@ -75,7 +76,7 @@ func startDrain(c *request.Call, find selector) error {
 	if err != nil {
 		return err
 	}
-	dryRun, err := parse.HasFlag(c.Query, "dry_run")
+	dryRun, err := c.DryRun()
 	return startJob(c, &messages.DrainWorker{Node: node, Disk: disk, DryRun: dryRun}, dryRun, err)
 }
 

@@ -75,6 +75,7 @@ func ListQuotas(c *request.Call) (err error) {
 // ChangeQuota answers POST /quotas: 200 with the tenant's limit and usage.
 func ChangeQuota(c *request.Call) error {
 	f := c.ReadObject("tenant", "limit_bytes", "limit_files")
+	c.AuditTenant, _ = f.Object["tenant"].(string)
 	changes, err := decodeQuota(f.Object)
 	if err := cmp.Or(f.Err, err); err != nil {
 		return err

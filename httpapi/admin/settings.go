@@ -64,11 +64,7 @@ func withoutEffect(s *messages.Settings, info *messages.LicenseInfo) (out []api.
 
 // decodePatch applies a JSON merge patch (RFC 7396) to the settings, and also returns the keys that it sets. It refuses
 // null, because no setting can be removed. If old is nil, all settings must be given. The error lists all problems.
-func decodePatch(body []byte, old *messages.Settings) (*messages.Settings, []string, error) {
-	patch, err := parse.DecodeTree(body)
-	if err != nil {
-		return nil, nil, err
-	}
+func decodePatch(patch parse.Object, old *messages.Settings) (*messages.Settings, []string, error) {
 	s := &messages.Settings{}
 	if old != nil {
 		s = proto.CloneOf(old)
@@ -211,7 +207,7 @@ func ChangeConfig(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	body, err := c.ReadJSON()
+	body, err := c.ReadTree()
 	if err != nil {
 		return err
 	}

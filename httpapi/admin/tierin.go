@@ -26,11 +26,7 @@ var (
 
 // decodeTier applies the fields of a JSON object to a tier's row. The error lists all problems. A given field counts as
 // explicitly requested, even if its value is unchanged.
-func decodeTier(body []byte, cluster *messages.ClusterRow, tier model.Tier) (*messages.SetTier, error) {
-	given, err := parse.DecodeTree(body)
-	if err != nil {
-		return nil, err
-	}
+func decodeTier(given parse.Object, cluster *messages.ClusterRow, tier model.Tier) (*messages.SetTier, error) {
 	row := &messages.TierRow{Tier: uint32(tier)}
 	if old := tierRow(cluster, tier); old != nil {
 		row = proto.CloneOf(old)

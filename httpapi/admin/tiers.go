@@ -117,7 +117,7 @@ func ChangeTier(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	body, err := c.ReadJSON()
+	body, err := c.ReadTree()
 	if err != nil {
 		return err
 	}

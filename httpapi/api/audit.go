@@ -48,18 +48,33 @@ type AuditRecord struct {
 	Access    string `json:"access,omitempty"`    // of data access: the actions
 	Subject   string `json:"subject,omitempty"`   // path and query
 	Body      string `json:"body,omitempty"`
-	Outcome   string `json:"outcome"` // done, allowed, dropped, unprotected, or the error code
+	Outcome   string `json:"outcome"` // done, allowed, dropped, or the error code
 	Status    int    `json:"status,omitempty"`
 	Detail    string `json:"detail,omitempty"`
+	// Effects are what the entry at LogIndex of the cluster's log has changed.
+	Effects  []AuditEffect `json:"effects,omitempty"`
+	LogIndex uint64        `json:"log_index,omitempty"`
 	// In a summary line, Repeated counts the similar refusals or the dropped records from At to Until.
 	Repeated int64     `json:"repeated,omitempty"`
 	Until    time.Time `json:"until,omitzero"`
 }
 
+// AuditEffect is a change of a release or a ref, or a summary of the files that a rule has deleted.
+type AuditEffect struct {
+	Kind      string `json:"kind"` // publish, delete, main, tag, branch, keep; expire, expire_versions, evict
+	Directory string `json:"directory"`
+	Name      string `json:"name"`              // of the release or the ref; of a summary, the path of the first file
+	Release   string `json:"release,omitempty"` // name of the release that has the ref now, or else had it
+	Before    string `json:"before,omitempty"`  // the id that the name meant; empty: none
+	After     string `json:"after,omitempty"`
+	Files     uint64 `json:"files,omitempty"`
+	Bytes     uint64 `json:"bytes,omitempty"`
+}
+
 // AuditFilter selects records. An empty field matches all.
 type AuditFilter struct {
 	Since     time.Time
-	Action    string // a part of the method, operation, path or body, ignoring case
+	Action    string // a part of the method, operation, path, body or effects, ignoring case
 	Outcome   string
 	Kind      string
 	Principal string // or the name of a credential, an identity, or a creator

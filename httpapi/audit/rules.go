@@ -31,7 +31,7 @@ func SetRule(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	f := parse.FieldsOf(parse.DecodeTree(text))
+	f := parse.FieldsOf(c.Decoded(parse.DecodeTree(text)))
 	for _, key := range f.Object.Keys() {
 		if key != "prefix" && key != "actions" {
 			return parse.ErrUnknownField(key, "prefix", "actions")

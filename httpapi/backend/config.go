@@ -52,6 +52,8 @@ type Config struct {
 	TLS *tls.Config
 	// Audit is called with each record that does not go to Refused, before the response is sent. It may be nil.
 	Audit func(Action)
+	// AdmitAudit is called before a change or a watched access. An error rejects the request. It may be nil.
+	AdmitAudit func(Action) error
 	// Refused is called with each request whose caller is refused: it has no known token, or its role or tenant does
 	// not allow the request. (A management action refused to a known token goes to Audit.) It must not block, because
 	// every client can cause calls. It may be nil.

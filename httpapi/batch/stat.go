@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"maps"
@@ -41,9 +42,12 @@ func Stat(c *request.Call) error {
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool {
 		allowed := c.May(access.Describe, access.File, path)
-		c.AuditAccess(access.Read.Actions, path, false, allowed)
+		err = cmp.Or(err, c.AuditAccess(access.Read.Actions, path, false, allowed))
 		return !allowed
 	})
+	if err != nil {
+		return err
+	}
 	var found []api.FileDetails
 	if ref, given := params["release"]; given && len(paths) > 0 {
 		found, err = statReleased(c, paths, ref)

@@ -83,7 +83,7 @@ func readIssuer(c *request.Call) (*messages.IssuerRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := parse.FieldsOf(parse.DecodeTree(text))
+	f := parse.FieldsOf(c.Decoded(parse.DecodeTree(text)))
 	allowOnly(f, "url", "audiences", "client_id", "scopes", "ca_pem", "jwks", "mappings")
 	issuer := &messages.IssuerRow{
 		Url: f.Text("url"), Audiences: f.Texts("audiences"), ClientId: f.Text("client_id"), Scopes: f.Texts("scopes"),

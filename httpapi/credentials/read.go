@@ -39,11 +39,7 @@ func pathName(c *request.Call) string {
 
 // readBody reads a body that has a scope, rights and more fields.
 func readBody(c *request.Call, more ...string) *parse.Fields {
-	text, err := c.ReadJSON()
-	if err != nil {
-		return parse.FieldsOf(nil, err)
-	}
-	f := parse.FieldsOf(parse.DecodeTree(text))
+	f := parse.FieldsOf(c.ReadTree())
 	allowOnly(f, append(more, "tenant", "cluster", "role", "grants")...)
 	return f
 }

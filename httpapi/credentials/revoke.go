@@ -51,6 +51,7 @@ func Revoke(c *request.Call) error {
 		r.done.Review = append(r.done.Review, describe(row))
 	}
 	if dryRun {
+		c.AuditRoutine = true
 		r.note(changes...)
 		return c.AnswerValue(r.done)
 	}
@@ -59,6 +60,8 @@ func Revoke(c *request.Call) error {
 		return v.EndSessions(r.scope.tenant, r.person, time.Now())
 	})
 	err = cmp.Or(r.deleteAll(), err)
+	// This route needs no allowance, and can be repeated without limit if it deletes nothing.
+	c.AuditRoutine = len(changes) == 0 && c.AdmitChange() != nil
 	c.AuditDetail = fmt.Sprintf("revoked %q and %d entries: %s", r.person, len(r.done.Revoked),
 		strings.Join(r.done.Revoked, ", "))
 	if err != nil {

@@ -120,7 +120,7 @@ func readRemovedPrefix(c *request.Call) (prefix string, dryRun bool, err error) 
 func readRulePrefix(c *request.Call, f *parse.Fields) (prefix string, dryRun bool) {
 	prefix = f.Text("prefix")
 	f.Require(prefix != "", `"prefix" is required, for example "/cache/"; "/" covers all files`)
-	dryRun, err := parse.HasFlag(c.Query, "dry_run")
+	dryRun, err := c.DryRun()
 	f.Check(cmp.Or(err, model.CheckPrefix(prefix), parse.CheckWritable(prefix)))
 	return prefix, dryRun
 }

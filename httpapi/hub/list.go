@@ -70,7 +70,9 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 		start = ""
 	}
 	for _, part := range parts {
-		c.AuditAccess(access.List.Actions, part, true, true)
+		if err := c.AuditAccess(access.List.Actions, part, true, true); err != nil {
+			return nil, "", err
+		}
 		for after, more := start, true; more; more = after != "" {
 			page, err := c.releases.Current(ctx, part, after)
 			if err != nil {

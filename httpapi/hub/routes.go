@@ -23,7 +23,7 @@ var (
 	reads      = Class{Needs: request.NeedRead}
 	uploads    = Class{Needs: request.NeedWrite}
 	transfers  = Class{Needs: request.NeedWrite, signed: true}
-	changes    = Class{Needs: request.NeedWrite, Audit: api.AuditChange}
+	changes    = Class{Needs: request.NeedWrite, Audit: api.AuditRoutine} // the catalog records the effects
 	rejected   = Class{Needs: request.NeedToken}
 
 	// Classes lists all results of ClassOf.

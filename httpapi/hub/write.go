@@ -134,7 +134,10 @@ func (c call) readJSON(into any) error {
 // readAuditedJSON is readJSON for a small body that goes into the audit log.
 func (c call) readAuditedJSON(into any) error {
 	text, err := c.ReadJSON()
-	return cmp.Or(err, decodeJSON(text, into))
+	if err = cmp.Or(err, decodeJSON(text, into)); err == nil {
+		c.AuditDecoded(into)
+	}
+	return err
 }
 
 func decodeJSON(text []byte, into any) error {

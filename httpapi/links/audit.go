@@ -20,7 +20,8 @@ type Audit struct {
 	Watched backend.Watched // may be nil
 }
 
-// Call records a call: changes of the link, releases, files with a lock or an ACL, and watched data access.
+// Call records a call: changes of the link, files with a lock or an ACL, and watched data access. The catalog
+// records the changes of releases.
 func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed error) {
 	t.By.Outcome = backend.Done
 	if failed != nil {
@@ -72,16 +73,8 @@ func (t Audit) change(call *messages.LinkCall) {
 func (t Audit) received(e *messages.LinkEntry) {
 	a, row := t.By, e.GetRow()
 	a.Subject = e.GetPath()
-	switch place, ok := release.Parse(a.Subject); {
-	case ok && place.Kind != release.KindFile:
-		a.Subject, a.Body = place.Directory, "deleted release "+place.Key
-		if e.Release != nil {
-			a.Body = "release " + e.Release.String()
-		}
-	case row.GetLock() != nil || row.GetPublic():
+	if row.GetLock() != nil || row.GetPublic() {
 		a.Kind, a.Body = api.AuditRoutine, fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
-	}
-	if a.Body != "" {
 		t.Write(a)
 	}
 	if e.Present() {

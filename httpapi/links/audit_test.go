@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-func TestAudit_RecordsReleasesLocksAndWatchedPathsThatArrive(t *testing.T) {
+func TestAudit_RecordsLocksAndWatchedPathsThatArrive(t *testing.T) {
 	var got []string
 	locked := &messages.FileRow{Lock: &messages.ObjectLock{}}
 	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{
@@ -27,5 +27,5 @@ func TestAudit_RecordsReleasesLocksAndWatchedPathsThatArrive(t *testing.T) {
 		},
 	}.Call(&messages.LinkCall{Ref: &messages.LinkRef{Tenant: "acme"}, Kind: &messages.LinkCall_Change{Change: offer}},
 		&messages.LinkAnswer{Verdicts: []byte{byte(messages.LinkVerdict_LINK_SEND), 0, 0, 0, 0}}, nil)
-	assert.Equal(t, []string{"acme/locked routine", "acme/m/ ", "acme/watched data"}, got)
+	assert.Equal(t, []string{"acme/locked routine", "acme/watched data"}, got)
 }

@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/links"
+	"tiercel/internal/trust/audit"
 	"tiercel/messages"
 )
 
@@ -57,7 +58,19 @@ func ServeCall(c *request.Call) error {
 	if err := x.reserveAnswer(asked); err != nil {
 		return err
 	}
-	answer, err := c.Env.Config.Links.Serve(links.WithCaller(c.Context(), c.Who.Name), asked)
+	switch asked.GetChange().GetKind().(type) {
+	case *messages.ChangeLink_Create, *messages.ChangeLink_Remove, *messages.ChangeLink_Merge:
+		if err := c.AdmitChange(); err != nil {
+			return err
+		}
+	}
+	ctx := links.WithCaller(c.Context(), c.Who.Name)
+	if asked.GetChange() != nil {
+		by := c.AuditAction()
+		by.Detail = "link " + parse.Clip(asked.Ref.GetName())
+		ctx = audit.WithAuthor(ctx, *by)
+	}
+	answer, err := c.Env.Config.Links.Serve(ctx, asked)
 	if cfg := &c.Env.Config; cfg.Audit != nil {
 		Audit{By: *c.AuditAction(), Write: cfg.Audit, Watched: cfg.Watched}.Call(asked, answer, err)
 	}

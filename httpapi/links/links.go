@@ -81,7 +81,7 @@ func (r Request) readLink(known ...string) (row *messages.LinkRow, given parse.O
 	if err != nil {
 		return nil, nil, err
 	}
-	f := parse.FieldsOf(parse.DecodeTree(text))
+	f := parse.FieldsOf(r.Decoded(parse.DecodeTree(text)))
 	for _, key := range f.Object.Keys() {
 		if !slices.Contains(known, key) {
 			return nil, nil, parse.ErrUnknownField(key, known...)
@@ -102,7 +102,7 @@ func (r Request) readLink(known ...string) (row *messages.LinkRow, given parse.O
 
 // Add answers 201 with the link, and a dry run 200 with what would be copied.
 func (r Request) Add(ctx context.Context) error {
-	dryRun, err := parse.HasFlag(r.Query, "dry_run")
+	dryRun, err := r.DryRun()
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package request
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/url"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
+	"tiercel/internal/trust/audit"
 )
 
 // auditedParameters are the query parameters whose values are logged. Other values could be secrets.
@@ -74,38 +76,55 @@ func (c *Call) Action() *backend.Action {
 	a := c.AuditAction()
 	a.Kind, a.Subject, a.Status = kind, c.subject(), c.HTTP.Response.StatusCode()
 	a.Outcome, a.Detail = cmp.Or(string(c.Failed), backend.Done), access.ForLog(c.AuditDetail, MaxJSONBytes)
-	if dry, _ := parse.HasFlag(c.Query, "dry_run"); dry { // a route without this parameter has rejected it
+	if c.AuditRoutine {
 		a.Kind = api.AuditRoutine
 	}
-	body, named := canonicalJSON(c.auditBody)
-	a.Body = access.ForLog(body, MaxJSONBytes)
-	if a.Operator && (a.Affected == "" || c.AuditTenant != "") && !strings.HasPrefix(a.Route, BasePath+"/cluster/") {
-		named = cmp.Or(c.AuditTenant, named, c.Params["tenant"])
-		if model.CheckTenant(named) == nil {
-			a.Affected = named
-		}
+	if c.Failed != "" && c.session.Revoked() != nil { // the response is a refusal, but the command may be in the log
+		a.Outcome, a.Status = string(model.CodeOutcomeUnknown), 0
+	}
+	a.Body = access.ForLog(string(c.auditBody), MaxJSONBytes)
+	if a.Operator && c.AuditTenant != "" && model.CheckTenant(c.AuditTenant) == nil {
+		a.Affected = c.AuditTenant
 	}
 	return a
+}
+
+// AdmitChange returns overloaded if the caller has used up its allowance of change records.
+func (c *Call) AdmitChange() error {
+	if c.Env.Config.AdmitAudit == nil {
+		return nil
+	}
+	return c.Env.Config.AdmitAudit(*c.AuditAction())
+}
+
+// withAuthor makes the caller of an audited route the author of all changes that are made with ctx.
+func (c *Call) withAuthor(ctx context.Context) context.Context {
+	if c.Route.Audit == "" || c.Who == nil {
+		return ctx
+	}
+	return audit.WithAuthor(ctx, *c.AuditAction())
+}
+
+// DryRun returns the query parameter dry_run, which the handler must then obey.
+func (c *Call) DryRun() (_ bool, err error) {
+	c.AuditRoutine, err = parse.HasFlag(c.Query, "dry_run")
+	return c.AuditRoutine, err
 }
 
 // OmitAuditBody keeps the JSON body that was read out of the audit log.
 func (c *Call) OmitAuditBody() { c.auditBody = nil }
 
-// canonicalJSON returns a body without white space and needless escapes, and its field "tenant".
-func canonicalJSON(body []byte) (text, tenant string) {
-	var fields map[string]any
-	var plain strings.Builder
-	in, out := json.NewDecoder(bytes.NewReader(body)), json.NewEncoder(&plain)
-	in.UseNumber()
+// AuditDecoded records the value on which the handler acts, in place of the body that it was decoded from.
+func (c *Call) AuditDecoded(value any) {
+	if c.Route.Audit == "" {
+		return
+	}
+	var text bytes.Buffer
+	out := json.NewEncoder(&text)
 	out.SetEscapeHTML(false)
-	if in.Decode(&fields) != nil || out.Encode(fields) != nil {
-		return string(body), ""
+	if out.Encode(value) == nil && text.Len() <= MaxJSONBytes { // a few characters grow, and a cut would hide fields
+		c.auditBody = bytes.TrimSpace(text.Bytes())
 	}
-	tenant, _ = fields["tenant"].(string)
-	if plain.Len() > MaxJSONBytes { // a few characters grow
-		return string(body), tenant
-	}
-	return strings.TrimSpace(plain.String()), tenant
 }
 
 // AuditAction returns the part of an Action that is known before the answer: caller and route.
@@ -128,14 +147,23 @@ func (c *Call) AuditAction() *backend.Action {
 }
 
 // AuditAccess records a decision about a path, or about the tree that begins with it, if an audit rule covers it.
-func (c *Call) AuditAccess(actions model.Actions, path string, tree, allowed bool) {
+// After an error, the caller must not carry out the access.
+func (c *Call) AuditAccess(actions model.Actions, path string, tree, allowed bool) error {
 	cfg := &c.Env.Config
 	if cfg.Watched == nil || c.expecting && allowed { // the handler decides again
-		return
+		return nil
 	}
-	if cfg.Watched(c.Tenant(), path, tree)&actions != 0 {
-		cfg.Audit(backend.DataAccess(*c.AuditAction(), actions, strings.Clone(path), allowed))
+	if cfg.Watched(c.Tenant(), path, tree)&actions == 0 {
+		return nil
 	}
+	a := backend.DataAccess(*c.AuditAction(), actions, strings.Clone(path), allowed)
+	if allowed && cfg.AdmitAudit != nil {
+		if err := cfg.AdmitAudit(a); err != nil {
+			return err
+		}
+	}
+	cfg.Audit(a)
+	return nil
 }
 
 // reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing
@@ -161,5 +189,5 @@ func (c *Call) BypassesGovernance() (bool, error) {
 		return false, err
 	}
 	c.bypassed = true
-	return true, NeedAdmin.Check(c.Who)
+	return true, cmp.Or(NeedAdmin.Check(c.Who), c.AdmitChange())
 }

@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admission"
+	"tiercel/httpapi/api"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
@@ -60,6 +61,9 @@ type Call struct {
 	bypassed    bool                 // it asks to override a governance retention
 	cancels     []context.CancelFunc // of the contexts that end with the call
 	Failed      model.Code           // of the error that was answered
+
+	// AuditRoutine makes the audit record routine. A handler sets it if it sends no change, as in a dry run.
+	AuditRoutine bool
 }
 
 var calls = sync.Pool{New: func() any { return new(Call) }}
@@ -162,7 +166,7 @@ func (c *Call) end() {
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
-	c.Params, c.AuditTenant, c.bypassed, c.expecting = nil, "", false, false
+	c.Params, c.AuditTenant, c.bypassed, c.expecting, c.AuditRoutine = nil, "", false, false, false
 	calls.Put(c)
 }
 
@@ -234,6 +238,11 @@ func (c *Call) check() error {
 	}
 	if err := c.authorize(); err != nil {
 		return err
+	}
+	if c.Route.Audit == api.AuditChange && !c.Route.Revokes {
+		if err := c.AdmitChange(); err != nil {
+			return err
+		}
 	}
 	return c.admitREST()
 }

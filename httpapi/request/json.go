@@ -23,7 +23,7 @@ func (c *Call) ReadObject(known ...string) *parse.Fields {
 	if err != nil {
 		return parse.FieldsOf(nil, err)
 	}
-	return parse.FieldsOf(parse.DecodeObject(text, known...))
+	return parse.FieldsOf(c.Decoded(parse.DecodeObject(text, known...)))
 }
 
 // ReadOptionalObject does the same for a request that may have no body.
@@ -32,10 +32,27 @@ func (c *Call) ReadOptionalObject(known ...string) *parse.Fields {
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return parse.FieldsOf(parse.Object{}, err)
 	}
-	return parse.FieldsOf(parse.DecodeObject(text, known...))
+	return parse.FieldsOf(c.Decoded(parse.DecodeObject(text, known...)))
 }
 
-// ReadJSON reads a body that should be JSON.
+// ReadTree reads a JSON body with any fields, which may be nested.
+func (c *Call) ReadTree() (parse.Object, error) {
+	text, err := c.ReadJSON()
+	if err != nil {
+		return nil, err
+	}
+	return c.Decoded(parse.DecodeTree(text))
+}
+
+// Decoded passes the result of a decoder on, and calls AuditDecoded if it is valid.
+func (c *Call) Decoded(body parse.Object, err error) (parse.Object, error) {
+	if err == nil {
+		c.AuditDecoded(body)
+	}
+	return body, err
+}
+
+// ReadJSON reads a body that should be JSON. The audit record has it as it is, unless AuditDecoded follows.
 func (c *Call) ReadJSON() ([]byte, error) {
 	if err := c.ExpectJSON(); err != nil {
 		return nil, err

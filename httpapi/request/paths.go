@@ -24,7 +24,7 @@ type decisions struct {
 func (c *Call) Authorize(op *access.Operation, scope access.Scope, path string) error {
 	r, d, err := c.Decide(op, scope, path)
 	if err == nil {
-		c.AuditAccess(op.Actions, path, scope == access.Tree, d.Allowed)
+		err = c.AuditAccess(op.Actions, path, scope == access.Tree, d.Allowed)
 	}
 	switch {
 	case err != nil || d.Allowed:

@@ -32,6 +32,7 @@ type Route struct {
 	Method, Pattern string
 	Needs           Need              // what the caller must have
 	Audit           string            // the kind of each call's audit record; empty: it has none
+	Revokes         bool              // it only removes access, so it needs no allowance of audit records
 	Serve           func(*Call) error // answers a request
 	Expect          func(*Call) error // validates a request before 100 Continue; may be nil
 	Metrics         *meters.Route

@@ -56,9 +56,9 @@ func (r requestSpan) Close() error {
 // ends at a revocation or when the connection is closed.
 func (c *Call) BaseContext() context.Context {
 	if c.conn == nil {
-		return c.WithSpan(c.withPrincipal(c.Env.Base))
+		return c.withAuthor(c.WithSpan(c.withPrincipal(c.Env.Base)))
 	}
-	return c.WithSpan(c.withPrincipal(c.session.Context(c.Env.Base)))
+	return c.withAuthor(c.WithSpan(c.withPrincipal(c.session.Context(c.Env.Base))))
 }
 
 // WithSpan adds the request's span to ctx, if it has one.

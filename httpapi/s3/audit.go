@@ -50,6 +50,27 @@ const maxAuditedBytes = int(document)
 
 var indentation = regexp.MustCompile(`[ \t]*[\r\n]\s*`)
 
+// beginAudit precedes an authorized operation, and rejects it if the audit log could not keep its records.
+func (r *request) beginAudit() error {
+	if r.op.auditKind() == api.AuditChange {
+		a := r.auditRecord(r.object, nil)
+		if err := r.admitAudit(a); err != nil {
+			return err
+		}
+		if r.WithAuthor != nil {
+			r.ctx = r.WithAuthor(r.ctx, r.Who, a)
+		}
+	}
+	return r.auditAccess(r.object, true)
+}
+
+func (r *request) admitAudit(a api.AuditRecord) error {
+	if r.AdmitAudit == nil {
+		return nil
+	}
+	return r.AdmitAudit(r.Who, a)
+}
+
 // auditRequest records an authorized request if it changes access, locks or rules.
 func (r *request) auditRequest(err error) {
 	kind := r.op.auditKind()
@@ -81,13 +102,14 @@ func (r *request) auditRequest(err error) {
 }
 
 // auditAccess records an access to an object or a listing, and to the source of a copy, if audit rules cover them.
-func (r *request) auditAccess(o *object, allowed bool) {
+// After an error, the caller must not carry out the access.
+func (r *request) auditAccess(o *object, allowed bool) (err error) {
 	if r.Watched == nil || r.op == nil || r.op.access == preflight {
-		return
+		return nil
 	}
 	record := func(action model.Actions, of *object, key string) {
 		path := prefixOf(of.bucket, key)
-		if r.Watched(r.Tenant, path, of.key == "")&action == 0 {
+		if err != nil || r.Watched(r.Tenant, path, of.key == "")&action == 0 {
 			return
 		}
 		a := r.auditRecord(of, nil)
@@ -99,6 +121,8 @@ func (r *request) auditAccess(o *object, allowed bool) {
 		}
 		if !allowed {
 			a.Outcome = string(model.CodePermissionDenied)
+		} else if err = r.admitAudit(a); err != nil {
+			return
 		}
 		r.Audit(r.Who, a)
 	}
@@ -117,6 +141,7 @@ func (r *request) auditAccess(o *object, allowed bool) {
 	if r.source != nil {
 		record(model.ActionRead, r.source, r.source.key)
 	}
+	return err
 }
 
 // auditedFields returns the headers of a request that set a lock or open access.
@@ -203,7 +228,7 @@ func (r *request) report(o *object, err error) *s3err.Error {
 	case isDenial(e.Code) && r.Refused != nil:
 		r.Refused(r.Who, r.auditRecord(o, err))
 		if r.Who != nil { // strangers must not fill a tenant's files
-			r.auditAccess(o, false)
+			_ = r.auditAccess(o, false) // it fails only for an allowed access
 		}
 	}
 	return e

@@ -278,6 +278,11 @@ func (r *request) bypasses(o *object) bool {
 
 // changeVersion applies a change, and audits it if it bypasses governance. It is safe for concurrent use.
 func (r *request) changeVersion(change *messages.ChangeVersion) (*messages.CommandResult, error) {
+	if change.BypassGovernance {
+		if err := r.admitAudit(r.auditRecord(r.object, nil)); err != nil {
+			return nil, err
+		}
+	}
 	result, err := r.Store.ChangeVersion(r.ctx, change)
 	// Missing versions are left out: one request can name a thousand of them, and would flood the log.
 	if change.BypassGovernance && !isNotFound(err) && r.Audit != nil {

@@ -77,6 +77,10 @@ type Config struct {
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.
 	Audit func(who *model.Principal, a api.AuditRecord)
+	// AdmitAudit, if not nil, is called before a change or a watched access. An error rejects the request.
+	AdmitAudit func(who *model.Principal, a api.AuditRecord) error
+	// WithAuthor, if not nil, returns a context whose changes the catalog records in the name of a request.
+	WithAuthor func(ctx context.Context, who *model.Principal, a api.AuditRecord) context.Context
 	// Watched, if not nil, returns the actions that are audited on a path, or on the tree that begins with it.
 	Watched func(tenant, path string, tree bool) model.Actions
 }
@@ -125,7 +129,9 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 		err = r.openBody()
 	}
 	if err == nil {
-		r.auditAccess(r.object, true)
+		err = r.beginAudit()
+	}
+	if err == nil {
 		err = r.op.serve(r)
 		r.auditRequest(err)
 	}

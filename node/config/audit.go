@@ -5,10 +5,11 @@ import (
 	"net/url"
 )
 
-// Audit holds the settings for the delivery of audit records.
+// Audit holds the settings of the audit log.
 type Audit struct {
-	Collector string // a URL, or Stdout; empty: off
-	AuthFile  string
+	Collector      string // a URL, or Stdout; empty: off
+	AuthFile       string
+	AllowanceBytes int64 // 0: the default
 }
 
 // Stdout is the collector that prints the records.

@@ -19,6 +19,11 @@ import (
 func (s *serving) openAudit() {
 	s.secrets.audit = audit.Open(s.env, s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
 	s.secrets.audit.Required = s.requiredByOperator
+	s.secrets.audit.SetAllowance(s.cfg.Audit.AllowanceBytes)
+}
+
+func (s *serving) collectAudit(ctx context.Context, e env.Env) error {
+	return s.secrets.audit.Collect(ctx, e, s.client)
 }
 
 // deliverAudit sends the audit log to the collector until ctx ends.
@@ -43,6 +48,14 @@ func (s *serving) refusedS3(who *model.Principal, a httpapi.Action) {
 
 func (s *serving) auditS3(who *model.Principal, a httpapi.Action) {
 	s.secrets.audit.Write(backend.By(a, who, s.env.Now()))
+}
+
+func (s *serving) admitS3(who *model.Principal, a httpapi.Action) error {
+	return s.secrets.audit.Admit(backend.By(a, who, s.env.Now()))
+}
+
+func (s *serving) withS3Author(ctx context.Context, who *model.Principal, a httpapi.Action) context.Context {
+	return audit.WithAuthor(ctx, backend.By(a, who, s.env.Now()))
 }
 
 // auditLink records what a link that this node drives does in its own cluster.

@@ -158,6 +158,6 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	}
 	cfg.Hosts = s.cfg.Hosts()
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
-	cfg.Watched, cfg.SearchAudit = s.watched, s.searchAudit
+	cfg.Watched, cfg.SearchAudit, cfg.AdmitAudit = s.watched, s.searchAudit, s.secrets.audit.Admit
 	return cfg
 }

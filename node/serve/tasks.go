@@ -14,6 +14,7 @@ func (s *serving) tasks() []task.Task {
 	tasks := []task.Task{
 		{Name: "access-table", Run: s.identity.Run, After: s.ready},
 		{Name: "audit", Run: sec.audit.Run},
+		{Name: "audit-effects", Run: s.collectAudit, After: s.ready},
 		{Name: "download-pacing", Run: s.http.Pace},
 		{Name: "file-warnings", Run: s.watchFileWarnings},
 		{Name: "key-versions", Run: sec.keys.Run, After: s.printedReady},

@@ -19,6 +19,7 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 		needs[need.GetDisk()] = need.GetBytes()
 	}
 	res, next := &messages.CommandResult{Version: e.Index}, max(evict.GetAfter(), dueEvict)
+	var deleted summaries
 	for rows := 0; ; rows++ {
 		key, _ := c.Seek(next)
 		_, owner, ok := parseDeadline(key, dueEvict)
@@ -38,9 +39,11 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 		if c.Plan(tenant, path, row).EvictRank != 0 && !c.keptByCopies(row) && c.relieves(e, row, needs) {
 			c.EvictFile(e, tenant, path, row)
 			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
+			c.summarize(e, &deleted, messages.AuditEffect_EVICT, tenant, path, row)
 			res.Id++
 		}
 	}
+	c.recordSummaries(deleted)
 	c.reportRemovals(e)
 	return res
 }

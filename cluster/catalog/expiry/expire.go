@@ -83,6 +83,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 // expireRows removes files, old versions and uploads whose time has come.
 func (c *State) expireRows(e core.Entry) {
 	gaps := map[string][]*versions.Gap{}
+	var deleted summaries
 	for rows := 0; rows == 0 || rows < core.ExpiryRowsPerEntry && !c.Exhausted(); rows++ {
 		key, _ := c.Seek(dueRemove)
 		at, owner, _ := parseDeadline(key, dueRemove)
@@ -119,12 +120,15 @@ func (c *State) expireRows(e core.Entry) {
 				continue
 			}
 			gaps[tenant] = append(gaps[tenant], versions.GapOf(path, row))
+			c.summarize(e, &deleted, messages.AuditEffect_EXPIRE_VERSIONS, tenant, path, row)
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
 		default:
 			c.deleteByRule(e, tenant, path)
+			c.summarize(e, &deleted, messages.AuditEffect_EXPIRE, tenant, path, row)
 			c.totals().Expired = c.totals().Expired.Plus(1, row.SizeBytes)
 		}
 	}
+	c.recordSummaries(deleted)
 	for _, tenant := range slices.Sorted(maps.Keys(gaps)) {
 		c.AddGaps(tenant, gaps[tenant])
 	}

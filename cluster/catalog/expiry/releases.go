@@ -59,11 +59,11 @@ func (c *State) expireRelease(e core.Entry, key string) int {
 		return int(r.Files)
 	}
 	r := c.surplusRelease(tenant, dir)
-	c.DispatchLinked(core.Entry{Index: e.Index, ByRule: true, Cmd: &messages.Command{
+	c.DispatchLinked(core.Entry{Index: e.Index, Cmd: &messages.Command{
 		ProposedUnixMs: e.Cmd.ProposedUnixMs,
 		Kind: &messages.Command_ChangeRelease{ChangeRelease: &messages.ChangeRelease{
 			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_DELETE, Name: r.Name,
 		}},
-	}})
+	}}.For(c.Lifecycle[tenant].Causing(messages.AuditEffect_DELETE, dir)))
 	return int(r.Files) + model.MaxKeptReleases/10 // each turn passes the releases that the rule keeps
 }

@@ -31,7 +31,7 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 	if len(rules) > max(len(old), model.MaxLifecycleRules) {
 		return refusal.New("lifecycle_full", "rules", strconv.Itoa(model.MaxLifecycleRules))
 	}
-	if c.StoreRules(set.Tenant, set.Prefix, rules) {
+	if c.StoreRules(e, set.Tenant, set.Prefix, rules) {
 		c.NoteEdit(e, set.Tenant)
 		c.RecordEvent(e, messages.EventRow_LIFECYCLE_CHANGED, &core.Event{Subject: set.Tenant})
 	}

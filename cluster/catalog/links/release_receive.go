@@ -36,6 +36,9 @@ func (c *State) receiveRecord(
 	if a := c.receiving(l, dir, in); a != nil {
 		return verdictOf(c.ContinueActivation(e, a))
 	}
+	if refused := c.CheckAuthor(e); refused != nil {
+		return verdictOf(refused)
+	}
 	a := newActivation(l, messages.ActivationRow_RECEIVED, r)
 	a.Offered, a.Arrived = in.Stamp, &messages.Release{}
 	if link.Compare(in.Stamp.Activation, c.floorAt(l, dir)) >= 0 {

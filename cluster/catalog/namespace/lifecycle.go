@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
 	"tiercel/messages"
@@ -17,8 +18,18 @@ func lifecycleKey(tenant, prefix string) string {
 }
 
 // StoreRules replaces the rules of a tenant by others that differ only below a prefix, and reports whether they differ.
-func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
+// The author of the entry becomes that of each rule that changes.
+func (c *State) StoreRules(e core.Entry, tenant, prefix string, rules lifecycle.Rules) bool {
 	old := c.Lifecycle[tenant]
+	for i, rule := range rules {
+		if before := old.At(rule.Prefix); before != rule {
+			rules[i] = proto.CloneOf(rule)
+			rules[i].Author = before.GetAuthor()
+			if !proto.Equal(rules[i], before) {
+				rules[i].Author = e.Author
+			}
+		}
+	}
 	if slices.EqualFunc(old, rules, table.SameRow) {
 		return false
 	}
@@ -44,7 +55,7 @@ func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
 }
 
 // SetKeep sets for how long the old versions of a directory are kept. With nil they are kept as in the directory above.
-func (c *State) SetKeep(tenant, prefix string, seconds *uint64) {
+func (c *State) SetKeep(e core.Entry, tenant, prefix string, seconds *uint64) {
 	set := &messages.SetLifecycle{Prefix: prefix}
 	rule := proto.CloneOf(cmp.Or(c.Lifecycle[tenant].At(prefix), &messages.LifecycleRule{Prefix: prefix}))
 	if seconds == nil && len(rule.Source) > 0 {
@@ -54,7 +65,7 @@ func (c *State) SetKeep(tenant, prefix string, seconds *uint64) {
 		set.Rules = append(set.Rules, rule)
 	}
 	rules, _ := c.Lifecycle[tenant].After(set)
-	c.StoreRules(tenant, prefix, rules)
+	c.StoreRules(e, tenant, prefix, rules)
 }
 
 // Reschedule makes Expire schedule all rows with a key prefix again, and review their records.

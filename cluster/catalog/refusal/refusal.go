@@ -115,6 +115,9 @@ var refusals = map[Reason]refusal{
 	"customer_key": {model.CodeConflict,
 		"{path} is encrypted with a customer's key (SSE-C), which the readers of a release cannot send; " +
 			"store it without that key and publish"},
+	"audit_allowance": {model.CodeOverloaded,
+		"you have used up your allowance of audit records; slow down, or ask the operator to raise --audit-allowance"},
+	"audit_backlog": {model.CodeOverloaded, "the master cannot write its audit log; see 'tiercel status'"},
 	"directory_busy": {model.CodeOverloaded,
 		"the release {release} of {directory} is being published or activated; try again when that has finished"},
 	"directory_changed": {model.CodeConflict,

@@ -128,7 +128,7 @@ func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandRe
 	if refused := c.checkCanStart(a); refused != nil {
 		return refused
 	}
-	a.Began, a.DueMs = e.Index, c.Clock.RunningMs+abandonedAfterMs
+	a.Began, a.DueMs, a.Author = e.Index, c.Clock.RunningMs+abandonedAfterMs, e.Author
 	return c.save(e, a, c.run(e, a, c.deletionsOf(a), c.Exhausted))
 }
 
@@ -154,6 +154,7 @@ func (c *State) ContinueActivation(e core.Entry, a *activation) *messages.Comman
 func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 	defer func(sender string) { c.Principal = sender }(c.Principal) // Expire acts for the principal that has begun it
 	c.Principal = c.Holder(table.Activations.Prefix + rowName(a.Request.Tenant, a.Request.Directory))
+	e.Author = a.Author
 	c.continueDrop(e, rowName(a.Request.Tenant, ""))
 	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
 		return c.save(e, a, refusal.New("no_room"))

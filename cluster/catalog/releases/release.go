@@ -16,6 +16,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	if release.CheckChange(m) != nil {
 		return refusal.BadField("release")
 	}
+	if refused := c.checkAllowance(e, m); refused != nil {
+		return refused
+	}
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE:
 		return c.activate(e, m)
@@ -97,6 +100,7 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
 	address := release.NamePath(r.Directory, r.Name)
 	old := c.RecordRow(tenant, address)
+	c.observeRecord(e, tenant, r.Directory, old.GetRelease(), r)
 	c.bind(tenant, r)
 	c.putCounted(tenant, RecordKey(tenant, address), &messages.ReleaseRow{
 		Release: release.Record(r), Version: e.Index, LinkStamp: old.GetLinkStamp(),
@@ -127,6 +131,7 @@ func (c *State) indexRecord(e core.Entry, tenant, dir string, old, r *messages.R
 // SetCurrent records which release of a directory is current; with an empty name, none. It removes the row of a
 // directory that has lost its last release.
 func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
+	c.observe(e, tenant, dir, messages.AuditEffect_MAIN, mainRef)
 	switch row := c.DirRow(tenant, dir); {
 	case row.GetReleases() == 0:
 		c.removeCounted(tenant, DirKey(tenant, dir))
@@ -138,6 +143,7 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 
 // DeleteRelease removes the name and the refs of a release, and its files unless a lease holds them.
 func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) {
+	c.observeRecord(e, tenant, r.Directory, r, nil)
 	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
 	c.indexRecord(e, tenant, r.Directory, r, nil)
 	c.retire(e, tenant, r)

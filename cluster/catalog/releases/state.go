@@ -10,7 +10,8 @@ import (
 // State adds releases to the files.
 type State struct {
 	uploads.State
-	Linker Linker
+	Linker   Linker
+	observed observed // empty between entries
 }
 
 // Linker is what links add to an activation.

@@ -51,6 +51,9 @@ var (
 	AccessTotals = declare[messages.AccessTotals]("H/", large)
 	AccessUsage  = declare[messages.AccessUsage]("J/", large)
 
+	AuditRows   = declare[messages.AuditRow]("4/", large)
+	AuditOutbox = declare[messages.AuditOutboxRow]("5/", large)
+
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)

@@ -66,7 +66,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 		ByAdmin:       set.ByAdmin || old.GetByAdmin() && old.State == set.State,
 	}
 	if set.SetKeep {
-		c.SetKeep(tenant, prefix, new(set.KeepSeconds))
+		c.SetKeep(e, tenant, prefix, new(set.KeepSeconds))
 	}
 	c.setRule(tenant, rule)
 	c.NoteEdit(e, tenant)
@@ -94,7 +94,7 @@ func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.Comman
 		return refusal.New("has_versions", "prefix", prefix)
 	}
 	c.NoteEdit(e, tenant)
-	c.SetKeep(tenant, prefix, nil)
+	c.SetKeep(e, tenant, prefix, nil)
 	if c.Lifecycle[tenant] != nil {
 		c.Reschedule(namespace.FileKey(tenant, prefix)) // its files may be evicted now
 	}

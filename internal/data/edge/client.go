@@ -199,6 +199,7 @@ func (c *Client) Compose(ctx context.Context, compose *messages.ComposeFile) (*m
 
 func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*messages.CommandResult, error) {
 	msg.GetHeader().Principal = credit.PrincipalOf(ctx)
+	msg.GetHeader().Author = messages.AuthorOf(ctx)
 	r, err := consult[*messages.MutationReply](ctx, c, op, msg)
 	return r.GetResult(), err
 }

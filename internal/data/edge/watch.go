@@ -39,3 +39,11 @@ func (c *Client) History(ctx context.Context) (*messages.HistoryPoints, error) {
 	r, _ := reply.(*messages.ReadHistoryReply)
 	return r.GetPoints(), err
 }
+
+// AckAudit removes rows from the audit outbox.
+func (c *Client) AckAudit(ctx context.Context, ack *messages.AckAudit) error {
+	_, err := c.mutate(ctx, "acknowledge audit rows", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_AckAudit{AckAudit: ack},
+	})
+	return err
+}

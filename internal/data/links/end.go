@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/internal/trust/audit"
 	"tiercel/messages"
 )
 
@@ -38,6 +40,11 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 }
 
 func (s *Service) answerDriver(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
+	if call.GetChange().GetOffer() != nil {
+		ctx = audit.WithAuthor(ctx, api.AuditRecord{
+			Name: "node", Route: "link", Affected: call.Ref.GetTenant(), Detail: "link " + call.Ref.GetName(),
+		})
+	}
 	answer, err := s.answer(ctx, call)
 	if err == nil && s.cfg.Audit != nil {
 		s.cfg.Audit(call, answer)

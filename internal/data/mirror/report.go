@@ -61,7 +61,7 @@ func (m *Mirror) Warnings() []*messages.Warning {
 // record audits a step of a fetch in the name of the client that caused it.
 func (m *Mirror) record(req Request, commit, step string, err error) {
 	a := req.By
-	a.At, a.Kind, a.Route, a.Method = m.env.Now().UTC(), api.AuditChange, op, ""
+	a.At, a.Kind, a.Route, a.Method = m.env.Now().UTC(), api.AuditRoutine, op, ""
 	a.Name, a.Affected, a.Subject, a.Outcome = cmp.Or(a.Name, "node"), req.Tenant, req.Repo.Directory(), "done"
 	a.Detail = fmt.Sprintf("%s: %s of %s is %s", step, req.Revision, m.settings.Upstream.URL, commit)
 	if err != nil {

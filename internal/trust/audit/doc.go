@@ -2,11 +2,12 @@
 // directory. docs/operations/audit.md describes it for operators.
 //
 // The log consists of series of rotated files, one for each class of records and each owner. An owner is the operator
-// or a tenant. A record can only push out older ones of the same series.
+// or a tenant. A record can only push out older ones of the same series. Changes and watched data access stay for
+// protectedFor, and Admit slows down a principal that causes too many.
 //
 // A change is durable before it is answered. A failed write neither undoes it nor blocks later ones, because operators
 // must be able to act on a full disk. The line then goes to the node's own log, and the status warns. Refusals and data
 // access are written in the background, so a killed process loses the newest of them.
 //
-// Read first: log.go, retention.go (which series, and its size), search.go, deliver.go.
+// Read first: log.go, retention.go (which series, and its size), allowance.go, effects.go, search.go, deliver.go.
 package audit

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
+	"tiercel/messages"
 )
 
 const (
@@ -37,15 +39,20 @@ type Log struct {
 	searches  turns         // of this node's files
 	merges    turns         // of all nodes
 
-	mu       sync.Mutex // guards the fields below; never held during I/O
-	series   map[key]*series
-	tenants  map[class]int // how many have a series
-	shrunk   []*series     // to be trimmed
-	sequence int64
-	queues   map[key]*queue
-	queued   int               // data records in all queues
-	problems map[string]string // the current error of each activity
-	lostAt   time.Time
+	outbox     atomic.Pointer[Outbox] // set by Collect
+	collecting chan struct{}          // held during collect
+	collected  *messages.AuditRow     // the last row that collect has written
+
+	mu         sync.Mutex // guards the fields below; never held during I/O
+	series     map[key]*series
+	tenants    map[class]int // how many have a series
+	shrunk     []*series     // to be trimmed
+	sequence   int64
+	queues     map[key]*queue
+	queued     int               // data records in all queues
+	problems   map[string]string // the current error of each activity
+	lostAt     time.Time
+	allowances map[class]*allowance // of the protected classes
 }
 
 // Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
@@ -54,9 +61,10 @@ func Open(e env.Env, dataDir, node string, log *slog.Logger) *Log {
 	l := &Log{
 		env: e, dir: filepath.Join(dataDir, dirName), node: node, log: log, unit: 1 << 20,
 		writers: make(chan struct{}, maxWriters), wake: make(chan struct{}, 1), searches: newTurns(),
-		merges: newTurns(),
+		merges: newTurns(), collecting: make(chan struct{}, 1),
 		series: map[key]*series{}, tenants: map[class]int{}, queues: map[key]*queue{}, problems: map[string]string{},
 	}
+	l.SetAllowance(0)
 	entries, _ := os.ReadDir(l.dir) // a failure shows below
 	for _, entry := range entries {
 		if k, ok := keyOfFile(entry.Name()); ok && l.series[k] == nil {
@@ -68,7 +76,7 @@ func Open(e env.Env, dataDir, node string, log *slog.Logger) *Log {
 	err := os.MkdirAll(l.dir, 0o700)
 	if err == nil {
 		first := series{path: filepath.Join(l.dir, key{class: changes}.fileName())}
-		_, err = first.fill(nil, false)
+		_, err = first.fill(nil, false, 0)
 	}
 	l.report(notWritten(changes), err)
 	return l
@@ -94,7 +102,7 @@ func (l *Log) seriesOf(k key) *series {
 			}
 		}
 	}
-	s := &series{key: k, path: filepath.Join(l.dir, k.fileName())}
+	s := &series{key: k, env: l.env, path: filepath.Join(l.dir, k.fileName())}
 	s.size.Store(size)
 	l.series[k] = s
 	return s
@@ -129,27 +137,25 @@ func (l *Log) Write(a api.AuditRecord) {
 		a.Kind = api.AuditRefusal
 	}
 	clean(&a)
-	s, bytes := l.seriesOf(keyOf(&a)), max(weight(&a), len(encode(&a)))
-	repeated, tooMany := l.count(s, &a, bytes)
-	if tooMany {
-		s = l.seriesOf(key{excess, s.owner})
-	}
-	if !repeated {
+	s := l.seriesOf(keyOf(&a))
+	if repeated := l.count(s, &a); !repeated {
 		l.write(s, a)
 	}
 }
 
-// count reports whether a record repeats a denial, and whether it exceeds the allowance of its series.
-func (l *Log) count(s *series, a *api.AuditRecord, bytes int) (repeated, tooMany bool) {
+// count charges a record to its author's allowance, and reports whether it repeats a denial.
+func (l *Log) count(s *series, a *api.AuditRecord) (repeated bool) {
+	bytes := cost(a)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	repeated = a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(a)
-	tooMany = s.class == changes && !s.allowance.take(a.Principal, int64(bytes), s.size.Load(), l.env.Now())
-	return repeated, tooMany
+	if s.class == changes {
+		l.allowances[changes].charge(accountOf(a), float64(bytes))
+	}
+	return a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(a)
 }
 
-// write appends records to a series.
-func (l *Log) write(s *series, records ...api.AuditRecord) {
+// store appends records to a series, and returns their lines.
+func (l *Log) store(s *series, records []api.AuditRecord) ([][]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.mu.Lock()
@@ -165,9 +171,14 @@ func (l *Log) write(s *series, records ...api.AuditRecord) {
 	err := l.appendLines(s, lines)
 	s.newest.Store(last)
 	l.report(notWritten(s.class), err)
-	switch {
+	return lines, err
+}
+
+// write is store for records that cannot wait for another attempt.
+func (l *Log) write(s *series, records ...api.AuditRecord) {
+	switch lines, err := l.store(s, records); {
 	case err == nil:
-	case kind == api.AuditData: // too many for the node's log
+	case classes[s.class].kind == api.AuditData: // too many for the node's log
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for i := range records {

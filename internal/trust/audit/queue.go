@@ -22,9 +22,6 @@ const sumEvery = 5 * time.Second
 // dropped is the outcome of a record that stands for lost ones.
 const dropped = "dropped"
 
-// unprotected is the outcome of a record that marks where a watched series is incomplete.
-const unprotected = "unprotected"
-
 // queue holds what a series gets in the background.
 type queue struct {
 	refusals
@@ -55,40 +52,27 @@ func (l *Log) Refuse(a api.AuditRecord) {
 }
 
 func (l *Log) queueData(a api.AuditRecord) {
-	k := keyOf(&a)
-	required := k.owner != "" && l.Required != nil && l.Required(&a)
+	// Admit stops a caller at a load of 1. Only denied requests and links, which it cannot stop, get this far.
+	const maxLoad = 2
+	k, bytes := l.keyFor(&a), 0
 	clean(&a)
-	if required && l.protect(k.owner, &a) {
-		k.class = watched
+	if k.class == watched {
+		bytes = cost(&a)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if w := l.allowances[watched]; k.class == watched && w.load(accountOf(&a)) < maxLoad {
+		w.charge(accountOf(&a), float64(bytes))
+	} else {
+		k.class = data
+	}
 	q := l.queueOf(k)
-	if len(q.records) >= maxQueued || len(q.records) >= minQueued && l.queued >= maxAllQueued {
+	if len(q.records) >= maxQueued || k.class == data && len(q.records) >= minQueued && l.queued >= maxAllQueued {
 		l.drop(q, &a)
 		return
 	}
 	l.queued++
 	l.enqueue(q, a)
-}
-
-// protect reports whether a record fits into the allowance of a tenant's watched series. If it does not, that series
-// gets a record which says so.
-func (l *Log) protect(tenant string, a *api.AuditRecord) bool {
-	s, bytes := l.seriesOf(key{watched, tenant}), max(weight(a), len(encode(a)))
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.allowance.take(a.Principal, int64(bytes), s.size.Load(), l.env.Now()) {
-		return true
-	}
-	if whose, first := s.allowance.firstExcess(a.Principal, s.size.Load()); first {
-		l.enqueue(l.queueOf(s.key), api.AuditRecord{
-			At: a.At, Until: s.allowance.since.Add(time.Hour).UTC(), Name: "node", Principal: whose, Affected: tenant,
-			Route: "record data access", Outcome: unprotected,
-			Detail: "the hourly allowance is used up; the tenant can push out further records of this hour",
-		})
-	}
-	return false
 }
 
 func (l *Log) enqueue(q *queue, a api.AuditRecord) {
@@ -119,9 +103,14 @@ func (l *Log) Run(ctx context.Context, e env.Env) error {
 	return nil
 }
 
-// Flush writes the queued records, and the sums of windows that have ended.
+// Flush writes the queued records, and the sums of windows that have ended. It also refills the allowances.
 func (l *Log) Flush(now time.Time) {
 	l.flush(func(r *refusals) []api.AuditRecord { return r.over(now) })
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, w := range l.allowances {
+		w.decay(now)
+	}
 }
 
 func (l *Log) flush(sums func(*refusals) []api.AuditRecord) {

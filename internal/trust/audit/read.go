@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,8 +30,24 @@ func matches(f *Filter, a *api.AuditRecord) bool {
 const basePath = "/api/v1/storage"
 
 // Summary describes the action in one line: "POST /cluster/scrub". For a refusal it gives the route; for a node's own
-// action, its name and subject.
+// action, its name and subject. Effects follow it.
 func Summary(a *api.AuditRecord) string {
+	what := causeOf(a)
+	for i, e := range a.Effects {
+		if i == 0 {
+			what += " in " + e.Directory
+		}
+		what += "; " + e.Kind + " " + e.Name
+		if e.Files > 0 {
+			what += fmt.Sprintf(" and %d more, %d bytes", e.Files-1, e.Bytes)
+		} else {
+			what += " " + cmp.Or(e.Before, "none") + " -> " + cmp.Or(e.After, "none")
+		}
+	}
+	return what
+}
+
+func causeOf(a *api.AuditRecord) string {
 	what := strings.TrimPrefix(a.Route, basePath)
 	switch {
 	case a.Access != "":

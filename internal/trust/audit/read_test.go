@@ -37,7 +37,7 @@ func read(t *testing.T, f Filter, most int64, dirs []string, files ...string) ([
 func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
-	l.unit = 300
+	l.unit = 200
 	var want []api.AuditRecord
 	for n := range 20 {
 		done, refused := action(n), stranger(0, fmt.Sprintf("10.0.0.%d:1", n))
@@ -47,7 +47,7 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 		l.Flush(refused.At)
 		want = append(want, done, refused)
 	}
-	require.FileExists(t, filepath.Join(dir, "audit", "excess.log.2"))
+	require.FileExists(t, filepath.Join(dir, "audit", "audit.log.1"))
 	got, report := read(t, Filter{}, 0, []string{dir})
 	require.NotEmpty(t, got)
 	// Some of the oldest were overwritten; what is left is whole, and in order.

@@ -15,12 +15,15 @@ const (
 	maxDetailBytes = 4 << 10
 )
 
-// clean masks the secrets of a record and limits its size. A request that was carried out keeps its whole body, so that
-// padding hides nothing.
+// clean masks the secrets of a record and limits its size. A change keeps its whole body, so that padding
+// hides nothing.
 func clean(a *api.AuditRecord) {
 	long, body := maxDetailBytes, api.MaxJSONBytes
-	if a.Kind == api.AuditRefusal {
+	switch a.Kind {
+	case api.AuditRefusal:
 		long, body = 1<<10, 1<<10
+	case api.AuditRoutine:
+		body = maxDetailBytes
 	}
 	for _, field := range []*string{&a.RequestID, &a.Identity, &a.Method} {
 		*field = access.ForLog(*field, maxNameBytes)
@@ -50,5 +53,12 @@ func decode(line []byte) (a api.AuditRecord, ok bool) {
 
 // weight estimates the bytes of a record's line.
 func weight(a *api.AuditRecord) int {
-	return 400 + len(a.Identity) + len(a.Subject) + len(a.Body) + len(a.Detail)
+	bytes := 400 + len(a.Identity) + len(a.Subject) + len(a.Body) + len(a.Detail)
+	for _, e := range a.Effects {
+		bytes += 150 + len(e.Directory) + len(e.Name) + len(e.Release)
+	}
+	return bytes
 }
+
+// cost returns what a record takes from an allowance.
+func cost(a *api.AuditRecord) int { return max(weight(a), len(encode(a))) }

@@ -15,7 +15,6 @@ type class string
 
 const (
 	changes   class = "audit"
-	excess    class = "excess" // changes beyond the allowance
 	routine   class = "routine"
 	data      class = "data"
 	watched   class = "watched" // data access of tenants that a rule of the operator covers
@@ -29,7 +28,6 @@ var classes = map[class]struct {
 	operator, tenant int64
 }{
 	changes:   {api.AuditChange, 128, 16},
-	excess:    {api.AuditChange, 32, 16},
 	routine:   {api.AuditRoutine, 32, 16},
 	data:      {api.AuditData, 64, 64},
 	watched:   {api.AuditData, 0, 64},
@@ -41,6 +39,9 @@ const (
 	seriesFiles = 8 // the current file and the rotated ones
 	// fullShares is how many tenants have series of the full size. The size halves whenever their number doubles.
 	fullShares = 8
+	// protectedFor is the age below which no record of the classes changes and watched is removed. Their series may
+	// exceed their size for that. The allowances limit by how much.
+	protectedFor = 7 * 24 * time.Hour
 )
 
 // key names a series. Its owner is a tenant, or "" for the operator.
@@ -104,36 +105,4 @@ func keyOf(a *api.AuditRecord) key {
 // hadNoEffect reports whether a request has certainly changed nothing. After a server error or a timeout it may have.
 func hadNoEffect(a *api.AuditRecord) bool {
 	return a.Outcome != api.AuditDone && (a.Status/100 == 4 || a.Outcome == string(model.CodeOverloaded))
-}
-
-// allowance limits how fast a series fills. In an hour, one principal may fill 1/128 of it, and all together 1/32. So a
-// flood of requests that succeed, with or without an effect, leaves earlier records in place.
-type allowance struct {
-	since time.Time
-	total int64
-	used  map[string]int64 // by principal
-	noted map[string]bool  // the results of firstExcess
-}
-
-// take reports whether a line fits into the allowance of a series of that size, and then counts it.
-func (w *allowance) take(principal string, bytes, size int64, now time.Time) bool {
-	if now.Sub(w.since) >= time.Hour {
-		*w = allowance{since: now, used: map[string]int64{}, noted: map[string]bool{}}
-	}
-	if w.total+bytes > size/32 || w.used[principal] >= size/128 {
-		return false
-	}
-	w.total += bytes
-	w.used[principal] += bytes
-	return true
-}
-
-// firstExcess follows a failed take. It returns whose allowance is used up, "" for that of all principals, and reports
-// whether it returns that for the first time in this hour.
-func (w *allowance) firstExcess(principal string, size int64) (whose string, first bool) {
-	if w.used[principal] >= size/128 {
-		whose = principal
-	}
-	first, w.noted[whose] = !w.noted[whose], true
-	return whose, first
 }

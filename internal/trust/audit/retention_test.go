@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -54,8 +55,17 @@ func TestRetention_AFloodPushesOutNoChangeAndNothingOfOthers(t *testing.T) {
 	newest, _ := read(t, Filter{Action: "/r/39"}, 0, []string{l.dir})
 	assert.Len(t, newest, 4)
 	for c, size := range classes {
-		assert.LessOrEqual(t, bytesOf(t, l, string(c)+"-acme.*"), size.tenant*l.unit, c)
+		assert.Equal(t, c != changes, bytesOf(t, l, string(c)+"-acme.*") <= size.tenant*l.unit, c)
 	}
+	own, _ := read(t, Filter{Principal: "flood", Kind: api.AuditChange}, 0, []string{l.dir})
+	assert.Len(t, own, 40)
+
+	names, _ := filepath.Glob(filepath.Join(l.dir, "*"))
+	for _, name := range names {
+		require.NoError(t, os.Chtimes(name, time.Time{}, time.Now().Add(-protectedFor)))
+	}
+	l.Write(by("acme", "flood", "", 40))
+	assert.LessOrEqual(t, bytesOf(t, l, "audit-acme.*"), classes[changes].tenant*l.unit, "a week later")
 }
 
 func TestRetention_MoreTenantsShareTheSameRoom(t *testing.T) {
@@ -103,24 +113,45 @@ func TestClean_MasksSecretsAndNothingAfterThem(t *testing.T) {
 
 func TestRetention_AFloodPushesOutNothingThatTheOperatorHadRecorded(t *testing.T) {
 	l := openLog(t, t.TempDir(), io.Discard)
-	l.unit = 1 << 11
-	l.Required = func(a *api.AuditRecord) bool { return a.Subject != "/own" }
-	flood := func(subject string) {
-		for n := range 1000 {
-			a := by("acme", "thief", api.AuditData, n)
-			a.Subject = subject
-			l.Write(a)
-		}
+	l.unit = 1 << 8
+	l.SetAllowance(10_000)
+	l.Required = func(a *api.AuditRecord) bool { return a.Principal != "unwatched" }
+	assert.InDelta(t, 100, flood(l, by("acme", "thief", api.AuditData, 1)), 2)
+	assert.Equal(t, floodLimit, flood(l, by("acme", "unwatched", api.AuditData, 2)))
+	assert.NoError(t, l.Admit(by("acme", "colleague", api.AuditData, 3)))
+	for range floodLimit { // like denied requests
+		l.Write(by("acme", "thief", api.AuditData, 4))
 	}
-	flood("/own")
-	l.Write(by("acme", "thief", api.AuditData, 7))
-	flood("/watched")
-	l.Write(by("acme", "colleague", api.AuditData, 7))
-	flood("/watched")
 	l.Flush(at(0))
-	kept, _ := read(t, Filter{Action: "/r/7"}, 0, []string{l.dir})
-	assert.Len(t, kept, 2)
-	marks, _ := read(t, Filter{Outcome: unprotected}, 0, []string{l.dir})
-	require.Len(t, marks, 1)
-	assert.Equal(t, "thief", marks[0].Principal)
+	kept, _ := read(t, Filter{Action: "/r/1"}, 0, []string{l.dir})
+	assert.InDelta(t, 100, len(kept), 2)
+	assert.Less(t, bytesOf(t, l, "watched-*"), int64(120_000))
+}
+
+const floodLimit = 1000
+
+// flood writes a record for as long as it is admitted, and returns how often.
+func flood(l *Log, a api.AuditRecord) (n int) {
+	for ; n < floodLimit && l.Admit(a) == nil; n++ {
+		l.Write(a)
+	}
+	return n
+}
+
+func TestAllowance_IsNotMultipliedByCredentialsAndRefills(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	a := by("acme", "first", "", 1)
+	a.CreatedBy = []string{"root", "mallory"}
+	l.SetAllowance(int64(16 * cost(&a)))
+	var admitted []int
+	for i, principal := range []string{"a", "a", "b", "c", "d", "e"} {
+		a.Principal, a.Name = principal, fmt.Sprint("token", i)
+		admitted = append(admitted, flood(l, a))
+	}
+	assert.Equal(t, []int{16, 0, 6, 2, 0, 0}, admitted)
+	assert.Equal(t, []string{accountOf(&a)[:2*segmentBytes]}, l.throttled())
+	a.CreatedBy = []string{"root"}
+	assert.Equal(t, 4, flood(l, a), "a colleague of mallory")
+	l.Flush(time.Now().Add(decayPeriod))
+	assert.Empty(t, l.throttled())
 }

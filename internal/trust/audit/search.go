@@ -68,6 +68,9 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 		return all, err
 	}
 	defer release()
+	collecting, cancel := l.env.Timeout(ctx, collectTimeout)
+	defer cancel()
+	l.collect(collecting) // so that the page has all changes that were acknowledged
 	budget := maxScanBytes
 	for _, s := range l.allSeries() {
 		floor := max(all.Next, q.Since.UnixMicro())

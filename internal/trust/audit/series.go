@@ -5,29 +5,35 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
 
 	"tiercel/internal/atomicfile"
+	"tiercel/internal/env"
 )
 
 // series is a log file with its rotated predecessors. Its lines are ordered by their sequence. It keeps no file open,
 // so a file that is moved or removed is created again for the next line.
 type series struct {
 	key
+	env    env.Env
 	path   string
 	size   atomic.Int64 // limit of all its files
 	newest atomic.Int64 // no line has a higher sequence
 
-	allowance allowance  // guarded by Log.mu
-	mu        sync.Mutex // held while the files are changed
+	mu sync.Mutex // held while the files are changed
 }
 
-// append adds lines, and rotates the file whenever it is full.
+// append adds lines, and rotates the file whenever it is full, unless that would remove protected records.
 func (s *series) append(lines [][]byte, durable bool) error {
 	for len(lines) > 0 {
-		written, err := s.fill(lines, durable)
+		limit := s.size.Load() / seriesFiles
+		if s.protects(seriesFiles - 1) {
+			limit = math.MaxInt64
+		}
+		written, err := s.fill(lines, durable, limit)
 		if lines = lines[written:]; err == nil && len(lines) > 0 {
 			err = s.rotate()
 		}
@@ -38,8 +44,17 @@ func (s *series) append(lines [][]byte, durable bool) error {
 	return nil
 }
 
+// protects reports whether the n-th file has records that must not be removed yet.
+func (s *series) protects(n int) bool {
+	if s.class != changes && s.class != watched {
+		return false
+	}
+	info, err := os.Stat(numbered(s.path, n))
+	return err == nil && s.env.Now().Sub(info.ModTime()) < protectedFor
+}
+
 // fill appends as many lines as the current file has room for. An empty file takes at least one.
-func (s *series) fill(lines [][]byte, durable bool) (written int, err error) {
+func (s *series) fill(lines [][]byte, durable bool, limit int64) (written int, err error) {
 	f, err := os.OpenFile(s.path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {
 		return 0, err
@@ -56,7 +71,7 @@ func (s *series) fill(lines [][]byte, durable bool) (written int, err error) {
 		}
 	}
 	for _, line := range lines {
-		if used := info.Size() + int64(len(text)); used > 0 && used+int64(len(line)) > s.size.Load()/seriesFiles {
+		if used := info.Size() + int64(len(text)); used > 0 && used+int64(len(line)) > limit {
 			break
 		}
 		text = append(text, line...)
@@ -87,8 +102,8 @@ func (s *series) trim() error {
 		if info, err := os.Stat(path); err == nil {
 			used = info.Size()
 		}
-		if used > room {
-			if err := keepEnd(path, room); err != nil {
+		if used > room && !s.protects(n) {
+			if err := keepEnd(path, used, room); err != nil {
 				return err
 			}
 		}
@@ -100,16 +115,21 @@ func (s *series) trim() error {
 	return nil
 }
 
-// keepEnd reduces a file to the lines in its last bytes.
-func keepEnd(path string, size int64) error {
+// keepEnd reduces a file of `used` bytes to the lines in its last bytes.
+func keepEnd(path string, used, size int64) error {
 	if size == 0 {
 		return os.Remove(path)
 	}
-	text, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	_, text, _ = bytes.Cut(text[max(0, int64(len(text))-size-1):], []byte("\n"))
+	defer f.Close()
+	text := make([]byte, size+1)
+	if _, err := f.ReadAt(text, used-size-1); err != nil {
+		return err
+	}
+	_, text, _ = bytes.Cut(text, []byte("\n"))
 	return atomicfile.Replace(path, text, 0o600)
 }
 

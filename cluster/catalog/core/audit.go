@@ -1,0 +1,91 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/messages"
+)
+
+// The audit outbox has the effects of entries until the master's node has written them to its files (decision 94).
+const (
+	// MaxAuditRows is the size of the outbox at which requests may not change releases.
+	MaxAuditRows   = 100_000
+	effectsPerRow  = 32
+	auditPageBytes = 256 << 10
+)
+
+func (c *State) outbox() *messages.AuditOutboxRow {
+	return cmp.Or(table.AuditOutbox.Get(c, ""), &messages.AuditOutboxRow{})
+}
+
+// AuditBacklog returns the number of rows in the outbox.
+func (c *State) AuditBacklog() uint64 {
+	box := c.outbox()
+	return box.Last - box.Acked
+}
+
+// AuditRow returns a row for effects of the entry.
+func (e Entry) AuditRow(tenant, dir string) *messages.AuditRow {
+	return &messages.AuditRow{
+		Index: e.Index, AtUnixMs: e.Cmd.ProposedUnixMs, Tenant: tenant, Directory: dir,
+		Author: e.Author, ByRule: e.ByRule, Rule: e.Rule,
+	}
+}
+
+// RecordEffects adds a row to the outbox. It adds none without effects, and several if there are many.
+func (c *State) RecordEffects(row *messages.AuditRow) {
+	for effects := range slices.Chunk(row.Effects, effectsPerRow) {
+		box := c.outbox()
+		box.Last++
+		row.Id, row.Effects = box.Last, effects
+		table.AuditRows.Put(c, table.Hex(row.Id, 16), row)
+		table.AuditOutbox.Put(c, "", box)
+	}
+}
+
+// CheckAuthor returns a refusal if the audit log cannot take further effects of a request.
+func (c *State) CheckAuthor(e Entry) *messages.CommandResult {
+	if e.Author == nil || e.ByRule {
+		return nil
+	}
+	switch box := c.outbox(); {
+	case box.Last-box.Acked >= MaxAuditRows:
+		return refusal.New("audit_backlog")
+	case slices.ContainsFunc(box.Throttled, func(p string) bool { return strings.HasPrefix(e.Author.Account, p) }):
+		return refusal.New("audit_allowance")
+	}
+	return nil
+}
+
+// AckAudit removes the oldest rows of the outbox. The budget suffices for those of one page.
+func (c *State) AckAudit(m *messages.AckAudit) *messages.CommandResult {
+	if len(m.GetThrottled()) > messages.MaxThrottled {
+		return refusal.BadField("throttled")
+	}
+	box := c.outbox()
+	for box.Acked < min(m.GetThrough(), box.Last) && !c.Exhausted() {
+		box.Acked++
+		table.AuditRows.Delete(c, table.Hex(box.Acked, 16))
+	}
+	box.Throttled = m.GetThrottled()
+	table.AuditOutbox.Put(c, "", box)
+	return &messages.CommandResult{}
+}
+
+// AuditOutboxPage answers an AuditOutboxQuery.
+func (c *State) AuditOutboxPage() *messages.AuditOutboxPage {
+	box, bytes := c.outbox(), 0
+	page := &messages.AuditOutboxPage{Throttled: box.Throttled}
+	table.AuditRows.Scan(c, "", table.Hex(box.Acked+1, 16), func(_ string, row *messages.AuditRow) bool {
+		bytes += proto.Size(row)
+		page.Rows, page.More = append(page.Rows, row), row.Id < box.Last
+		return bytes < auditPageBytes
+	})
+	return page
+}

@@ -1,0 +1,126 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// No rule says what its effects are. The functions that store records and the current release note what the affected
+// names mean beforehand, and RecordObserved compares that with what they mean afterwards.
+
+// observed has the names of one directory that one author is changing.
+type observed struct {
+	row    *messages.AuditRow // nil: there are none
+	names  []observedName     // in the order of the changes
+	before map[observedName]*messages.Release
+}
+
+type observedName struct {
+	kind messages.AuditEffect_Kind // PUBLISH for the name of a release
+	name string
+}
+
+// observe must precede a change of what a name means.
+func (c *State) observe(e core.Entry, tenant, dir string, kind messages.AuditEffect_Kind, name string) {
+	o := &c.observed
+	if row := o.row; row == nil || row.Tenant != tenant || row.Directory != dir || row.ByRule != e.ByRule ||
+		!proto.Equal(row.Author, e.Author) {
+		c.RecordObserved()
+		o.row, o.before = e.AuditRow(tenant, dir), map[observedName]*messages.Release{}
+	}
+	n := observedName{kind, name}
+	if _, known := o.before[n]; !known {
+		o.names, o.before[n] = append(o.names, n), c.meaning(tenant, dir, n)
+	}
+}
+
+// observeRecord must precede the replacement of a record. Either record may be nil.
+func (c *State) observeRecord(e core.Entry, tenant, dir string, old, r *messages.Release) {
+	name, replaced := cmp.Or(r, old).Name, old.GetKey() != r.GetKey()
+	if replaced {
+		c.observe(e, tenant, dir, messages.AuditEffect_PUBLISH, name)
+		c.observe(e, tenant, dir, messages.AuditEffect_MAIN, mainRef)
+	}
+	if old.GetKeep() != r.GetKeep() {
+		c.observe(e, tenant, dir, messages.AuditEffect_KEEP, name)
+	}
+	refs := func(before, after []string) {
+		for _, ref := range slices.Concat(before, after) {
+			if replaced || slices.Contains(before, ref) != slices.Contains(after, ref) {
+				c.observe(e, tenant, dir, messages.AuditEffect_TAG, ref) // after a conflict, it can be either
+				c.observe(e, tenant, dir, messages.AuditEffect_BRANCH, ref)
+			}
+		}
+	}
+	refs(old.GetTags(), r.GetTags())
+	refs(old.GetBranches(), r.GetBranches())
+	if replaced {
+		refs(nil, []string{name}) // a release hides a ref of its name
+	}
+}
+
+// mainRef is the name under which changes of the current release are recorded.
+const mainRef = "main"
+
+// meaning returns the record that a name means now, or nil.
+func (c *State) meaning(tenant, dir string, n observedName) *messages.Release {
+	name := n.name
+	if n.kind == messages.AuditEffect_MAIN {
+		name = c.CurrentName(tenant, dir)
+	} else if n.kind == messages.AuditEffect_TAG || n.kind == messages.AuditEffect_BRANCH {
+		name = c.tagOwner(tenant, dir, name)
+	}
+	if name == "" {
+		return nil
+	}
+	r := c.RecordRow(tenant, release.NamePath(dir, name)).GetRelease()
+	if n.kind == messages.AuditEffect_KEEP && !r.GetKeep() ||
+		n.kind == messages.AuditEffect_TAG && !slices.Contains(r.GetTags(), n.name) ||
+		n.kind == messages.AuditEffect_BRANCH && !slices.Contains(r.GetBranches(), n.name) {
+		return nil
+	}
+	return r
+}
+
+// RecordObserved adds the observed changes to the audit outbox. It must be called at the end of each entry.
+func (c *State) RecordObserved() {
+	o := c.observed
+	if o.row == nil {
+		return
+	}
+	c.observed = observed{}
+	for _, n := range o.names {
+		before, after := o.before[n], c.meaning(o.row.Tenant, o.row.Directory, n)
+		if before.GetKey() == after.GetKey() {
+			continue
+		}
+		effect := &messages.AuditEffect{Kind: n.kind, Name: n.name, Before: before.GetId(), After: after.GetId()}
+		if n.kind == messages.AuditEffect_PUBLISH && after == nil {
+			effect.Kind = messages.AuditEffect_DELETE
+		}
+		if owner := cmp.Or(after, before).Name; owner != n.name {
+			effect.Release = owner
+		}
+		o.row.Effects = append(o.row.Effects, effect)
+	}
+	c.RecordEffects(o.row)
+}
+
+// checkAllowance is CheckAuthor for the commands that can have effects. An activation that has begun continues.
+func (c *State) checkAllowance(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	switch m.Action {
+	case messages.ChangeRelease_STAGE, messages.ChangeRelease_DISCARD, messages.ChangeRelease_HASH,
+		messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
+		return nil
+	}
+	if m.Continues != "" {
+		return nil
+	}
+	return c.CheckAuthor(e)
+}
