@@ -54,6 +54,9 @@ func decode(line []byte) (a api.AuditRecord, ok bool) {
 // weight estimates the bytes of a record's line.
 func weight(a *api.AuditRecord) int {
 	bytes := 400 + len(a.Identity) + len(a.Subject) + len(a.Body) + len(a.Detail)
+	for _, person := range a.CreatedBy {
+		bytes += len(person)
+	}
 	for _, e := range a.Effects {
 		bytes += 150 + len(e.Directory) + len(e.Name) + len(e.Release)
 	}
