@@ -302,6 +302,7 @@ ML_ENV   ?= $(CURDIR)/bin/ml
 ML_TESTS ?= tests/ml tests/test_arrays.py::Arrays tests/test_readme.py
 .PHONY: ml ml-env
 ml: ml-env
+	cd .ci/hub && npm ci --silent --no-audit --no-fund --ignore-scripts || $(MISSING) @huggingface/hub npm
 	@if [ -x $(ML_ENV)/bin/pytest ]; then \
 		$(MAKE) --no-print-directory build && cd clients/python && \
 			TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \

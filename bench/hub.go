@@ -47,6 +47,7 @@ type hubBench struct {
 	size                                   byteSize
 	nodes, megabits, shards, rounds, files int
 	python                                 string
+	spread                                 bool
 
 	out io.Writer
 }
@@ -60,6 +61,7 @@ func hubCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags.IntVar(&b.megabits, "rate", 0, "of each node's link in `Mbit/s` (needs root); 0: loopback")
 	flags.IntVar(&b.rounds, "rounds", 3, "of the pushes; 0 skips them")
 	flags.IntVar(&b.files, "files", 100_000, "of the dataset; 0 skips it")
+	flags.BoolVar(&b.spread, "spread", false, "start the nodes with --hub-spread")
 	flags.StringVar(&b.python, "python", "bin/ml/bin/python", "the Python `program` of 'make ml-env'")
 	if err := parse(flags, arguments, "size", "shards", "nodes"); err != nil {
 		return err
@@ -139,6 +141,9 @@ type clientCost struct{ seconds, cpu, peakMiB float64 }
 // measure runs commands against a new cluster with an empty client cache, and returns the cost of the last one.
 func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clientCost, err error) {
 	opt := procs.Options{Binary: b.binary, Nodes: b.nodes}
+	if b.spread {
+		opt.Args = []string{"--hub-spread"}
+	}
 	var client *procs.Host
 	if b.megabits > 0 {
 		if opt.Network, err = procs.NewNetwork(b.nodes, procs.Path{}); err != nil {

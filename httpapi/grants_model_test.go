@@ -140,6 +140,9 @@ var fileOperations = map[string]string{
 	`POST /hub/api/models/llm/tag/main {}`:        "$D* publish PutObject copies",
 	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
 
+	`POST /hub/api/models/llm/duplicate {"repository":"_/llm2"}`: "$D* read ListBucket $C; " +
+		"$E* write,publish PutObject DeleteObject copies",
+
 	`GET /hub/api/models/llm/xet-write-token/main`:       "$W",
 	`GET /hub/api/models/llm/xet/s/v1/chunks/default/$H`: "$W",
 	`POST /hub/api/models/llm/xet/s/v1/xorbs/default/$H`: "$W",

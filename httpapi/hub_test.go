@@ -51,6 +51,7 @@ func (s *hubStore) publish(w *world, name string, files map[string]string) (id s
 	defer s.state.Unlock()
 	s.sequence++
 	r := &messages.Release{Directory: hubRepo, Name: name, Id: fmt.Sprintf("%040x", s.sequence), Order: s.sequence}
+	r.Key = r.Id
 	for path, content := range files {
 		sum := sha256.Sum256([]byte(content))
 		_, err := w.gw.store(&model.PutRequest{

@@ -117,13 +117,14 @@ type Release struct {
 	Current       bool                   `protobuf:"varint,11,opt,name=current,proto3" json:"current,omitempty"` // not stored
 	Deleted       bool                   `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // not stored: it has lost its name, and leases keep it readable by its id
 	Message       string                 `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"`                     // name of the principal that published it
-	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`                         // further names, sorted
-	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`                           // 40 hex digits, unique to the publish. It names rows, and no client sees or sends it
-	Parent        string                 `protobuf:"bytes,17,opt,name=parent,proto3" json:"parent,omitempty"`                     // id of the head of its branch, or of the current release, when it was published
-	Branches      []string               `protobuf:"bytes,18,rep,name=branches,proto3" json:"branches,omitempty"`                 // of which it is the head, sorted
-	PushedTo      string                 `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"` // the branch on which it was published; empty: none
-	Siblings      uint32                 `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                // not stored, and only in the result of a publish: the releases of the directory
+	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"`                                  // name of the principal that published it
+	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`                                      // further names, sorted
+	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`                                        // 40 hex digits, unique to the publish. It names rows, and no client sees or sends it
+	Parent        string                 `protobuf:"bytes,17,opt,name=parent,proto3" json:"parent,omitempty"`                                  // id of the head of its branch, or of the current release, when it was published
+	Branches      []string               `protobuf:"bytes,18,rep,name=branches,proto3" json:"branches,omitempty"`                              // of which it is the head, sorted
+	PushedTo      string                 `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"`              // the branch on which it was published; empty: none
+	Siblings      uint32                 `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                             // not stored, and only in the result of a publish: the releases of the directory
+	ForwardSince  uint64                 `protobuf:"varint,60,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // not stored, and only in the answer for "latest": that of ReleaseDirectoryRow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +299,13 @@ func (x *Release) GetSiblings() uint32 {
 	return 0
 }
 
+func (x *Release) GetForwardSince() uint64 {
+	if x != nil {
+		return x.ForwardSince
+	}
+	return 0
+}
+
 // release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags and Release.branches.
 type ReleaseTagRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -393,9 +401,11 @@ type ReleaseDirectoryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Current       string                 `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"` // name of the current release; empty: none
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	SinceUnixMs   int64                  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // log index and time at which `current` was set
-	Releases      uint32                 `protobuf:"varint,4,opt,name=releases,proto3" json:"releases,omitempty"`                            // that have a name
-	LastOrder     uint64                 `protobuf:"varint,5,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"`         // the greatest Release.order so far
+	SinceUnixMs   int64                  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`  // log index and time at which `current` was set
+	Releases      uint32                 `protobuf:"varint,4,opt,name=releases,proto3" json:"releases,omitempty"`                             // that have a name
+	LastOrder     uint64                 `protobuf:"varint,5,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"`          // the greatest Release.order so far
+	ForwardSince  uint64                 `protobuf:"varint,6,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // log index of the last change of `current` that was not release.MovesForward
+	ServedOrder   uint64                 `protobuf:"varint,7,opt,name=served_order,json=servedOrder,proto3" json:"served_order,omitempty"`    // the greatest order of a release that has been current
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,6 +471,20 @@ func (x *ReleaseDirectoryRow) GetReleases() uint32 {
 func (x *ReleaseDirectoryRow) GetLastOrder() uint64 {
 	if x != nil {
 		return x.LastOrder
+	}
+	return 0
+}
+
+func (x *ReleaseDirectoryRow) GetForwardSince() uint64 {
+	if x != nil {
+		return x.ForwardSince
+	}
+	return 0
+}
+
+func (x *ReleaseDirectoryRow) GetServedOrder() uint64 {
+	if x != nil {
+		return x.ServedOrder
 	}
 	return 0
 }
@@ -1200,7 +1224,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xfb\x03\n" +
+	"tiercel.v1\"\xa0\x04\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1223,18 +1247,21 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06parent\x18\x11 \x01(\tR\x06parent\x12\x1a\n" +
 	"\bbranches\x18\x12 \x03(\tR\bbranches\x12\x1b\n" +
 	"\tpushed_to\x18\x13 \x01(\tR\bpushedTo\x12\x1a\n" +
-	"\bsiblings\x18\x14 \x01(\rR\bsiblings\"%\n" +
+	"\bsiblings\x18\x14 \x01(\rR\bsiblings\x12#\n" +
+	"\rforward_since\x18< \x01(\x04R\fforwardSince\"%\n" +
 	"\rReleaseTagRow\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"*\n" +
 	"\x12CommitDeletionsRow\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xa8\x01\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xf0\x01\n" +
 	"\x13ReleaseDirectoryRow\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\tR\acurrent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x1a\n" +
 	"\breleases\x18\x04 \x01(\rR\breleases\x12\x1d\n" +
 	"\n" +
-	"last_order\x18\x05 \x01(\x04R\tlastOrder\"L\n" +
+	"last_order\x18\x05 \x01(\x04R\tlastOrder\x12#\n" +
+	"\rforward_since\x18\x06 \x01(\x04R\fforwardSince\x12!\n" +
+	"\fserved_order\x18\a \x01(\x04R\vservedOrder\"L\n" +
 	"\n" +
 	"BindingRow\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +

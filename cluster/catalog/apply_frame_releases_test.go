@@ -98,7 +98,9 @@ func (t tree) changeTags(m *messages.ChangeRelease, tags ...string) {
 	}
 }
 
-func (t tree) switchCurrent(dir string) { t.may(t.key("N/", dir), "+ current version since_unix_ms") }
+func (t tree) switchCurrent(dir string) {
+	t.may(t.key("N/", dir), "+ current version since_unix_ms forward_since served_order")
+}
 
 // shareFile allows a file to move its charge to a shared one, unless it has one.
 func (t tree) shareFile(path string) {

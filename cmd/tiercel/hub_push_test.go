@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,7 +30,8 @@ func TestHubPush_FollowsTheProtocol(t *testing.T) {
 		"hints": errorsReachTheUser, "stray": aStrayFileIsNamedToReaders, "commands": commandsShowPushes,
 		"tickets": aTicketServesOneObject, "parts": partsAreVerifiedInAnyOrder, "quota": aPushIsChargedOnce,
 		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap, "xet": aRecordedXetUploadIsCommitted,
-		"race": aCommitThatLosesARaceKeepsItsUploads,
+		"race": aCommitThatLosesARaceKeepsItsUploads, "duplicate": aDuplicateSharesWhatItsRulesAllow,
+		"rollback": aRollbackEndsEveryLoad,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pusher{t: t, admin: &shell{t: t, environ: environ}, node: node, name: name}.
@@ -69,6 +71,8 @@ func aFailedPushAuditRoutine(t *testing.T, p pusher) {
 		"{", smallLine("../x", ""), smallLine(".git/config", ""), pushLine("deletedFolder", "", ""),
 		pushLine("other", "x", ""), pushLine("file", "x", `,"content":"text"`), largeLine("x", "never sent"),
 		pushLine("file", "x", `,"encoding":"base64","summary":"`+"\xff"+`"`),
+		pushLine("file", "x", `,"encoding":"base64","oldPath":"w"`), pushLine("deletedFile", "w", `,"size":1`),
+		pushLine("lfsFile", "x", `,"algo":"md5","oid":"`+pushedOID("weights")+`"`),
 		pushLine("lfsFile", "x", `,"size":1,"oid":"`+pushedOID("weights")+`"`),
 	} {
 		p.commit(400, "", good, bad)
@@ -189,6 +193,64 @@ func aPushIsChargedOnce(t *testing.T, p pusher) {
 	p.admin.must("quota", "verify")
 }
 
+func aDuplicateSharesWhatItsRulesAllow(t *testing.T, p pusher) {
+	p.admin.must("quota", "set", p.name, "3MiB")
+	p.admin.must("encoding", "set", "/models/acme/secret/d/", "--encrypt", "--tenant", p.name)
+	weights := strings.Repeat("a", 2<<20)
+	p.commit(200, "", smallLine("d/w", weights), smallLine("empty", ""))
+	const twin, secret = `{"repository":"acme/twin"}`, `{"repository":"acme/secret"}`
+	p.as("blind", "write,publish").do(403, "POST", "duplicate", twin)
+	p.do(200, "POST", "duplicate", twin) // a second copy would exceed the quota
+	assert.Contains(t, p.do(409, "POST", "duplicate", twin), "/hub/models/acme/twin")
+	p.do(507, "POST", "duplicate", secret)
+	p.do(404, "GET", "/hub/api/models/acme/secret", "")
+	assert.Empty(t, p.stagings())
+
+	p.admin.must("quota", "set", p.name, "5MiB")
+	p.do(200, "POST", "duplicate", secret)
+	p.do(200, "POST", "/hub/api/models/acme/secret/duplicate", `{"repository":"acme/third"}`)
+	p.do(200, "DELETE", "/hub/api/repos/delete", p.repoJSON())
+	p.do(404, "POST", "duplicate", `{"repository":"acme/late"}`)
+	for name, encrypted := range map[string]bool{"twin": false, "secret": true, "third": true} {
+		p.name = name
+		assert.Equal(t, pushedOID(weights), pushedOID(p.read(200, "main", "d/w")), name)
+		receipt := p.do(200, "GET", "/api/v1/storage/files/models/acme/"+name+"/d/w?receipt", "")
+		assert.Equal(t, encrypted, strings.Contains(receipt, `"encrypted":true`), name)
+	}
+	p.admin.must("quota", "verify")
+}
+
+func aRollbackEndsEveryLoad(t *testing.T, p pusher) {
+	jar, _ := cookiejar.New(nil)
+	served := func(path string) string {
+		req, err := http.NewRequestWithContext(t.Context(), "HEAD", p.node+"/hub/acme/rollback/resolve/main/"+path, nil)
+		require.NoError(t, err)
+		req.Header = http.Header{"Authorization": {"Bearer " + p.token}, "User-Agent": {"transformers/5.17.0"}}
+		response, err := (&http.Client{Jar: jar}).Do(req)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		return response.Header.Get("X-Repo-Commit")
+	}
+	publish := func(w string) string { return p.commit(200, "", smallLine("config.json", ""), smallLine("w", w)) }
+	release := func(verb, id string) { p.admin.must("release", verb, "/models/acme/rollback", id, "--tenant", p.name) }
+	first, second := publish("1"), publish("2")
+	assert.Equal(t, second, served("config.json"))
+	release("activate", first)
+	assert.Equal(t, first, served("w"))
+	publish("3")
+	publish("4")
+	assert.Equal(t, first, served("w"), "a load continues across publishes")
+	release("activate", second)
+	fifth := publish("5")
+	assert.Equal(t, fifth, served("w"), "a publish does not hide a rollback")
+	release("rm", fifth)
+	assert.Empty(t, served("w"), "deleting the current release withdraws it")
+	release("activate", first)
+	assert.Equal(t, first, served("config.json"))
+	release("activate", second)
+	assert.Equal(t, second, served("w"), "a rollback can itself be rolled back")
+}
+
 func preuploadFindsUnchangedFiles(t *testing.T, p pusher) {
 	large := strings.Repeat("a", 1<<20)
 	p.commit(200, "", smallLine("old.log", "hello\n"), smallLine("w", large), smallLine(".gitignore", "*.log"))
@@ -201,6 +263,7 @@ func preuploadFindsUnchangedFiles(t *testing.T, p pusher) {
 		p.do(200, "POST", "preupload/main", "{"+files+"}"))
 	assert.NotContains(t, p.do(200, "POST", "preupload/main", `{"gitIgnore":"",`+files+"}"), "true")
 	p.do(400, "POST", "preupload/main", `{"files":[`+strings.Repeat(`{"path":"a"},`, 1000)+`{"path":"a"}]}`)
+	assert.Contains(t, p.do(200, "POST", "preupload/main", `{"files":[{"path":"a.parquet","size":9}]}`), `"lfs"`)
 	p.do(413, "POST", "preupload/main", large+large+large)
 	p.do(200, "POST", "/hub/api/validate-yaml", `{"content":"---\nlicense: mit\n---\n"}`)
 	p.do(400, "POST", "/hub/api/validate-yaml", `{"content":"---\na: [\n---\n"}`)
@@ -216,9 +279,13 @@ func repositoriesDoNotOverlap(t *testing.T, p pusher) {
 	p.do(201, "PUT", "/api/v1/storage/files/models/plain/f", "kept")
 	for _, bad := range []string{
 		`"acme"`, `"plain"`, `"n","organization":"solo"`, `"n","organization":"api"`, `"../x"`, `"n","type":"space"`,
+		`"n","visibility":"public"`, `"n","region":"eu"`,
 	} {
 		p.do(400, "POST", create, `{"name":`+bad+`}`)
 	}
+	p.do(200, "POST", create, `{"name":"filled","files":[{"path":"a","encoding":"base64","content":"c2VjcmV0"}]}`)
+	assert.Equal(t, "secret", p.do(200, "GET", "/hub/filled/raw/HEAD/a", ""))
+	assert.NotContains(t, p.admin.must("audit", "--output", "json"), "c2VjcmV0")
 	p.do(404, "DELETE", remove, `{"name":"acme"}`)
 	p.do(200, "PUT", p.urlFor("pending"), "pending")
 	p.do(200, "DELETE", remove, p.repoJSON())

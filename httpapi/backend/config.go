@@ -68,6 +68,8 @@ type Config struct {
 	Links Links
 	// Mirror fetches the repositories that the hub lacks; nil: off.
 	Mirror *mirror.Mirror
+	// SpreadHubUploads lets the upload URLs of the hub name other nodes.
+	SpreadHubUploads bool
 	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.
 	Node Node
 	// NodeID identifies this node to clients.

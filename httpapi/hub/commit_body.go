@@ -3,14 +3,13 @@ package hub
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
@@ -26,13 +25,35 @@ const maxOperations = 200_000
 // line is the header of a commit, or one of its operations.
 type line struct {
 	Key   string
-	Value struct {
-		Summary, Description string
-		ParentCommit         *string
-		Path, Encoding, OID  string
-		Content              string
-		Size                 *uint64
+	Value operation
+}
+
+// operation has the fields of all kinds of line.
+type operation struct {
+	Summary, Description          string
+	ParentCommit                  *string
+	Path, Encoding, Content, Algo string
+	OID                           string `json:"oid"`
+	Size                          *uint64
+}
+
+// checkUsed rejects the fields that belong to another kind of line.
+func (l line) checkUsed() error {
+	v := l.Value
+	used := operation{Path: v.Path}
+	switch l.Key {
+	case "header":
+		used = operation{Summary: v.Summary, Description: v.Description, ParentCommit: v.ParentCommit}
+	case "file":
+		used.Encoding, used.Content = v.Encoding, v.Content
+	case "lfsFile":
+		used.Algo, used.OID, used.Size = v.Algo, v.OID, v.Size
 	}
+	if v != used {
+		return invalidCommit("the line %q for %q has a field of another kind of line",
+			parse.Clip(l.Key), parse.Clip(v.Path))
+	}
+	return nil
 }
 
 // lines reads the body of a commit.
@@ -58,8 +79,8 @@ func (r *lines) next() (l line, err error) {
 	if err != nil && (err != io.EOF || len(bytes.TrimSpace(r.text)) == 0) {
 		return l, err
 	}
-	if !utf8.Valid(r.text) || json.Unmarshal(r.text, &l) != nil { // each invalid byte would be decoded as three
-		return l, invalidCommit(`line %d of the commit is not a JSON object with "key" and "value"`, r.count)
+	if err := decodeJSON(r.text, &l); err != nil {
+		return l, invalidCommit("line %d of the commit: %s", r.count, parse.MessageOf(err))
 	}
 	return l, nil
 }
@@ -89,6 +110,9 @@ func readCommit(ctx context.Context, from io.Reader, draft *commit.Draft) (strin
 	if header.Key != "header" {
 		return "", invalidCommit(`the first line of a commit must have the key "header"`)
 	}
+	if err := header.checkUsed(); err != nil {
+		return "", err
+	}
 	parent := header.Value.ParentCommit
 	if parent != nil {
 		*parent = strings.ToLower(*parent)
@@ -96,7 +120,12 @@ func readCommit(ctx context.Context, from io.Reader, draft *commit.Draft) (strin
 			return "", invalidCommit("parent_commit must be the id of a commit")
 		}
 	}
-	draft.Describe(strings.TrimSpace(header.Value.Summary+"\n\n"+header.Value.Description), parent)
+	message := strings.TrimSpace(header.Value.Summary + "\n\n" + header.Value.Description)
+	if len(message) > model.MaxReleaseMessageBytes {
+		return "", invalidCommit("the message and the description of a commit have at most %d bytes together; "+
+			"shorten them, and push again", model.MaxReleaseMessageBytes)
+	}
+	draft.Describe(message, parent)
 	for range maxOperations + 1 {
 		l, err := body.next()
 		if err == io.EOF {
@@ -115,6 +144,9 @@ func readCommit(ctx context.Context, from io.Reader, draft *commit.Draft) (strin
 
 // addTo passes one operation to a draft.
 func (l line) addTo(ctx context.Context, draft *commit.Draft) error {
+	if err := l.checkUsed(); err != nil {
+		return err
+	}
 	switch v := l.Value; l.Key {
 	case "deletedFile":
 		return draft.Delete(v.Path, "")
@@ -128,7 +160,7 @@ func (l line) addTo(ctx context.Context, draft *commit.Draft) error {
 		return draft.AddFile(ctx, v.Path, content)
 	case "lfsFile":
 		id, err := pending.ParseOID(v.OID)
-		if err != nil {
+		if err := cmp.Or(checkAlgorithm(v.Algo), err); err != nil {
 			return err
 		}
 		return draft.AddReference(ctx, v.Path, id, v.Size)

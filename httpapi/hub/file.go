@@ -1,8 +1,8 @@
 package hub
 
 import (
+	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/hex"
 	"strconv"
 
@@ -26,10 +26,10 @@ func (c call) sendFile(r *messages.Release) error {
 		return c.noEntry(r)
 	}
 	h := &c.HTTP.Response.Header
-	etag := `"` + cmp.Or(verifiedSHA256(row), releases.ContentID(row)) + `"`
+	etag := `"` + sha256Of(row) + `"`
 	h.Set("X-Linked-Etag", etag)
 	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
-	if c.HTTP.IsHead() && c.revision != r.Id {
+	if c.probes() && c.revision != r.Id {
 		// A client stores the body of its next GET under this ETag, so that GET must name the release by its id.
 		h.Set("Location", c.filesURL()+r.Id+"/"+escape(c.path))
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
@@ -44,6 +44,7 @@ func (c call) sendFile(r *messages.Release) error {
 	}
 	h.SetCanonical([]byte("ETag"), []byte(etag)) // replaces that of package files, which Set would not find
 	c.setCacheControl(r)
+	c.adaptDownload(row.SizeBytes == 0)
 	h.Del("Content-Encoding") // a client must save the stored bytes
 	return nil
 }
@@ -54,12 +55,26 @@ func (c call) setCacheControl(r *messages.Release) {
 	c.HTTP.Response.Header.Set("Cache-Control", cmp.Or(value, "no-store"))
 }
 
-// verifiedSHA256 returns the SHA-256 of a file in hex, or "" if the server has not verified one.
-func verifiedSHA256(row *messages.FileRow) string {
-	if row.GetSizeBytes() == 0 {
-		return hex.EncodeToString(sha256.New().Sum(nil))
+// sha256Of returns the SHA-256 of a file of a release in hex.
+func sha256Of(row *messages.FileRow) string { return hex.EncodeToString(row.SHA256()) }
+
+// probes reports whether the client only wants the size and the ETag of a file. @huggingface/hub uses GET for that.
+func (c call) probes() bool {
+	return c.HTTP.IsHead() || bytes.Contains(c.HTTP.Request.Header.Peek("Accept"), []byte("xet-fileinfo"))
+}
+
+// adaptDownload sets the headers that a client has asked for, in a successful response for a file.
+func (c call) adaptDownload(empty bool) {
+	h := &c.HTTP.Response.Header
+	if empty && c.Headers.Range != nil { // @huggingface/hub reads the size only there
+		h.Set("Content-Range", "bytes */0")
 	}
-	return hex.EncodeToString(row.GetDigests().GetSha256())
+	switch {
+	case c.flag("noContentDisposition"):
+		h.Del("Content-Disposition")
+	case c.flag("download"):
+		h.Set("Content-Disposition", "attachment")
+	}
 }
 
 // translateConditions restates the conditions that name etag, which package files does not know.

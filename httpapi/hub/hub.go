@@ -20,7 +20,9 @@ func (c call) read() (err error) {
 	if c.resource == "refs" {
 		return c.sendRefs()
 	}
-	c.step = c.nextStep()
+	if c.step, err = c.nextStep(); err != nil {
+		return err
+	}
 	if fetch, err := c.findFetch(); err != nil {
 		c.recordStep(c.step, nil, err)
 		return err
@@ -36,6 +38,15 @@ func (c call) read() (err error) {
 		return notFound(c.Call, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
 	}
 	return err
+}
+
+// checkAccess answers auth-check, and auth-check/write.
+func (c call) checkAccess() error {
+	if c.revision != "write" {
+		return c.read()
+	}
+	_, err := c.beginPush(mainRevision)
+	return c.AnswerEmpty(err)
 }
 
 // authorize requires a grant on the whole repository, because every response tells of its releases.

@@ -2,12 +2,16 @@ package hub
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
+	"tiercel/httpapi/parse"
 	"tiercel/internal/data/commit"
 	"tiercel/internal/data/pending"
 )
@@ -31,18 +35,31 @@ type lfsAction struct {
 	Header map[string]string `json:"header,omitempty"` // of a multipart transfer: chunk_size, and the URL of each part
 }
 
+// checkAlgorithm accepts the spellings of SHA-256, which is the default.
+func checkAlgorithm(name string) error {
+	if !oneOf("", "sha256", "sha_256")(name) {
+		return invalid("Tiercel does not support the hash %q; use sha256", parse.Clip(name))
+	}
+	return nil
+}
+
 // lfsBatch answers with the URLs for the objects that the caller cannot commit yet.
 func (c call) lfsBatch() error {
-	repo, err := c.beginPush(mainRevision)
-	if err != nil {
+	if err := c.authorizePush(); err != nil {
 		return err
 	}
 	var req struct {
 		Operation string
-		Transfers limited[string]
-		Objects   limited[lfsObject]
+		Transfers []string // every client must accept "basic"
+		Objects   []lfsObject
+		Ref       struct{ Name string }
+		Algorithm string `json:"hash_algo"`
 	}
 	if err := c.readJSON(&req); err != nil {
+		return err
+	}
+	repo, err := c.beginPush(cmp.Or(req.Ref.Name, mainRevision))
+	if err := cmp.Or(err, checkAlgorithm(req.Algorithm)); err != nil {
 		return err
 	}
 	if req.Operation != "upload" {
@@ -74,11 +91,14 @@ func (c call) answerBatch(
 		transfer, urlBytes = "multipart", maxURLBytes/max(1, len(missing))
 	}
 	objects := make([]map[string]any, len(ids))
+	origins := c.uploadOrigins()
+	turn := rand.IntN(len(origins)) //nolint:gosec // only balances the load
 	for i, o := range offered {
 		objects[i] = map[string]any{"oid": o.OID, "size": o.Size}
 		if _, send := missing[ids[i]]; send {
 			delete(missing, ids[i]) // equal files are sent once
-			action, err := c.uploadAction(ids[i], o.Size, urlBytes)
+			turn++
+			action, err := c.uploadAction(ids[i], o.Size, urlBytes, origins, turn)
 			if err != nil {
 				return err
 			}
@@ -105,23 +125,31 @@ func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (
 	return wanted, err
 }
 
-// uploadAction returns the URLs of an object, which have about urlBytes at most.
-func (c call) uploadAction(id pending.OID, size int64, urlBytes int) (lfsAction, error) {
+// uploadAction returns the URLs of an object, which have about urlBytes at most. Its parts go to the origins
+// in turn, and turn selects the first one.
+func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []string, turn int) (lfsAction, error) {
 	each := 300 + len(c.origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
 	parts := int64(min(max(1, urlBytes/each), model.MaxComposeParts))
-	layout := pending.Layout{ID: id, SizeBytes: size, PartBytes: ((size-1)/(parts*lfsPartBytes) + 1) * lfsPartBytes}
+	unit := int64(lfsPartBytes)
+	if len(origins) > 1 {
+		unit = spreadPartBytes
+	}
+	layout := pending.Layout{ID: id, SizeBytes: size, PartBytes: ((size-1)/(parts*unit) + 1) * unit}
 	if err := c.memory.Take(2 * int64(each) * layout.Parts()); err != nil {
 		return lfsAction{}, err
 	}
 	url, signature, err := c.sign(lfsResource, layout.String())
 	query := "?" + ticketParameter + "=" + signature
+	partURL := func(part int64) string {
+		origin := origins[(turn+int(part))%len(origins)]
+		return fmt.Sprintf("%s%s/%d%s", origin, strings.TrimPrefix(url, c.origin()), part, query)
+	}
 	if layout.Parts() == 1 {
-		return lfsAction{URL: url + "/1" + query}, err
+		return lfsAction{URL: partURL(1)}, err
 	}
 	header := map[string]string{"chunk_size": strconv.FormatInt(layout.PartBytes, 10)}
 	for i := range layout.Parts() {
-		part := strconv.FormatInt(i+1, 10)
-		header[part] = url + "/" + part + query
+		header[strconv.FormatInt(i+1, 10)] = partURL(i + 1)
 	}
 	return lfsAction{url + query, header}, err
 }
@@ -149,14 +177,27 @@ func (c call) putPart() error {
 	return nil
 }
 
+// completedPart needs no check, because the hash of the object verifies the content and the order of its parts.
+type completedPart struct {
+	PartNumber int
+	Etag       string
+}
+
 // completeObject answers POST …/lfs-upload/LAYOUT.
 func (c call) completeObject() error {
 	layout, err := pending.ParseLayout(c.revision)
 	if err = cmp.Or(c.authorizePush(), err); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.readJSON(&struct{}{}), c.memory.Take(pending.CompleteBytes)); err != nil {
+	var req struct {
+		OID   string `json:"oid"`
+		Parts []completedPart
+	}
+	if err := cmp.Or(c.readJSON(&req), c.memory.Take(pending.CompleteBytes)); err != nil {
 		return err
+	}
+	if req.OID != "" && req.OID != layout.ID.String() || req.Parts != nil && int64(len(req.Parts)) != layout.Parts() {
+		return invalid("this URL completes the object %s, which has %d parts", layout.ID, layout.Parts())
 	}
 	failure := c.pending().Complete(c.Within(files.PutTime(c.Call, layout.SizeBytes)), layout)
 	if failure != nil { // an earlier request or a concurrent push may have completed it

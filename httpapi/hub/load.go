@@ -17,10 +17,30 @@ type loadStep struct {
 	request       load.Request
 	before, after load.State
 	release       string // the id that "main" means, or "" for the current release
+	withdrawn     string // the id that it would mean without a rollback
 }
 
-// nextStep returns the zero value for any revision but "main".
-func (c call) nextStep() (s loadStep) {
+// nextStep is cookieStep, but after a rollback "main" means the current release. A new load can look like the rest of
+// the previous one, so no load may keep its release then.
+func (c call) nextStep() (loadStep, error) {
+	s := c.cookieStep()
+	if !s.request.IsStep() {
+		return s, nil
+	}
+	current, err := c.releases.Get(c.Context(), c.directory(), model.LatestRelease)
+	if err != nil && !isGone(err) {
+		return s, err
+	}
+	held := s.release
+	s.release, s.after = s.before.Since(current.GetForwardSince()).Next(s.request)
+	if s.release != held {
+		s.withdrawn = held
+	}
+	return s, nil
+}
+
+// cookieStep returns the step that follows from the cookie, or the zero value for any revision but "main".
+func (c call) cookieStep() (s loadStep) {
 	if c.ref() == model.LatestRelease {
 		s.request = load.Request{UserAgent: string(c.HTTP.UserAgent()), Resource: c.resource, Path: c.path}
 		s.before = load.Parse(string(c.HTTP.Request.Header.Cookie(c.loadCookie())))
@@ -43,6 +63,10 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 	if state.Mixed() {
 		c.HTTP.Response.Header.Set("X-HF-Warning", r.GetId()+"; "+headerText(c.repo)+
 			" changed while it was loaded, so its tokenizer may not match its weights; load it again")
+	}
+	if r != nil && s.withdrawn != "" && s.withdrawn != r.Id && s.withdrawn != r.Name {
+		c.HTTP.Response.Header.Set("X-HF-Warning", s.withdrawn+"; "+headerText(c.repo)+
+			" was rolled back; if this process has loaded parts of it before that, load them again")
 	}
 	for _, scope := range []string{c.filesURL(), strings.TrimSuffix(c.apiURL(), "/")} {
 		cookie := http.Cookie{ //nolint:gosec // it grants nothing, so it also works without TLS

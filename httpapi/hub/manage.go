@@ -31,12 +31,10 @@ func (c call) whoami() error {
 	})
 }
 
-// readRepo returns the repository that the body names.
-func (c call) readRepo() (t target, _ error) {
-	var req struct{ Name, Organization, Type string }
-	if err := c.readAuditedJSON(&req); err != nil {
-		return t, err
-	}
+// repoName names a repository in a body.
+type repoName struct{ Name, Organization, Type string }
+
+func (req repoName) target() (t target, _ error) {
 	if t.kind = cmp.Or(req.Type, "model") + "s"; t.kind != "models" && t.kind != "datasets" {
 		return t, invalid("Tiercel has models and datasets, but no Spaces or other types of repository")
 	}
@@ -46,49 +44,6 @@ func (c call) readRepo() (t target, _ error) {
 	}
 	t.repo = strings.TrimPrefix(organization+"/"+req.Name, noOrganization+"/")
 	return t, nil
-}
-
-// createRepo makes the first release of a repository. Visibility is ignored: grants decide who may read.
-func (c call) createRepo() (err error) {
-	if c.target, err = c.readRepo(); err != nil {
-		return err
-	}
-	if err := c.authorizePush(); err != nil {
-		return err
-	}
-	exists := model.Errorf(model.CodeConflict, "create repository",
-		"%s already exists; pass exist_ok=True to use it", c.repo).With(detailURL, c.repoURL())
-	if _, err := c.getRelease(c.directory(), model.LatestRelease); !isGone(err) {
-		return cmp.Or[error](err, exists)
-	}
-	if err := c.checkNewName(); err != nil {
-		return err
-	}
-	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name); {
-	case model.ReasonOf(err) == model.ReasonIfCurrent:
-		return exists
-	case model.CodeOf(err) == model.CodeConflict: // a client would take it for an existing repository
-		return invalid("%s", parse.MessageOf(c.nameUnpublished(err)))
-	case err != nil:
-		return err
-	}
-	return c.AnswerValue(map[string]string{"url": c.repoURL(), "name": c.repo})
-}
-
-// checkNewName rejects a name whose URLs are ambiguous, or whose directory is in another repository.
-func (c call) checkNewName() error {
-	first, name, nested := strings.Cut(c.repo, "/")
-	if slices.Contains([]string{"api", "models", "datasets", "spaces", noOrganization}, first) ||
-		strings.HasSuffix(c.repo, ".git") || slices.Contains([]string{"resolve", "refs", "auth-check"}, name) {
-		return invalid("the name %s is reserved; choose another one", c.repo)
-	}
-	if !nested {
-		return nil
-	}
-	if _, err := c.getRelease("/"+c.kind+"/"+first+"/", model.LatestRelease); !isGone(err) {
-		return cmp.Or(err, invalid("%s is a repository, so it cannot be an organization; choose another one", first))
-	}
-	return nil
 }
 
 func (c call) getRelease(dir, ref string) (r *messages.Release, _ error) {
@@ -102,7 +57,11 @@ func (c call) getRelease(dir, ref string) (r *messages.Release, _ error) {
 // deleteRepo deletes the plain files, the pending objects and then the releases, so a repeat finishes an interrupted
 // deletion.
 func (c call) deleteRepo() (err error) {
-	if c.target, err = c.readRepo(); err != nil {
+	var req repoName
+	if err := c.readAuditedJSON(&req); err != nil {
+		return err
+	}
+	if c.target, err = req.target(); err != nil {
 		return err
 	}
 	if err := c.authorizeChange(access.Destroy); err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -27,11 +28,25 @@ import (
 // minLargeBytes is the size from which a file is transferred before its commit.
 const minLargeBytes = 1 << 20
 
-// plannedFile is a file in the request and the response of preupload.
-type plannedFile struct {
+// isLargeType reports whether files with an extension are transferred before their commit at any size, as on the public
+// hub. Clients rely on that: datasets deletes each shard before the commit.
+var isLargeType = oneOf(".parquet", ".arrow", ".safetensors", ".gguf", ".bin")
+
+// offeredFile is a file in the request of preupload.
+type offeredFile struct {
 	Path   string `json:"path"`
 	Size   uint64 `json:"size"`
-	Sample []byte `json:"sample,omitempty"` // its first bytes; only in the request
+	Sample []byte `json:"sample,omitempty"` // its first bytes
+}
+
+// inline reports whether a file travels in the body of its commit.
+func (f offeredFile) inline() bool {
+	return f.Size == 0 || f.Size < minLargeBytes && !isLargeType(path.Ext(f.Path))
+}
+
+// plannedFile is a file in the response of preupload.
+type plannedFile struct {
+	offeredFile
 	Mode   string `json:"uploadMode"`
 	Ignore bool   `json:"shouldIgnore"`
 	OID    string `json:"oid,omitempty"` // of the current file; a client leaves out an equal one
@@ -44,8 +59,9 @@ func (c call) preupload() error {
 		return err
 	}
 	var req struct {
-		Files     limited[plannedFile]
-		GitIgnore *string
+		Files         []offeredFile
+		GitIgnore     *string
+		GitAttributes string // proposes modes, which do not affect what is stored; the commit has the file
 	}
 	if err := c.readJSON(&req); err != nil {
 		return err
@@ -55,9 +71,10 @@ func (c call) preupload() error {
 		return err
 	}
 	planned, buffer := []plannedFile{}, uint64(0)
-	for _, f := range req.Files {
-		f.Mode, f.OID, buffer = "lfs", "", max(buffer, xet.NoteBytes)
-		if f.Size < minLargeBytes {
+	for _, offered := range req.Files {
+		f := plannedFile{offeredFile: offered, Mode: "lfs"}
+		buffer = max(buffer, xet.NoteBytes)
+		if f.inline() {
 			f.Mode, buffer = "regular", max(buffer, f.Size)
 		}
 		if err := repo.CheckPath(f.Path); err != nil {
@@ -113,8 +130,8 @@ func (f *plannedFile) compare(ctx context.Context, old *download.Source) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
 	case old.Row == nil || old.Row.SizeBytes != f.Size:
-	case f.Size >= minLargeBytes:
-		f.OID = verifiedSHA256(old.Row)
+	case !f.inline():
+		f.OID = sha256Of(old.Row)
 	default:
 		sum := sha1.New()
 		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
@@ -167,7 +184,7 @@ func (c call) commit() error {
 	if err != nil {
 		return cmp.Or(body.Failure(), c.nameUnpublished(err))
 	}
-	c.recordStep(c.nextStep(), r, nil)
+	c.recordStep(c.cookieStep(), r, nil)
 	if warning := releases.Warning(r); warning != "" {
 		c.HTTP.Response.Header.Set("X-HF-Warning", c.apiURL()+"; "+headerText(warning))
 	}
@@ -178,7 +195,7 @@ func (c call) commit() error {
 
 // validateCard checks the metadata of a README.md, before a client uploads anything.
 func (c call) validateCard() error {
-	var req struct{ Content string }
+	var req struct{ Content, RepoType string } // all types have the same rules
 	err := c.readJSON(&req)
 	if err != nil && model.CodeOf(err) != model.CodeTooLarge {
 		return err

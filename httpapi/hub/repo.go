@@ -35,6 +35,7 @@ type siblingLFS struct {
 // repoInfo describes a repository at one release.
 type repoInfo struct {
 	ID        string `json:"id"`
+	Key       string `json:"_id"` // the id in @huggingface/hub
 	Author    string `json:"author,omitempty"`
 	Commit    string `json:"sha,omitempty"`
 	Modified  string `json:"lastModified,omitempty"`
@@ -49,7 +50,9 @@ type repoInfo struct {
 }
 
 func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
-	info := repoInfo{ID: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Private: true, Metadata: m}
+	info := repoInfo{
+		ID: repo, Key: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Private: true, Metadata: m,
+	}
 	if org, _, found := strings.Cut(repo, "/"); found {
 		info.Author = org
 	}
@@ -62,7 +65,7 @@ func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
 // sendInfo answers with the description of a repository at one release.
 func (c call) sendInfo(r *messages.Release) error {
 	metadata := c.startMetadata(r)
-	blobs := strings.EqualFold(string(c.HTTP.QueryArgs().Peek("blobs")), "true")
+	blobs := c.flag("blobs")
 	siblings, err := siblingsOf(c.Context(), c.releases, r, func(path string) bool {
 		return blobs && c.May(access.Read, access.File, path)
 	})

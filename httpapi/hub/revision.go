@@ -24,7 +24,7 @@ type call struct {
 // ref returns the request's revision in the form that package releases accepts.
 func (c call) ref() string {
 	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
-	if ref == mainRevision {
+	if ref == mainRevision || c.revision == "HEAD" {
 		return model.LatestRelease
 	}
 	return ref

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"slices"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -51,13 +52,14 @@ func init() {
 		{"GET", "tree", reads, call.read},
 		{"GET", "refs", reads, call.read},
 		{"GET", "commits", reads, call.read},
-		{"GET", "auth-check", reads, call.read},
+		{"GET", "auth-check", reads, call.checkAccess},
 		{"POST", "paths-info", reads, call.read},
 
 		{"GET", "/api/whoami-v2", identifies, call.whoami},
 		{"POST", "/api/validate-yaml", identifies, call.validateCard},
 		{"POST", "/api/repos/create", changes, call.createRepo},
 		{"DELETE", "/api/repos/delete", changes, call.deleteRepo},
+		{"POST", "duplicate", changes, call.duplicateRepo},
 		{"POST", "preupload", uploads, call.preupload},
 		{"POST", batchResource, uploads, call.lfsBatch},
 		{"PUT", lfsResource, transfers, call.putPart},
@@ -88,6 +90,9 @@ func findRoute(method, path []byte) (route, target, error) {
 	t, err := parseTarget(string(path))
 	if err != nil {
 		return route{class: rejected}, t, err
+	}
+	if name, ok := strings.CutSuffix(t.repo, "/duplicate"); ok && t.resource == "revision" && string(method) == "POST" {
+		t.repo, t.resource = name, "duplicate" // only the method tells it from a repository of that name
 	}
 	for _, r := range routes {
 		if r.resource == t.resource && (r.method == string(method) || r.method == "GET" && string(method) == "HEAD") {
@@ -121,6 +126,9 @@ func Unreached(requests [][2]string) (names []string) {
 func (h *Hub) Serve(rc *request.Call) error {
 	r, t, err := findRoute(rc.HTTP.Method(), rc.Path)
 	if err != nil {
+		return err
+	}
+	if err := checkURL(t, rc.Query); err != nil {
 		return err
 	}
 	rc.HTTP.Response.Header.Set("Cache-Control", "no-store")

@@ -28,38 +28,29 @@ type search struct {
 	after       string // the position at which the previous page ended
 }
 
-// parseSearch rejects unknown parameters, because ignoring a filter would give wrong results.
+var searchParameters = parameters{
+	"search": isText, "filter": isText, "pipeline_tag": isText, "cursor": isText,
+	"full": isBool, "config": isBool, "cardData": isBool, "gated": isFalse, "direction": oneOf("-1"),
+	// No downloads or likes are counted, so these sort by name.
+	"sort":   oneOf("lastModified", "createdAt", "id", "downloads", "likes", "trendingScore"),
+	"author": func(name string) bool { return !strings.Contains(name, "/") && model.CheckPath("/models/"+name) == nil },
+	"limit":  func(n string) bool { return isCount(n) && strings.Trim(n, "0") != "" },
+	"expand": func(field string) bool { return isInfoField(field) && field != "siblings" },
+}
+
+// parseSearch reads a query that has only searchParameters.
 func parseSearch(kind, raw string) (s search, err error) {
 	if s.query, err = url.ParseQuery(raw); err != nil {
 		return s, parse.BadQuery("the query is malformed")
 	}
 	s.root, s.prefix, s.limit = "/"+kind+"/", "/"+kind+"/", model.MaxListLimit
-	for key, values := range s.query {
-		value, valid := values[0], true
-		switch key {
-		case "search":
-			s.words = strings.Fields(strings.ToLower(strings.Join(values, " ")))
-		case "author":
-			s.prefix += value + "/"
-			valid = !strings.Contains(value, "/") && model.CheckPath(s.root+value) == nil
-		case "sort": // no downloads or likes are counted, so these sort by name
-			s.newestFirst = value == "lastModified" || value == "createdAt"
-			valid = s.newestFirst || slices.Contains([]string{"id", "downloads", "likes", "trendingScore"}, value)
-		case "direction":
-			valid = value == "-1"
-		case "gated":
-			valid = strings.EqualFold(value, "false")
-		case "limit":
-			n, _ := strconv.Atoi(value)
-			s.limit, valid = min(n, s.limit), n > 0
-		case "filter", "pipeline_tag", "cursor", "full", "config", "cardData", "expand":
-		default:
-			valid = false
-		}
-		if !valid {
-			return s, parse.BadQuery("a listing does not support %q; use search, author, filter, pipeline_tag, "+
-				"limit or sort=lastModified", parse.Clip(key+"="+value))
-		}
+	s.words = strings.Fields(strings.ToLower(strings.Join(s.query["search"], " ")))
+	s.newestFirst = oneOf("lastModified", "createdAt")(s.query.Get("sort"))
+	if s.query.Has("author") {
+		s.prefix += s.query.Get("author") + "/"
+	}
+	if n, err := strconv.Atoi(s.query.Get("limit")); err == nil {
+		s.limit = min(n, s.limit)
 	}
 	if len(s.words)+len(s.query["filter"]) > maxTerms {
 		return s, parse.BadQuery("a search can have at most %d words and tags", maxTerms)

@@ -19,7 +19,7 @@ const noOrganization = "_"
 
 // target is what the path of a request names:
 //
-//	/hub[/datasets]/REPO/resolve/REVISION/PATH
+//	/hub[/datasets]/REPO/(resolve|raw)/REVISION/PATH
 //	/hub[/datasets]/REPO.git/info/lfs/objects/batch
 //	/hub/api/(models|datasets)/REPO[/RESOURCE[/REVISION[/PATH]]]
 //
@@ -50,7 +50,12 @@ func parseTarget(raw string) (t target, err error) {
 	rest, isAPI := strings.CutPrefix(whole, "/api/")
 	rest, isBatch := strings.CutSuffix(rest, batchResource)
 	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
-	follows := func(segment string) bool { return !isBatch && isResource(segment) && isAPI != (segment == "resolve") }
+	follows := func(segment string) bool {
+		if segment == "raw" { // after "resolve", it is a revision
+			return !isBatch && !isAPI && segments[1] != "resolve"
+		}
+		return !isBatch && isResource(segment) && isAPI != (segment == "resolve")
+	}
 	t.kind, t.resource, t.revision = "models", "revision", mainRevision
 	if isBatch {
 		t.resource = batchResource
@@ -79,6 +84,9 @@ func parseTarget(raw string) (t target, err error) {
 	t.repo, t.padded = strings.CutPrefix(t.repo, noOrganization+"/")
 	if len(segments) > n {
 		t.resource = segments[n]
+	}
+	if t.resource == "raw" { // there are no LFS pointers, so both mean the content
+		t.resource = "resolve"
 	}
 	if len(segments) > n+1 {
 		if t.revision, err = decode(segments[n+1 : n+2]); err != nil {

@@ -13,6 +13,8 @@ func TestTarget_NamesRepositoryRevisionAndPath(t *testing.T) {
 		"/hub/o/n/resolve/main/a/b%20c":          {"models", "o/n", false, "resolve", "main", "a/b c"},
 		"/hub/n/resolve/v1/a":                    {"models", "n", false, "resolve", "v1", "a"},
 		"/hub/o/resolve/resolve/v1/a":            {"models", "o/resolve", false, "resolve", "v1", "a"},
+		"/hub/o/raw/raw/v1/a":                    {"models", "o/raw", false, "resolve", "v1", "a"},
+		"/hub/n/resolve/raw/a":                   {"models", "n", false, "resolve", "raw", "a"},
 		"/hub/models/n/resolve/v1/a":             {"models", "models/n", false, "resolve", "v1", "a"},
 		"/hub/datasets/o/n/resolve/v1/a":         {"datasets", "o/n", false, "resolve", "v1", "a"},
 		"/hub//o/n/resolve/v1/a":                 {"models", "o/n", false, "resolve", "v1", "a"},

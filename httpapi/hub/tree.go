@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"bytes"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -12,9 +13,6 @@ import (
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
-
-// maxPaths limits the paths of one paths-info request.
-const maxPaths = 1000
 
 // A page of a recursive listing ends after the file at which it reaches maxPageBytes. A file can add 500 directories.
 const (
@@ -41,7 +39,7 @@ type lastCommit struct {
 	Date  string `json:"date"`
 }
 
-// lfsEntry is the protocol's only place for a SHA-256, so a file of any size has one if its hash is known.
+// lfsEntry is the protocol's only place for a SHA-256, so a file of any size has one.
 type lfsEntry struct {
 	SHA256      string `json:"oid"`
 	Size        uint64 `json:"size"`
@@ -54,13 +52,9 @@ func newLFSEntry(sum string, size uint64) *lfsEntry {
 }
 
 func fileEntry(path string, row *messages.FileRow) entry {
-	e := entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
-	if sum := verifiedSHA256(row); sum != "" {
-		e.LFS = newLFSEntry(sum, e.Size)
-	} else {
-		e.CRC32C = fmt.Sprintf("%08x", row.GetCrc32C())
-	}
-	return e
+	sum := sha256Of(row)
+	oid := fmt.Sprintf("%.40s", sum) // has the length of Git's hash; clients verify lfs.oid
+	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: oid, LFS: newLFSEntry(sum, row.GetSizeBytes())}
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
@@ -82,14 +76,12 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 	return c.answer(entries)
 }
 
-func isTrue(value string) bool { return strings.EqualFold(value, "true") || value == "1" }
-
-func (c call) recursive() bool { return isTrue(string(c.HTTP.QueryArgs().Peek("recursive"))) }
+func (c call) recursive() bool { return c.flag("recursive") }
 
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.
 func (c call) sendTree(r *messages.Release) error {
 	query := c.HTTP.QueryArgs()
-	recursive, expand := c.recursive(), isTrue(string(query.Peek("expand")))
+	recursive, expand := c.recursive(), c.flag("expand")
 	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
 	if recursive {
 		req.Delimiter = ""
@@ -156,21 +148,30 @@ func (c call) origin() string {
 	return "http://" + string(c.HTTP.Host())
 }
 
-// readPaths returns the paths of a paths-info request.
+// readPaths returns the paths of a paths-info request, which is JSON or a form. Its entries are always expanded.
 func (c call) readPaths() ([]string, error) {
 	body, err := c.ReadJSON() // applies the limits of a small body
 	if err != nil {
 		return nil, err
 	}
+	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		var req struct {
+			Paths  []string
+			Expand bool
+		}
+		err := decodeJSON(body, &req)
+		return req.Paths, err
+	}
 	form, err := url.ParseQuery(string(body))
-	if err != nil || len(form["paths"]) == 0 || len(form["paths"]) > maxPaths {
+	form.Del("expand")
+	if err != nil || len(form) > 1 || len(form["paths"]) == 0 || len(form["paths"]) > maxListed {
 		return nil, model.Errorf(model.CodeInvalidArgument, "read paths",
-			"the body must be a form with 1 to %d fields paths=PATH", maxPaths)
+			"a form must have 1 to %d fields paths=PATH, and no others except expand", maxListed)
 	}
 	return form["paths"], nil
 }
 
-// sendPathsInfo answers with the entries of the paths in a form. It leaves out those that do not exist.
+// sendPathsInfo answers with the entries of some paths. It leaves out those that do not exist.
 func (c call) sendPathsInfo(r *messages.Release) error {
 	paths, err := c.readPaths()
 	if err != nil {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -13,7 +11,6 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
-	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/commit"
 	"tiercel/internal/data/pending"
@@ -110,7 +107,7 @@ func (c call) openBody() (*request.Body, error) {
 // Limits of a JSON body. Clients send lists of 256 files.
 const maxJSONBytes, maxListed = 2 << 20, 1000
 
-// readJSON decodes the body, and ignores unknown fields.
+// readJSON decodes the body with decodeJSON.
 func (c call) readJSON(into any) error {
 	body, err := c.openBody()
 	if err != nil {
@@ -138,25 +135,4 @@ func (c call) readAuditedJSON(into any) error {
 		c.AuditDecoded(into)
 	}
 	return err
-}
-
-func decodeJSON(text []byte, into any) error {
-	if err := json.Unmarshal(text, into); err != nil {
-		return invalid("the JSON body is invalid: %s", parse.Clip(err.Error()))
-	}
-	return nil
-}
-
-// limited is a JSON array of up to maxListed items.
-type limited[T any] []T
-
-// UnmarshalJSON implements json.Unmarshaler. It allocates nothing for items beyond the limit.
-func (l *limited[T]) UnmarshalJSON(text []byte) error {
-	if len(text) > 2*maxListed { // counting has a fixed cost, and a body can repeat a field with a short list
-		var first [maxListed + 1]json.RawMessage
-		if err := json.Unmarshal(text, &first); err != nil || first[maxListed] != nil {
-			return cmp.Or(err, fmt.Errorf("a list has more than %d items", maxListed))
-		}
-	}
-	return json.Unmarshal(text, (*[]T)(l))
 }

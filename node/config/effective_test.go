@@ -59,7 +59,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 	flags := map[string]string{
 		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4",
 		"capacity": "1GiB", "index-cache": "1GiB", "failover": "false",
-		"disk-type":      "ssd",
+		"disk-type": "ssd", "hub-spread": "true",
 		"shutdown-delay": "1s", "hub-upstream": "https://hub", "hub-max-size": "1GiB", "hub-refresh": "1m",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1", "audit-collector": "stdout",
 		"audit-allowance":    "1GiB",

@@ -49,6 +49,7 @@ type Server struct {
 	Traces       Traces
 	Audit        Audit
 	Hub          mirror.Settings
+	HubSpread    bool
 	Access
 
 	marked    bool // see datadir.IsSecure
@@ -229,6 +230,9 @@ var settings = []setting{
 		usage: "`BYTES` of the largest commit that is fetched"},
 	{name: "hub-refresh", value: "1h", parse: parseHubRefresh,
 		usage: "`DURATION` after which a request for main checks the upstream for a new commit, or never"},
+	{name: "hub-spread", value: "false", boolean: true,
+		usage: "spread LFS uploads to /hub over the nodes of the datacenter; clients must reach all of them",
+		parse: func(s *Server, v string) error { return parseBool(&s.HubSpread, v) }},
 	{name: "auth-tokens",
 		usage: "`FILE` of bearer tokens, from 'tiercel token create'; if set, every request needs a token",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},

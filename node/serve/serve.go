@@ -261,6 +261,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
 		Waits:      waits,
 		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror, Env: s.env,
+		SpreadHubUploads: s.cfg.HubSpread,
 	}), s.client)
 	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())

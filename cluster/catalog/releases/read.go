@@ -47,6 +47,9 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 		return nil, refused.Err("find release")
 	}
 	c.hideLostRefs(tenant, r.Directory, r)
+	if m.Ref == model.LatestRelease {
+		r.ForwardSince = c.DirRow(tenant, r.Directory).GetForwardSince()
+	}
 	return r, nil
 }
 

@@ -136,6 +136,12 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 	case row.GetReleases() == 0:
 		c.removeCounted(tenant, DirKey(tenant, dir))
 	case name != row.Current:
+		next := c.NamedRelease(tenant, dir, name)
+		old, parent := c.NamedRelease(tenant, dir, row.Current), c.FindRelease(tenant, dir, next.GetParent())
+		if !release.MovesForward(old, next, parent, row.ServedOrder) {
+			row.ForwardSince = e.Index
+		}
+		row.ServedOrder = max(row.ServedOrder, next.GetOrder())
 		row.Current, row.Version, row.SinceUnixMs = name, e.Index, e.Cmd.ProposedUnixMs
 		c.SetRow(DirKey(tenant, dir), row)
 	}

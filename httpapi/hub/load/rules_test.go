@@ -160,7 +160,7 @@ func TestNext_TheNextLoadSeesAPublish(t *testing.T) {
 		`quiet llm: AutoConfig then GenerationConfig( again)?$`)
 }
 
-func TestNext_ARetrySeesTheRollbackAfterAFailureAtAnyRequest(t *testing.T) {
+func TestNext_ARetrySeesAPublishAfterAFailureAtAnyRequest(t *testing.T) {
 	var stale []string
 	for _, tr := range readTraces(t) {
 		for at, r := range tr.requests {
@@ -183,9 +183,22 @@ func TestNext_ARetrySeesTheRollbackAfterAFailureAtAnyRequest(t *testing.T) {
 		`5.* pipeline-old after generation_config.json`)
 }
 
+func TestSince_NoRequestGetsAWithdrawnRelease(t *testing.T) {
+	for _, tr := range readTraces(t) {
+		for at := range tr.requests {
+			var s State
+			trace{requests: tr.requests[:at+1]}.replay(&s, never)
+			for _, r := range tr.requests {
+				id, next := s.Since(1).Next(r.Request)
+				require.NotContains(t, id+next.String(), older, "%s after request %d", tr, at)
+			}
+		}
+	}
+}
+
 func TestParse_IgnoresMalformedCookies(t *testing.T) {
-	assert.NotZero(t, Parse(older+".c...false"))
-	for _, text := range []string{"", "v1.c...false", older + "." + strings.Repeat("f", 201) + "...false"} {
+	assert.NotZero(t, Parse(older+".c...false.1"))
+	for _, text := range []string{"", "v1.c...false.1", older + "." + strings.Repeat("f", 201) + "...false.1"} {
 		assert.Zero(t, Parse(text), text)
 	}
 }

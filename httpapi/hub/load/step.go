@@ -47,6 +47,9 @@ const (
 // has reports whether a field of the User-Agent begins with prefix.
 func (r Request) has(prefix string) bool { return strings.Contains(" "+r.UserAgent, " "+prefix) }
 
+// IsStep reports whether a request can be part of a load.
+func (r Request) IsStep() bool { return r.step() != "" }
+
 // step returns the letter of a request, or "" if it is not part of a load.
 func (r Request) step() string {
 	switch {

@@ -83,26 +83,29 @@ func Apply(ctx context.Context, req Request) (*messages.Release, error) {
 	return r, err
 }
 
-// initialFile makes a new repository exist, because a release cannot be empty. The public hub creates it, too.
-const initialFile, initialContent = ".gitattributes", "*.safetensors filter=lfs diff=lfs merge=lfs -text\n"
-
-// Create makes the first release of a repository. It fails with model.ReasonIfCurrent if there is a current one.
-func Create(ctx context.Context, s releases.Service, objects pending.Objects, author string) error {
+// Create makes the first release of a repository. fill calls Describe, and AddFile or AddRelease. Create fails with
+// model.ReasonIfCurrent if there is a current release.
+func Create(
+	ctx context.Context, s releases.Service, objects pending.Objects, author string,
+	fill func(context.Context, *Draft) error,
+) error {
+	none := &messages.Release{Directory: model.Destination(objects.Area)}
 	a := &Draft{
-		Request: Request{Repo: Repo{Releases: s, Pending: objects}}, timeout: s.StepTimeout,
-		group: map[string][]byte{initialFile: []byte(initialContent)},
-		commit: releases.Commit{
-			Directory: model.Destination(objects.Area), Parent: new(""), Message: "initial commit", Author: author,
-		},
+		Request: Request{Repo: Repo{Releases: s, Pending: objects, Current: none}}, timeout: s.StepTimeout,
+		group: map[string][]byte{}, commit: releases.Commit{Directory: none.Directory, Author: author},
 	}
 	a.changed.Store(true)
 	defer a.discard(ctx)
 	if err := a.open(ctx); err != nil {
 		return err
 	}
+	if err := fill(ctx, a); err != nil {
+		return err
+	}
 	if err := a.stageGroup(ctx); err != nil {
 		return err
 	}
+	a.commit.Parent = new("")
 	_, err := a.publish(ctx)
 	return err
 }
@@ -150,6 +153,33 @@ func (a *Draft) AddReference(ctx context.Context, path string, id pending.OID, s
 	}
 	a.references[path] = reference{path: path, id: id, size: size}
 	return a.Reserve(int64(referenceBytes + 2*len(path)))
+}
+
+// AddRelease adds all files of a release, and holds its lease meanwhile. A copy shares the records and the charge of
+// its source, unless its new path needs another tier or encryption.
+func (a *Draft) AddRelease(ctx context.Context, from *messages.Release, leases *releases.Leases) error {
+	stage := func(ctx context.Context, f **messages.ListedFile) error {
+		if err := leases.Hold(ctx, a.Releases, from); err != nil {
+			return err
+		}
+		source, target := releases.StoredPath(from, (*f).Path), a.commit.From+(*f).Path[len(from.Directory):]
+		return messages.PutError(a.Pending.Store.Copy(ctx, a.Pending.Tenant, source, target, true))
+	}
+	for after, more := "", true; more; more = after != "" {
+		var page *messages.ListReply
+		err := Retry(ctx, a.Pending.Env, a.timeout, func(ctx context.Context) (err error) {
+			page, err = a.Releases.ListFiles(ctx, from, &messages.List{After: after})
+			return err
+		})
+		if err == nil {
+			err = Each(ctx, a.Pending.Env, a.timeout, page.Files, stage)
+		}
+		if err != nil {
+			return err
+		}
+		after = page.Next
+	}
+	return nil
 }
 
 // Delete deletes a file, or with the suffix "/" a folder.

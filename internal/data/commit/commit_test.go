@@ -219,17 +219,18 @@ func TestEach_RetriesForALimitedTimeAfterTheFirstFailure(t *testing.T) {
 }
 
 func TestCreate_PublishesOnlyAFirstReleaseAndLeavesNoArea(t *testing.T) {
+	fill := func(ctx context.Context, d *Draft) error { return d.AddFile(ctx, "first", []byte("1")) }
 	for _, step := range []string{"STAGE", "put", "PUBLISH"} {
 		s := newStore()
 		s.fails[step] = errRejected
-		require.ErrorIs(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann"), errRejected, step)
+		require.ErrorIs(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann", fill), errRejected, step)
 		assert.Empty(t, s.area, step)
 
 		clear(s.fails)
-		require.NoError(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann"))
+		require.NoError(t, Create(t.Context(), s.repo.Releases, s.repo.Pending, "ann", fill))
 		assert.Equal(t, new(""), s.command.IfCurrent)
 		assert.Equal(t, "ann", s.command.Author)
-		assert.Contains(t, s.files, s.command.From+initialFile)
+		assert.Contains(t, s.files, s.command.From+"first")
 	}
 }
 

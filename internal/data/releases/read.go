@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -76,9 +77,6 @@ func (s Service) find(ctx context.Context, q *messages.ReleaseQuery) (*messages.
 	return messages.Ask(ctx, s.Store, s.Tenant, q)
 }
 
-// ContentID returns an id that two files of releases share only if their content is equal.
-func ContentID(row *messages.FileRow) string { return release.ContentID(row) }
-
 // StoredPath returns the path under which the store reads or copies a file of a release. path is the user's path, and
 // begins with the release's directory.
 func StoredPath(r *messages.Release, path string) string { return release.FilePath(r, path) }
@@ -147,7 +145,7 @@ type Difference struct {
 	Changes  []Change
 }
 
-// Diff compares two releases of a directory by release.MayDiffer.
+// Diff compares two releases of a directory by the hashes of their files.
 func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, err error) {
 	if d.From, err = s.Get(ctx, dir, from); err != nil {
 		return Difference{}, err
@@ -175,7 +173,7 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 		case len(old.files) == 0 || now.files[0].Path < old.files[0].Path:
 			note(now.take(), Added)
 		default:
-			if was, f := old.take().Row, now.take(); release.MayDiffer(was, f.Row) {
+			if was, f := old.take().Row, now.take(); !bytes.Equal(was.SHA256(), f.Row.SHA256()) {
 				note(f, Changed)
 			}
 		}

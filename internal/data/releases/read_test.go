@@ -1,7 +1,9 @@
 package releases
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"slices"
 	"testing"
 
@@ -36,8 +38,9 @@ func (s *shelf) List(_ context.Context, req *messages.List) (*messages.ListReply
 }
 
 func newShelf() *shelf {
-	file := func(name string, size uint64, crc uint32) *messages.ListedFile {
-		return &messages.ListedFile{Path: "/m/" + name, Row: &messages.FileRow{SizeBytes: size, Crc32C: crc}}
+	file := func(name string, size uint64, hash byte) *messages.ListedFile {
+		digests := &messages.Digests{Sha256: bytes.Repeat([]byte{hash}, sha256.Size)}
+		return &messages.ListedFile{Path: "/m/" + name, Row: &messages.FileRow{SizeBytes: size, Digests: digests}}
 	}
 	return &shelf{latest: "old", files: map[string][]*messages.ListedFile{
 		"old": {file("a", 1, 1), file("b", 2, 1), file("same", 3, 1)},

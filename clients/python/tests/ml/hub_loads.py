@@ -199,7 +199,7 @@ def watching(before=lambda count: None):
     def watched(send):
         def call(client, request, **options):
             url = str(request.url)
-            if "/loads/" not in url or re.search("/[0-9a-f]{40}", url):
+            if "/hub/" not in url or "/loads/" not in url or re.search("/[0-9a-f]{40}", url):
                 return send(client, request, **options)
             before(len(seen))
             response = send(client, request, **options)

@@ -55,7 +55,7 @@ def commits():
     api.create_tag(repo, tag="v1", exist_ok=True)
 
     api.delete_file("big", repo, parent_commit=first.oid, commit_message="Two")
-    with pytest.raises(errors.HfHubHTTPError, match="not the head of main"):
+    with pytest.raises(errors.HfHubHTTPError, match="not the head of the branch"):
         upload(repo, "late", b"late", parent_commit=first.oid)
     with pytest.raises(errors.EntryNotFoundError):
         api.delete_file("big", repo)
@@ -77,6 +77,37 @@ def commits():
     api.delete_repo(repo)
     api.delete_repo(repo, missing_ok=True)
     assert not api.repo_exists(repo)
+
+
+def branches():
+    repo, files = api.create_repo("acme/branches", private=True).repo_id, {"w": os.urandom(2 * MIB), "a/b": b"b"}
+    api.auth_check(repo, write=True)
+    api.upload_folder(repo_id=repo, folder_path=folder("branches", files))
+    api.create_branch(repo, branch="dev")
+    api.create_branch(repo, branch="dev", exist_ok=True)
+    candidate = os.urandom(2 * MIB)
+    upload(repo, "w", candidate, revision="dev")
+    assert_files(repo, files | {"w": candidate}, revision="dev")
+    assert_files(repo, files)
+    assert [b.name for b in api.list_repo_refs(repo).branches] == ["main", "dev"]
+    api.delete_branch(repo, branch="dev")
+    assert not api.revision_exists(repo, "dev")
+
+    twin = api.duplicate_repo(repo, "acme/twin").repo_id
+    assert twin == api.duplicate_repo(repo, twin, exist_ok=True).repo_id == "acme/twin"
+    api.delete_repo(repo)
+    assert_files(twin, files)
+
+
+def spread():
+    repo, sent = api.create_repo("acme/spread").repo_id, []
+    hf.get_session().event_hooks["request"].append(sent.append)
+    for nodes, headers in (3, {}), (1, {"X-Forwarded-For": "192.0.2.1"}):
+        sent.clear()
+        content = os.urandom(40 * MIB)
+        hf.HfApi(headers=headers).upload_file(repo_id=repo, path_in_repo="w", path_or_fileobj=content)
+        assert len({request.url.netloc for request in sent}) == nodes
+        assert_files(repo, {"w": content})
 
 
 def folders():
@@ -105,7 +136,10 @@ def rejections():
         ("no pull requests", lambda: upload(repo, "a", b"a", create_pr=True)),
         ("no pull requests", lambda: api.upload_folder(repo_id=repo, folder_path="pr", create_pr=True)),
         ("no pull requests", lambda: api.create_pull_request(repo, "title")),
-        ("no branches", lambda: api.create_branch(repo, branch="dev", exist_ok=True)),
+        ("no public", lambda: api.create_repo("acme/public", private=False)),
+        ("resourceGroupId", lambda: api.create_repo("acme/grouped", resource_group_id="a")),
+        ("message.* not supported", lambda: api.create_tag(repo, tag="v1", tag_message="text")),
+        ("at most 1024 bytes", lambda: upload(repo, "a", b"a", commit_description="a" * 1024)),
         ("Repository Not Found", lambda: upload("acme/none", "a", b"a")),
         ("Invalid metadata", lambda: upload(repo, "README.md", b"---\na: [\n---\n")),
     ]:
@@ -136,6 +170,12 @@ def libraries():
         datasets.Dataset.from_dict(rows).push_to_hub(pushed, num_shards=shards)
         hf.HfFileSystem.clear_instance_cache()
         assert datasets.load_dataset(loaded, split="train").to_dict() == rows
+
+    splits = {"train": {"n": list(range(100))}, "test": {"n": [1]}}
+    for _ in range(2):  # the second push changes nothing
+        datasets.DatasetDict({s: datasets.Dataset.from_dict(splits[s]) for s in splits}).push_to_hub("acme/small")
+        hf.HfFileSystem.clear_instance_cache()
+        assert {s: rows.to_dict() for s, rows in datasets.load_dataset("acme/small").items()} == splits
 
     arguments = tf.TrainingArguments(
         "tuned", push_to_hub=True, hub_strategy="checkpoint", max_steps=2, save_steps=1, use_cpu=True, report_to=[]

@@ -17,11 +17,15 @@ class Repo:
 
     def __init__(self, store, root, name):
         self.store, self.id = store, f"loads/{root.name}"
+        self.root, self.numbers = root, itertools.count()
         save, self.call, self.steps = LOADS[name]
         for step in (1, 2):
             save(str(root / str(step)), step)
             self.files = read_tree(root / str(step))
             store.publish(f"/models/{self.id}", f"v{step}", self.files)
+
+    def publish(self, step):
+        self.store.publish(f"/models/{self.id}", f"r{next(self.numbers)}", read_tree(self.root / str(step)))
 
     def activate(self, name):
         self.store.call("POST", "/releases/activate", json={"directory": f"/models/{self.id}", "name": name})
@@ -34,7 +38,7 @@ class Repo:
 
 
 @pytest.mark.parametrize("name", LOADS)
-def test_a_rollback_before_any_request_yields_no_mix(store, tmp_path, name):
+def test_a_publish_before_any_request_yields_no_mix(store, tmp_path, name):
     repo = Repo(store, tmp_path, name)
     for cold in (False, True):
         for step in (1, 2):
@@ -43,7 +47,7 @@ def test_a_rollback_before_any_request_yields_no_mix(store, tmp_path, name):
         for moment in itertools.count(1):
             if cold:
                 repo.clear_cache()
-            with watching(lambda count: count == moment and repo.activate(f"v{3 - step}")) as requests:
+            with watching(lambda count: count == moment and repo.publish(3 - step)) as requests:
                 got = repo.load()
             assert len(got) == 1, f"{cold=}, before {requests[moment][0].url}, request {moment}"
             if moment >= len(requests):
@@ -61,6 +65,13 @@ def test_a_rollback_repairs_a_failed_load(store, tmp_path, name):
             repo.load()
         repo.activate("v1")
         assert repo.load() == {1}
+
+
+def test_a_rollback_reaches_a_load_that_looks_like_the_rest_of_the_previous_one(store, tmp_path):
+    repo = Repo(store, tmp_path, "AutoModel")
+    assert repo.load() == {2}
+    repo.activate("v1")
+    assert of_tokenizer(transformers.PreTrainedTokenizerFast.from_pretrained(repo.id)) == {1}
 
 
 def test_a_process_loads_what_it_has_pushed(store, tmp_path):
@@ -88,9 +99,3 @@ def test_load_dataset_resolves_main_once(store, card):
                 assert list(datasets.load_dataset(repo, split="train")["text"]) == [step, step]
             resolved = [str(request.url) for request, response in requests if response.status_code != 404]
             assert len(resolved) == 1, resolved
-
-
-def test_the_cache_can_be_verified(store):
-    store.publish("/models/acme/verified", "v1", {"good": b"1", "bad": b"2", "empty": b""})
-    pathlib.Path(hf.snapshot_download("acme/verified"), "bad").write_bytes(b"3")
-    assert [m["path"] for m in hf.HfApi().verify_repo_checksums("acme/verified").mismatches] == ["bad"]

@@ -30,7 +30,7 @@ def test_every_call_with_a_token(tmp_path, transfer):
     admin = subprocess.check_output([*create, "a", "--role", "admin"], text=True).strip()  # sees all staging areas
     with contextlib.closing(rig.Node("--auth-tokens", file)) as node:
         server = "http://" + node.http
-        run(tmp_path, server, transfer, "commits rejections concurrent_commits folders libraries", token)
+        run(tmp_path, server, transfer, "commits branches rejections concurrent_commits folders libraries", token)
         if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
             url = server + "/api/v1/storage/releases/staging"
             assert httpx.get(url, headers={"Authorization": "Bearer " + admin}).json()["paths"] == []
@@ -51,3 +51,9 @@ def test_a_push_survives_a_failover(tmp_path, transfer, before, calls):
     with contextlib.closing(rig.Cluster()) as cluster:
         kill = {"MASTER_PID": str(cluster.pids[0]), "KILL_BEFORE": before}
         assert "killed the master" in run(tmp_path, cluster.servers[1], transfer, "kill_master " + calls, **kill)
+
+
+def test_a_push_is_spread_unless_it_has_passed_a_proxy(tmp_path, monkeypatch):
+    monkeypatch.setitem(rig.SERVER_ENV, "TIERCEL_HUB_SPREAD", "true")
+    with contextlib.closing(rig.Cluster()) as cluster:
+        run(tmp_path, cluster.servers[1], "lfs", "spread")

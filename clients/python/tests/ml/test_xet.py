@@ -100,7 +100,7 @@ def test_only_new_content_is_sent(hub, tmp_path):
 def test_unchanged_files_are_not_sent_whoever_has_stored_them(hub, tmp_path, monkeypatch, origin, xet):
     files = {"large": weights(80 * MIB), "edited": os.urandom(20 * MIB), "zeros": bytes(40 * MIB + 1)}
     files["same-head"] = files["large"][:MIB] + os.urandom(8 * MIB)
-    if origin == "put":  # large files then have no SHA-256
+    if origin == "put":
         for name, content in files.items():
             (tmp_path / name).write_bytes(content)
         command = [rig.BINARY, "put", tmp_path, "/models/acme/xet", "--release", "v1"]

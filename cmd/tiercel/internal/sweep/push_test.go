@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"tiercel/httpapi/hub"
@@ -147,6 +148,29 @@ func TestSweep_HubCommitThatRenames(t *testing.T) {
 	})
 }
 
+func TestSweep_HubDuplicate(t *testing.T) {
+	all := files{".gitattributes": "own", "d/a": "a"}
+	inSource := func(step func(*run)) func(*run) {
+		return func(r *run) {
+			target := r.dir
+			r.dir = strings.TrimSuffix(target, "/") + "-source/"
+			step(r)
+			r.dir = target
+		}
+	}
+	sweep(t, operation{
+		prepare: inSource(withRelease(all, true)), cleanUp: inSource((*run).removeAll), want: published(all),
+		do: func(r *run) error {
+			url := hubURL + "/api/models/" + r.repo.Name + "-source/duplicate"
+			err := r.exchange("POST", url, jsonOf(object{"repository": r.repo.Name}), nil)
+			if err != nil && strings.Contains(err.Error(), "exist_ok") {
+				return nil
+			}
+			return err
+		},
+	})
+}
+
 // The parts arrive out of order, so the completion reads one. Without tokens, a client can choose small parts.
 func TestSweep_HubPushInParts(t *testing.T) {
 	old, data := files{"a": "old"}, content(1, 100)
@@ -162,17 +186,4 @@ func TestSweep_HubPushInParts(t *testing.T) {
 			return r.commit(byHash("a", data))
 		},
 	})
-}
-
-// The server reads a stored file that has no SHA-256, to find out whether the client must send it.
-func TestSweep_HubPushOverAFileWithoutAHash(t *testing.T) {
-	old := files{"a": content(1, largeBytes)}
-	for name, pushed := range map[string]files{"equal": old, "other": {"a": old["a"][:largeBytes-3] + "new"}} {
-		t.Run(name, func(t *testing.T) {
-			sweep(t, operation{
-				prepare: withParent(old, false), want: published(pushed, old), costly: true,
-				do: func(r *run) error { return r.push(pushed, r.sendByLFS) },
-			})
-		})
-	}
 }

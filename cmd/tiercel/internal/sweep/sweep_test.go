@@ -28,6 +28,7 @@ var allModes = flag.Bool("all-modes", false, "try all modes of failure on the co
 // operation is what a client does to a directory.
 type operation struct {
 	prepare func(*run) // without faults; may be nil
+	cleanUp func(*run) // removes what prepare has stored outside the directory; may be nil
 	do      func(*run) error
 	want    state // the whole effect
 	// background means that the effect follows the response, so success does not promise it.
@@ -143,6 +144,9 @@ func (c *cluster) try(op operation, f fault) []call {
 		c.t.Errorf("%v: success without the whole effect\n got %v\nwant %v", f, got, op.want)
 	}
 	r.removeAll()
+	if op.cleanUp != nil {
+		op.cleanUp(r)
+	}
 	return calls
 }
 
