@@ -210,6 +210,7 @@ func (s *randomSite) releases() {
 		Action: messages.ChangeRelease_Action(1 + s.some(len(messages.ChangeRelease_Action_name)-1)),
 		Keep:   s.oneIn(3), Lease: s.some(3), LeaseSeconds: 1 + uint32(s.some(90)),
 		Tag: oneOf(s, "t", "t", "t2"), Move: s.oneIn(2), Inactive: s.oneIn(6),
+		StagingKey: []string{"", "k"}[s.index%2],
 	}
 	if s.oneIn(4) {
 		m.Action = messages.ChangeRelease_PUBLISH
