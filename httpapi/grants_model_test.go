@@ -99,7 +99,6 @@ var fileOperations = map[string]string{
 
 	`POST /releases {$R,"tags":["t"]}`:             "$D* publish PutObject copies",
 	`POST /releases {$R,"tags":["t"],"move":true}`: "$D* publish PutObject copies; $X",
-	`POST /releases {$R,"replaces":"1"}`:           "$D* publish PutObject copies; $X",
 
 	`POST /releases/tags {$R,"tag":"t"}`:             "$D* publish PutObject copies",
 	`POST /releases/tags {$R,"tag":"t","move":true}`: "$D* publish PutObject copies; $X",

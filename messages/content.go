@@ -127,3 +127,9 @@ func (x *Digests) Valid() bool {
 		x.Parts <= model.MaxComposeParts && len(x.ChecksumAlgorithm)+len(x.Checksum)+len(x.Crc64) <= maxChecksumBytes &&
 		text(x.ChecksumAlgorithm) && text(x.Checksum) && text(x.Crc64)
 }
+
+// Mirrored reports whether a mirror has published a release, which may be nil.
+func (x *Release) Mirrored() bool { return x.GetUpstreamFiles() > 0 }
+
+// Partial reports whether a mirrored release lacks files of its commit. Files includes the listing.
+func (x *Release) Partial() bool { return x.Mirrored() && x.Files <= x.UpstreamFiles }

@@ -2276,6 +2276,7 @@ func (x *ReleaseDirectoriesQuery) GetLimit() uint32 {
 type ReleaseDirectories struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directories   []string               `protobuf:"bytes,1,rep,name=directories,proto3" json:"directories,omitempty"`
+	Origin        Origin                 `protobuf:"varint,2,opt,name=origin,proto3,enum=tiercel.v1.Origin" json:"origin,omitempty"` // of the directory that is the prefix
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2315,6 +2316,13 @@ func (x *ReleaseDirectories) GetDirectories() []string {
 		return x.Directories
 	}
 	return nil
+}
+
+func (x *ReleaseDirectories) GetOrigin() Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return Origin_ORIGIN_NONE
 }
 
 // The release rows of all directories.
@@ -2855,9 +2863,10 @@ const file_messages_queries_proto_rawDesc = "" +
 	"publishing\"G\n" +
 	"\x17ReleaseDirectoriesQuery\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"6\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"b\n" +
 	"\x12ReleaseDirectories\x12 \n" +
-	"\vdirectories\x18\x01 \x03(\tR\vdirectories\"(\n" +
+	"\vdirectories\x18\x01 \x03(\tR\vdirectories\x12*\n" +
+	"\x06origin\x18\x02 \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\"(\n" +
 	"\x10ReleaseRowsQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"T\n" +
 	"\x0fReleaseRowsPage\x12-\n" +
@@ -2954,9 +2963,10 @@ var file_messages_queries_proto_goTypes = []any{
 	(*NamedBucket)(nil),             // 56: tiercel.v1.NamedBucket
 	(*ListedUpload)(nil),            // 57: tiercel.v1.ListedUpload
 	(*MultipartRef)(nil),            // 58: tiercel.v1.MultipartRef
-	(*ListedRelease)(nil),           // 59: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 60: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 61: tiercel.v1.HeldFile
+	(Origin)(0),                     // 59: tiercel.v1.Origin
+	(*ListedRelease)(nil),           // 60: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 61: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 62: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
 	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
@@ -3019,15 +3029,16 @@ var file_messages_queries_proto_depIdxs = []int32{
 	46, // 57: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
 	58, // 58: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
 	44, // 59: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	59, // 60: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 61: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	60, // 62: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	61, // 63: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	59, // 60: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
+	60, // 61: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 62: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	61, // 63: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	62, // 64: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Origin says who has published in a directory.
+type Origin int32
+
+const (
+	Origin_ORIGIN_NONE   Origin = 0
+	Origin_ORIGIN_MIRROR Origin = 1 // only a mirror
+	Origin_ORIGIN_LOCAL  Origin = 2 // a client, at any time
+)
+
+// Enum value maps for Origin.
+var (
+	Origin_name = map[int32]string{
+		0: "ORIGIN_NONE",
+		1: "ORIGIN_MIRROR",
+		2: "ORIGIN_LOCAL",
+	}
+	Origin_value = map[string]int32{
+		"ORIGIN_NONE":   0,
+		"ORIGIN_MIRROR": 1,
+		"ORIGIN_LOCAL":  2,
+	}
+)
+
+func (x Origin) Enum() *Origin {
+	p := new(Origin)
+	*p = x
+	return p
+}
+
+func (x Origin) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Origin) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_releases_proto_enumTypes[0].Descriptor()
+}
+
+func (Origin) Type() protoreflect.EnumType {
+	return &file_messages_releases_proto_enumTypes[0]
+}
+
+func (x Origin) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Origin.Descriptor instead.
+func (Origin) EnumDescriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{0}
+}
+
 type ChangeRelease_Action int32
 
 const (
@@ -85,11 +135,11 @@ func (x ChangeRelease_Action) String() string {
 }
 
 func (ChangeRelease_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_releases_proto_enumTypes[0].Descriptor()
+	return file_messages_releases_proto_enumTypes[1].Descriptor()
 }
 
 func (ChangeRelease_Action) Type() protoreflect.EnumType {
-	return &file_messages_releases_proto_enumTypes[0]
+	return &file_messages_releases_proto_enumTypes[1]
 }
 
 func (x ChangeRelease_Action) Number() protoreflect.EnumNumber {
@@ -116,15 +166,17 @@ type Release struct {
 	Staged        string                 `protobuf:"bytes,10,opt,name=staged,proto3" json:"staged,omitempty"`    // hash of the directory from which it was published; empty: none
 	Current       bool                   `protobuf:"varint,11,opt,name=current,proto3" json:"current,omitempty"` // not stored
 	Deleted       bool                   `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // not stored: it has lost its name, and leases keep it readable by its id
-	Message       string                 `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Author        string                 `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"`                                  // name of the principal that published it
-	Tags          []string               `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`                                      // further names, sorted
-	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`                                        // 40 hex digits, unique to the publish. It names rows, and no client sees or sends it
-	Parent        string                 `protobuf:"bytes,17,opt,name=parent,proto3" json:"parent,omitempty"`                                  // id of the head of its branch, or of the current release, when it was published
-	Branches      []string               `protobuf:"bytes,18,rep,name=branches,proto3" json:"branches,omitempty"`                              // of which it is the head, sorted
-	PushedTo      string                 `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"`              // the branch on which it was published; empty: none
-	Siblings      uint32                 `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                             // not stored, and only in the result of a publish: the releases of the directory
-	ForwardSince  uint64                 `protobuf:"varint,60,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // not stored, and only in the answer for "latest": that of ReleaseDirectoryRow
+	// Of a mirrored release: the files of the upstream's commit. The release has some of them, and model.MirrorListing.
+	UpstreamFiles uint64   `protobuf:"varint,61,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"`
+	Message       string   `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Author        string   `protobuf:"bytes,14,opt,name=author,proto3" json:"author,omitempty"`                                  // name of the principal that published it
+	Tags          []string `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`                                      // further names, sorted
+	Key           string   `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`                                        // 40 hex digits, unique to the publish. It names rows, and no client sees or sends it
+	Parent        string   `protobuf:"bytes,17,opt,name=parent,proto3" json:"parent,omitempty"`                                  // id of the head of its branch, or of the current release, when it was published
+	Branches      []string `protobuf:"bytes,18,rep,name=branches,proto3" json:"branches,omitempty"`                              // of which it is the head, sorted
+	PushedTo      string   `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"`              // the branch on which it was published; empty: none
+	Siblings      uint32   `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                             // not stored, and only in the result of a publish: the releases of the directory
+	ForwardSince  uint64   `protobuf:"varint,60,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // not stored, and only in the answer for "latest": that of ReleaseDirectoryRow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +293,13 @@ func (x *Release) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *Release) GetUpstreamFiles() uint64 {
+	if x != nil {
+		return x.UpstreamFiles
+	}
+	return 0
 }
 
 func (x *Release) GetMessage() string {
@@ -490,11 +549,14 @@ func (x *ReleaseDirectoryRow) GetServedOrder() uint64 {
 }
 
 // binding row: 8/<tenant>\0<ref>\0<directory>. The directory has had this id, name or tag. The row is never removed.
+// cluster/catalog/releases/mirrored.go adds refs that begin with "/".
 type BindingRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of an id or an upstream commit: the only content that it can mean
-	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`     // of an id: the stored releases that have it, oldest first
-	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`    // the ref is neither
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`                                      // of an id or an upstream commit: the only content that it can mean
+	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`                                          // of an id: the stored releases that have it, oldest first
+	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`                                         // the ref is neither
+	UpstreamFiles uint64                 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // as in Release. A mirrored commit has no digest until it has been complete
+	Origin        Origin                 `protobuf:"varint,61,opt,name=origin,proto3,enum=tiercel.v1.Origin" json:"origin,omitempty"`             // of the ref "/"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +610,20 @@ func (x *BindingRow) GetName() bool {
 		return x.Name
 	}
 	return false
+}
+
+func (x *BindingRow) GetUpstreamFiles() uint64 {
+	if x != nil {
+		return x.UpstreamFiles
+	}
+	return 0
+}
+
+func (x *BindingRow) GetOrigin() Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return Origin_ORIGIN_NONE
 }
 
 // release order rows: 9/<tenant>\0<directory>\0n<rank> for each named release, and ...\0o<age> for those that
@@ -883,9 +959,13 @@ type ChangeRelease struct {
 	Move         bool     `protobuf:"varint,18,opt,name=move,proto3" json:"move,omitempty"`         // `tag` and `tags` may be taken from other releases
 	Tags         []string `protobuf:"bytes,19,rep,name=tags,proto3" json:"tags,omitempty"`          // of PUBLISH and ACTIVATE: the release gets them in the last step. A repeat sets none
 	// Of PUBLISH: id of the release that has the name. The last step deletes it; the new one gets its tags and `keep`.
-	Replaces     string `protobuf:"bytes,20,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	Branch       string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                 // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: in place of `tag`
-	ExpectDigest string `protobuf:"bytes,42,opt,name=expect_digest,json=expectDigest,proto3" json:"expect_digest,omitempty"` // of PUBLISH; empty: any
+	// No client can set it. A mirrored release also inherits the files.
+	Replaces      string `protobuf:"bytes,20,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	UpstreamFiles uint64 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // of the mirror's PUBLISH: as in Release
+	ByMirror      bool   `protobuf:"varint,61,opt,name=by_mirror,json=byMirror,proto3" json:"by_mirror,omitempty"`                // the mirror is the sender
+	AllowListed   bool   `protobuf:"varint,62,opt,name=allow_listed,json=allowListed,proto3" json:"allow_listed,omitempty"`       // the sender's node may mirror the directory
+	Branch        string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                     // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: in place of `tag`
+	ExpectDigest  string `protobuf:"bytes,42,opt,name=expect_digest,json=expectDigest,proto3" json:"expect_digest,omitempty"`     // of PUBLISH; empty: any
 	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
 	Undeletable   string      `protobuf:"bytes,43,opt,name=undeletable,proto3" json:"undeletable,omitempty"`
 	Hashes        []*FileHash `protobuf:"bytes,44,rep,name=hashes,proto3" json:"hashes,omitempty"`
@@ -1077,6 +1157,27 @@ func (x *ChangeRelease) GetReplaces() string {
 	return ""
 }
 
+func (x *ChangeRelease) GetUpstreamFiles() uint64 {
+	if x != nil {
+		return x.UpstreamFiles
+	}
+	return 0
+}
+
+func (x *ChangeRelease) GetByMirror() bool {
+	if x != nil {
+		return x.ByMirror
+	}
+	return false
+}
+
+func (x *ChangeRelease) GetAllowListed() bool {
+	if x != nil {
+		return x.AllowListed
+	}
+	return false
+}
+
 func (x *ChangeRelease) GetBranch() string {
 	if x != nil {
 		return x.Branch
@@ -1224,7 +1325,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xa0\x04\n" +
+	"tiercel.v1\"\xc7\x04\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1239,7 +1340,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06staged\x18\n" +
 	" \x01(\tR\x06staged\x12\x18\n" +
 	"\acurrent\x18\v \x01(\bR\acurrent\x12\x18\n" +
-	"\adeleted\x18\f \x01(\bR\adeleted\x12\x18\n" +
+	"\adeleted\x18\f \x01(\bR\adeleted\x12%\n" +
+	"\x0eupstream_files\x18= \x01(\x04R\rupstreamFiles\x12\x18\n" +
 	"\amessage\x18\r \x01(\tR\amessage\x12\x16\n" +
 	"\x06author\x18\x0e \x01(\tR\x06author\x12\x12\n" +
 	"\x04tags\x18\x0f \x03(\tR\x04tags\x12\x10\n" +
@@ -1261,12 +1363,14 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"last_order\x18\x05 \x01(\x04R\tlastOrder\x12#\n" +
 	"\rforward_since\x18\x06 \x01(\x04R\fforwardSince\x12!\n" +
-	"\fserved_order\x18\a \x01(\x04R\vservedOrder\"L\n" +
+	"\fserved_order\x18\a \x01(\x04R\vservedOrder\"\x9f\x01\n" +
 	"\n" +
 	"BindingRow\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\bR\x04name\"n\n" +
+	"\x04name\x18\x03 \x01(\bR\x04name\x12%\n" +
+	"\x0eupstream_files\x18< \x01(\x04R\rupstreamFiles\x12*\n" +
+	"\x06origin\x18= \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\"n\n" +
 	"\x0fReleaseOrderRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04rank\x18\x02 \x01(\tR\x04rank\x12\x14\n" +
@@ -1288,7 +1392,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xc4\a\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xab\b\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -1314,7 +1418,10 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x03tag\x18\x11 \x01(\tR\x03tag\x12\x12\n" +
 	"\x04move\x18\x12 \x01(\bR\x04move\x12\x12\n" +
 	"\x04tags\x18\x13 \x03(\tR\x04tags\x12\x1a\n" +
-	"\breplaces\x18\x14 \x01(\tR\breplaces\x12\x16\n" +
+	"\breplaces\x18\x14 \x01(\tR\breplaces\x12%\n" +
+	"\x0eupstream_files\x18< \x01(\x04R\rupstreamFiles\x12\x1b\n" +
+	"\tby_mirror\x18= \x01(\bR\bbyMirror\x12!\n" +
+	"\fallow_listed\x18> \x01(\bR\vallowListed\x12\x16\n" +
 	"\x06branch\x18) \x01(\tR\x06branch\x12#\n" +
 	"\rexpect_digest\x18* \x01(\tR\fexpectDigest\x12 \n" +
 	"\vundeletable\x18+ \x01(\tR\vundeletable\x12,\n" +
@@ -1342,7 +1449,11 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1c\n" +
-	"\toverwrite\x18\x04 \x01(\bR\toverwriteB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\toverwrite\x18\x04 \x01(\bR\toverwrite*>\n" +
+	"\x06Origin\x12\x0f\n" +
+	"\vORIGIN_NONE\x10\x00\x12\x11\n" +
+	"\rORIGIN_MIRROR\x10\x01\x12\x10\n" +
+	"\fORIGIN_LOCAL\x10\x02B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_releases_proto_rawDescOnce sync.Once
@@ -1356,34 +1467,36 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 	return file_messages_releases_proto_rawDescData
 }
 
-var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_messages_releases_proto_goTypes = []any{
-	(ChangeRelease_Action)(0),   // 0: tiercel.v1.ChangeRelease.Action
-	(*Release)(nil),             // 1: tiercel.v1.Release
-	(*ReleaseTagRow)(nil),       // 2: tiercel.v1.ReleaseTagRow
-	(*CommitDeletionsRow)(nil),  // 3: tiercel.v1.CommitDeletionsRow
-	(*ReleaseDirectoryRow)(nil), // 4: tiercel.v1.ReleaseDirectoryRow
-	(*BindingRow)(nil),          // 5: tiercel.v1.BindingRow
-	(*ReleaseOrderRow)(nil),     // 6: tiercel.v1.ReleaseOrderRow
-	(*FileHash)(nil),            // 7: tiercel.v1.FileHash
-	(*ReleaseKeyRow)(nil),       // 8: tiercel.v1.ReleaseKeyRow
-	(*ReleaseLease)(nil),        // 9: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),     // 10: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),       // 11: tiercel.v1.ChangeRelease
-	(*DroppedReleaseRow)(nil),   // 12: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),       // 13: tiercel.v1.MoveDirectory
+	(Origin)(0),                 // 0: tiercel.v1.Origin
+	(ChangeRelease_Action)(0),   // 1: tiercel.v1.ChangeRelease.Action
+	(*Release)(nil),             // 2: tiercel.v1.Release
+	(*ReleaseTagRow)(nil),       // 3: tiercel.v1.ReleaseTagRow
+	(*CommitDeletionsRow)(nil),  // 4: tiercel.v1.CommitDeletionsRow
+	(*ReleaseDirectoryRow)(nil), // 5: tiercel.v1.ReleaseDirectoryRow
+	(*BindingRow)(nil),          // 6: tiercel.v1.BindingRow
+	(*ReleaseOrderRow)(nil),     // 7: tiercel.v1.ReleaseOrderRow
+	(*FileHash)(nil),            // 8: tiercel.v1.FileHash
+	(*ReleaseKeyRow)(nil),       // 9: tiercel.v1.ReleaseKeyRow
+	(*ReleaseLease)(nil),        // 10: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 11: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 12: tiercel.v1.ChangeRelease
+	(*DroppedReleaseRow)(nil),   // 13: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 14: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	9, // 0: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
-	1, // 1: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
-	0, // 2: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	7, // 3: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	0,  // 0: tiercel.v1.BindingRow.origin:type_name -> tiercel.v1.Origin
+	10, // 1: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
+	2,  // 2: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
+	1,  // 3: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
+	8,  // 4: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1397,7 +1510,7 @@ func file_messages_releases_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,

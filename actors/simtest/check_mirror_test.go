@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,16 +11,29 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/mirror"
+	"tiercel/internal/data/upstream"
+	"tiercel/internal/data/upstream/upstreamtest"
 	"tiercel/messages"
 )
 
-// This file checks that a mirrored release is exactly the upstream's commit, that fetches finish, and that they leave
-// nothing behind.
+// This file checks that a mirrored release lists the upstream's commit and has only requested files of it, that
+// downloads finish, and that they leave nothing behind.
 
-// checkServed checks a download during a fetch. A client accepts a response of the full length, even after an error.
+// checkListed compares the listing of a commit with the upstream.
+func (w *mirrorSeed) checkListed(c *mirror.Commit) {
+	want := w.commits[c.ID]
+	if len(c.Files) != len(want) || slices.ContainsFunc(c.Files, func(f upstream.File) bool {
+		return f.Sum != upstreamtest.ObjectID(f.Path, want[f.Path])
+	}) {
+		w.a.violate("the listing of %s differs from the upstream's commit", c.ID)
+	}
+}
+
+// checkServed checks a download. A client accepts a response of the full length, even after an error.
 func (w *mirrorSeed) checkServed(got, want string, err error) {
 	if got == want {
-		w.a.count("served during a fetch")
+		w.a.count("file served")
 	} else if err == nil || len(got) >= len(want) {
 		w.a.violate("the mirror has served %d bytes that are not the upstream's %d: %v", len(got), len(want), err)
 	}
@@ -31,16 +43,18 @@ func (w *mirrorSeed) checkServed(got, want string, err error) {
 func (w *mirrorSeed) checkMirrored(n *siteNode) error {
 	all, err := n.releases().List(n.ctx, hubRepo.Directory())
 	for _, r := range all {
-		page, err := n.releases().ListFiles(n.ctx, r, &messages.List{})
+		page, err := n.releases().ListStored(n.ctx, r, &messages.List{})
 		if err != nil {
 			return err
 		}
-		want := w.commits[r.Name]
-		if len(page.Files) != len(want) || slices.ContainsFunc(page.Files, func(f *messages.ListedFile) bool {
-			content, found := want[strings.TrimPrefix(f.Path, r.Directory)]
-			return !found || f.Row.Crc32C != crcOf([]byte(content))
-		}) {
-			w.a.violate("the mirrored release %s differs from the upstream's commit", r.Name)
+		for _, f := range page.Files {
+			path := strings.TrimPrefix(f.Path, r.Directory)
+			switch content, found := w.commits[r.Name][path]; {
+			case path == unwanted:
+				w.a.violate("the mirrored release %s has a file that no client has requested", r.Name)
+			case path != model.MirrorListing && (!found || f.Row.Crc32C != crcOf([]byte(content))):
+				w.a.violate("the mirrored release %s differs from the upstream's commit", r.Name)
+			}
 		}
 		if r.Current != slices.Contains(r.Tags, mirroring.MainTag) {
 			w.a.violate("main would stop following: %s has the tags %v, and current is %v", r.Name, r.Tags, r.Current)
@@ -49,37 +63,28 @@ func (w *mirrorSeed) checkMirrored(n *siteNode) error {
 	return err
 }
 
-// checkMirroredContent is checkMirrored, and also reads all files.
-func (w *mirrorSeed) checkMirroredContent(n *siteNode) error {
-	all, err := n.releases().List(n.ctx, hubRepo.Directory())
-	for _, r := range all {
-		for _, path := range slices.Sorted(maps.Keys(w.commits[r.Name])) {
-			_, body, err := n.getFile(r.Directory+path, r.Id)
-			if err != nil {
-				return err
-			}
-			if string(body) != w.commits[r.Name][path] {
-				w.a.violate("%s of %s differs from the upstream's commit", path, r.Name)
-			}
-		}
-	}
-	return cmp.Or(err, w.checkMirrored(n))
-}
-
-// checkFetchesFinish waits, without a request to a mirror, until each fetch that has begun has its release.
+// checkFetchesFinish waits, without a request to a mirror, until each download that has begun is in its release.
 func (w *mirrorSeed) checkFetchesFinish() {
 	w.t.Helper()
 	require.NotEmpty(w.t, w.begun)
 	w.retry(func(n *siteNode) error {
-		all, err := n.releases().List(n.ctx, hubRepo.Directory())
-		for _, commit := range w.begun {
-			published := slices.ContainsFunc(all, func(r *messages.Release) bool { return r.Name == commit })
-			if err == nil && !published && commit != w.forged {
+		for _, f := range w.begun {
+			if f == (upstreamFile{w.forged, "weights.bin"}) {
+				continue
+			}
+			_, body, err := n.getFile(hubRepo.Directory()+f.path, f.commit)
+			if model.ReasonOf(err) == model.ReasonPartlyMirrored {
 				w.a.count("fetch left unfinished")
-				return fmt.Errorf("no node has finished the fetch of %s", commit)
+				return fmt.Errorf("no node has finished the fetch of %s", f)
+			}
+			if err != nil {
+				return err
+			}
+			if string(body) != w.commits[f.commit][f.path] {
+				w.a.violate("%s differs from the upstream's commit", f)
 			}
 		}
-		return err
+		return w.checkMirrored(n)
 	})
 }
 
@@ -107,7 +112,7 @@ func (s *spaceSeed) checkRepoIsFreed() {
 	s.retry(func(n *siteNode) error {
 		all, err := n.releases().List(n.ctx, hubRepo.Directory())
 		for _, r := range all {
-			err = cmp.Or(err, n.releases().Delete(n.ctx, r.Directory, r.Id))
+			err = cmp.Or(err, n.releases().Delete(n.ctx, r.Directory, r.Name))
 		}
 		return cmp.Or(err, releaseClient{n: n}.removeAll(hubRepo.Directory()))
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/upstream"
 	"tiercel/internal/data/upstream/upstreamtest"
@@ -25,6 +27,7 @@ const (
 	hubHorizon = time.Minute // for which the clients of a mirror seed or a lease seed work
 	// fetchExpiry is the expiry of uploads. It leaves time to resume a fetch.
 	fetchExpiry = 3 * time.Minute
+	unwanted    = "zzz" // the last file of each commit
 )
 
 var hubRepo = mirroring.Repo{Kind: "models", Name: "org/repo"}
@@ -69,11 +72,13 @@ type mirrorSeed struct {
 	revisions []string                     // that clients request
 	head      string                       // the commit of main
 	forged    string                       // a commit with a file that never has its hash
-	begun     []string                     // the commits whose fetch has begun
+	begun     []upstreamFile               // whose download has begun
 	stuck     *siteNode                    // its listings stall
 }
 
-// mirrorStore notes the fetches whose record is created.
+type upstreamFile struct{ commit, path string }
+
+// mirrorStore notes the downloads whose upload is created.
 type mirrorStore struct {
 	mirror.Store
 	w *mirrorSeed
@@ -82,10 +87,12 @@ type mirrorStore struct {
 func (s mirrorStore) ChangeMultipart(
 	ctx context.Context, m *messages.ChangeMultipart,
 ) (*messages.CommandResult, error) {
-	name, begins := m.Upload.Name, m.File.GetMeta()["repository"] != ""
+	path := m.File.GetPath()
 	result, err := s.Store.ChangeMultipart(ctx, m)
-	if begins && err == nil {
-		s.w.begun = append(s.w.begun, name[strings.LastIndex(name, "-")+1:])
+	for _, commit := range slices.Sorted(maps.Keys(s.w.commits)) {
+		if relative, found := strings.CutPrefix(path, mirror.AreaOf(hubRepo, commit)); found && err == nil {
+			s.w.begun = append(s.w.begun, upstreamFile{commit, relative})
+		}
 	}
 	return result, err
 }
@@ -113,7 +120,7 @@ func (w *mirrorSeed) startMirror(n *siteNode) {
 
 // commit changes the weights and one other file of main, and gives the result a revision.
 func (w *mirrorSeed) commit(revision string) string {
-	files, random := map[string]string{"empty": ""}, w.world.Rand()
+	files, random := map[string]string{"empty": "", unwanted: "no client opens this file"}, w.world.Rand()
 	maps.Copy(files, w.commits[w.head])
 	for _, path := range []string{"weights.bin", [...]string{"config", "dir/more.bin"}[random.IntN(2)]} {
 		size := [...]int{100, 16 << 10, 40 << 10, 140 << 10}[random.IntN(4)] // up to three parts
@@ -133,20 +140,32 @@ func (w *mirrorSeed) forge() {
 	})
 }
 
-func (w *mirrorSeed) find(n *siteNode, revision string) (*mirror.Fetch, error) {
+func (w *mirrorSeed) find(n *siteNode, revision string) (*mirror.Commit, error) {
 	ctx, cancel := n.Timeout(n.ctx, 10*time.Second)
 	defer cancel()
-	return w.mirrors[n].Find(ctx, mirror.Request{Tenant: clientTenant, Repo: hubRepo, Revision: revision})
+	req := mirror.Request{Tenant: clientTenant, Repo: hubRepo, Revision: revision}
+	if err := w.mirrors[n].Ensure(ctx, req); err != nil {
+		return nil, err
+	}
+	if revision == mirroring.Main {
+		revision = model.LatestRelease
+	}
+	r, err := n.releases().Get(ctx, hubRepo.Directory(), revision)
+	if err != nil {
+		return nil, err
+	}
+	return w.mirrors[n].Commit(ctx, req, r)
 }
 
-// download requests any revision. If that is being fetched, it reads a range of one of its files.
+// download reads a range of a file of any revision.
 func (w *mirrorSeed) download(n *siteNode) error {
 	random := w.world.Rand()
 	f, err := w.find(n, w.revisions[random.IntN(len(w.revisions))])
-	if f == nil {
+	if err != nil {
 		return err
 	}
-	file := f.Files[random.IntN(len(f.Files))]
+	w.checkListed(f)
+	file := f.Files[random.IntN(len(f.Files)-1)]
 	from, to := int64(0), file.Size
 	if to > 0 && random.IntN(2) == 0 {
 		from = random.Int64N(to)
@@ -155,13 +174,16 @@ func (w *mirrorSeed) download(n *siteNode) error {
 	ctx, cancel := n.Timeout(n.ctx, 20*time.Second)
 	defer cancel()
 	content, err := f.Open(ctx, file, from, to)
+	if model.CodeOf(err) == model.CodeNotFound {
+		w.a.violate("the mirror reports %s as missing: %v", file.Path, err)
+	}
 	if err != nil {
 		return err
 	}
 	defer content.Close()
 	var got []byte
 	err = content.Send(func(p []byte) error { got = append(got, p...); return nil })
-	w.checkServed(string(got), w.commits[f.Commit][file.Path][from:to], err)
+	w.checkServed(string(got), w.commits[f.ID][file.Path][from:to], err)
 	return err
 }
 
@@ -205,7 +227,6 @@ func playMirror(t *testing.T, seed uint64) *spaceSeed {
 	w.retry(w.checkFollows)
 	w.run(40 * time.Second) // a stalled listing may yet begin a fetch
 	w.checkFetchesFinish()
-	w.retry(w.checkMirroredContent)
 	w.checkRepoIsFreed()
 	return w.spaceSeed
 }
@@ -226,7 +247,7 @@ func playHubSeeds(t *testing.T, play func(*testing.T, uint64) *spaceSeed, events
 
 func TestMirrorSeeds(t *testing.T) {
 	playHubSeeds(t, playMirror, "upstream stalled", "upstream disconnected", "upstream failed", "content forged",
-		"fetch panicked", "download resumed", "served during a fetch", "fetch left unfinished")
+		"fetch panicked", "download resumed", "file served", "fetch left unfinished")
 }
 
 func TestStory_AFetchWhoseListingStalledDoesNotMoveMainBack(t *testing.T) {

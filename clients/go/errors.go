@@ -254,6 +254,7 @@ var statusCodes = map[int]model.Code{
 	http.StatusNotFound:                     model.CodeNotFound,
 	http.StatusUnauthorized:                 model.CodeUnauthenticated,
 	http.StatusForbidden:                    model.CodePermissionDenied,
+	http.StatusConflict:                     model.CodeConflict,
 	http.StatusPreconditionFailed:           model.CodePreconditionFailed,
 	http.StatusRequestEntityTooLarge:        model.CodeTooLarge,
 	http.StatusRequestedRangeNotSatisfiable: model.CodeRangeNotSatisfiable,
@@ -279,6 +280,8 @@ func (c *Client) headMessage(status int) string {
 	switch {
 	case status == http.StatusNotFound:
 		return "there is no such file"
+	case status == http.StatusConflict:
+		return "the release is ambiguous, or is partly mirrored and lacks this file; list the releases"
 	case status == http.StatusUnauthorized && c.token == "" && c.source != nil:
 		return "the server does not accept the current token"
 	case status == http.StatusUnauthorized && c.token == "":

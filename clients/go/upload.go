@@ -65,12 +65,6 @@ func (u *Upload) Stored() (parts int, bytes int64) {
 	return parts, whole.size
 }
 
-// Checksum returns the CRC-32C of the bytes that Stored counts.
-func (u *Upload) Checksum() uint32 {
-	_, whole := u.join(model.MaxComposeParts)
-	return whole.crc
-}
-
 // join sums up the parts from 1 to the first gap, or to last.
 func (u *Upload) join(last int) (count int, whole part) {
 	for ; count < last; count++ {

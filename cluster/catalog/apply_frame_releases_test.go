@@ -66,6 +66,14 @@ func (t tree) indexRecord(r *messages.Release) {
 	t.may(t.key("N/", r.Directory), "releases last_order")
 	t.may(t.bindingKey(r.Directory, r.Id), "+ keys")
 	t.may(t.bindingKey(r.Directory, r.Name), "+")
+	t.may(t.bindingKey(r.Directory, "/"), "+")
+	t.mayIf(!r.Mirrored(), t.bindingKey(r.Directory, "/"), "origin")
+	if commit := t.bindingKey(r.Directory, r.Name); r.Mirrored() {
+		t.mayIf(rowBefore[*messages.BindingRow](t.frame, commit).GetDigest() == "", commit, "digest")
+		for _, key := range t.ix.keysBelow(t.bindingKey(r.Directory, "/"+r.Name)) {
+			t.may(key, "+")
+		}
+	}
 }
 
 func (t tree) hashFiles(m *messages.ChangeRelease) {
@@ -135,7 +143,10 @@ func (t tree) publish(m *messages.ChangeRelease) {
 	}
 	stored := release.FilesDir(m.Directory, r.Key)
 	files := t.below(from)
-	if base := t.release(m.Directory, head); m.Commit && base != nil {
+	if m.ByMirror {
+		head = m.Name
+	}
+	if base := t.release(m.Directory, head); (m.Commit || m.ByMirror) && base != nil {
 		for name, row := range t.below(release.FilesDir(m.Directory, base.Key)) {
 			if files[name] == nil && !release.Deletions(m.Delete).Cover(name) {
 				t.shareFile(release.FilesDir(m.Directory, base.Key) + name)

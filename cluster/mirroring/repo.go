@@ -39,6 +39,21 @@ func (r Repo) String() string { return strings.TrimPrefix(r.Kind+"/"+r.Name, "mo
 // Directory returns the directory with the repository's releases.
 func (r Repo) Directory() string { return "/" + r.Kind + "/" + r.Name + "/" }
 
+// RepoAt is the inverse of Directory. For any other directory, the result is not Valid.
+func RepoAt(dir string) Repo {
+	kind, name, _ := strings.Cut(strings.Trim(dir, "/"), "/")
+	return Repo{kind, name}
+}
+
+// Containing returns the repositories whose directory can contain a path. They may not be Valid.
+func Containing(path string) (repos []Repo) {
+	segments := strings.SplitN(path, "/", 5) // "", the kind, one or two of the name, and the rest
+	for n := 3; n < len(segments); n++ {
+		repos = append(repos, Repo{segments[1], strings.Join(segments[2:n], "/")})
+	}
+	return repos
+}
+
 // ValidPath reports whether a relative path can be staged and published, and stays within a client's directory.
 func (r Repo) ValidPath(relative string) bool {
 	special := func(segment string) bool {

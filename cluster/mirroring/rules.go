@@ -11,25 +11,22 @@ import (
 const (
 	// Main is the revision that stands for the current release.
 	Main = "main"
-	// Author is the author of fetched releases. No principal can have this name.
-	Author = "(mirror)"
 	// MainTag marks the release that the mirror activated last.
 	MainTag = "upstream-main"
 
 	maxHops = 4
 )
 
-// IsLocal reports whether a directory has content that the mirror did not fetch. Such a name is never resolved
-// upstream.
-func IsLocal(releases []*messages.Release, hasFiles bool) bool {
-	return len(releases) == 0 && hasFiles ||
-		slices.ContainsFunc(releases, func(r *messages.Release) bool { return r.Author != Author })
+// IsLocal reports whether a repository has ever had a release that the mirror did not create, or has other content that
+// a mirrored release would replace. Such a name is not resolved upstream. dirs describes its directory.
+func IsLocal(repo Repo, dirs *messages.ReleaseDirectories, hasFiles bool) bool {
+	return dirs.Origin == messages.Origin_ORIGIN_LOCAL || dirs.Origin == messages.Origin_ORIGIN_NONE && hasFiles ||
+		slices.ContainsFunc(dirs.Directories, func(dir string) bool { return dir != repo.Directory() })
 }
 
-// Follows reports whether main may move to a commit. It stays on a release that an operator has activated. current is
-// nil if no release is current.
+// Follows reports whether main may move to a commit. It stays on a release that an operator has activated.
 func Follows(current *messages.Release, commit string) bool {
-	return current == nil || current.Name == commit || slices.Contains(current.Tags, MainTag)
+	return current.Name == commit || slices.Contains(current.Tags, MainTag)
 }
 
 // IsTag reports whether an upstream revision is kept as a tag of its commit.

@@ -10,6 +10,13 @@ import (
 // LatestRelease names the current release of a directory.
 const LatestRelease = "latest"
 
+const (
+	// MirrorListing is the file of a mirrored release that lists the upstream's commit.
+	MirrorListing = ".tiercel-mirror.jsonl"
+	// MirrorAuthor is the author of mirrored releases, and of no others.
+	MirrorAuthor = "(mirror)"
+)
+
 // Limits of releases.
 const (
 	MaxReleaseFiles          = 1_000_000
@@ -56,6 +63,7 @@ const (
 	ReasonExpectDigest     = "expect_digest"     // precondition_failed
 	ReasonNameUsed         = "name_used"         // conflict: the sender may not use an earlier name or tag again
 	ReasonIDBound          = "id_bound"          // conflict: an id or an upstream commit stands for other content
+	ReasonPartlyMirrored   = "partly_mirrored"   // conflict: the read needs files that are not fetched
 	ReasonEmptyRelease     = "empty_release"     // conflict: a commit leaves no file
 )
 

@@ -26,7 +26,7 @@ func CheckChange(m *messages.ChangeRelease) error {
 	case messages.ChangeRelease_PUBLISH:
 		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
 			checkDescription(m.Message, m.Author), checkCommit(m), checkTags(m.Tags), checkReplaces(m),
-			checkBranch(m), checkDigest(m.ExpectDigest))
+			checkBranch(m), checkDigest(m.ExpectDigest), checkMirrored(m))
 	case messages.ChangeRelease_HASH:
 		return cmp.Or(inDirectory, checkFrom(m.Directory, m.From), checkHashes(m.Hashes))
 	case messages.ChangeRelease_ACTIVATE:
@@ -118,6 +118,14 @@ func checkReplaces(m *messages.ChangeRelease) error {
 	return nil
 }
 
+func checkMirrored(m *messages.ChangeRelease) error {
+	if m.ByMirror != (m.UpstreamFiles > 0) || m.ByMirror != (m.Author == model.MirrorAuthor) ||
+		m.ByMirror && (!model.IsReleaseID(m.Name) || m.From == "") {
+		return invalid("only the mirror publishes as %s, and only staged files of a commit", model.MirrorAuthor)
+	}
+	return nil
+}
+
 func checkDescription(message, author string) error {
 	if len(message) > model.MaxReleaseMessageBytes || len(author) > model.MaxReleaseAuthorBytes {
 		return invalid("the message of a release has at most %d bytes, and its author %d",
@@ -132,6 +140,7 @@ func ValidRecord(r *messages.Release) bool {
 	return validRefs(r.Tags, model.MaxReleaseTags) && validRefs(r.Branches, model.MaxReleaseBranches) &&
 		model.IsReleaseID(r.Key) && optional(r.Id) && optional(r.Staged) && optional(r.Parent) &&
 		r.Order < math.MaxInt64 && // so that later ones cannot wrap around
+		(!r.Mirrored() || model.IsReleaseID(r.Name)) &&
 		len(r.PushedTo) <= model.MaxReleaseNameBytes && checkDescription(r.Message, r.Author) == nil
 }
 
@@ -179,11 +188,13 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
 		Tags: m.Tags, Move: m.Move, Continues: continues, Undeletable: m.Undeletable,
+		ByMirror: m.ByMirror, AllowListed: m.AllowListed,
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
 		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces
 		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
 		next.Branch, next.ExpectDigest = m.Branch, m.ExpectDigest
+		next.UpstreamFiles = m.UpstreamFiles
 	}
 	return next
 }

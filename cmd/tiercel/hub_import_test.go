@@ -18,7 +18,7 @@ func TestHubImport(t *testing.T) {
 	t.Parallel()
 	runOnHub(t, upstreamtest.New(t), startNode(t), map[string]func(*mirrorShell){
 		"resumes-verifies-and-reuses": (*mirrorShell).resumes,
-		"extends-a-partial-dataset":   (*mirrorShell).extends,
+		"keeps-a-partial-dataset":     (*mirrorShell).partial,
 		"keeps-local-content":         (*mirrorShell).keepsLocal,
 		"reads-a-cache":               (*mirrorShell).cache,
 	})
@@ -55,15 +55,17 @@ func (c *mirrorShell) resumes() {
 	assert.Contains(c.t, c.load("main", "v"), "has no")
 }
 
-func (c *mirrorShell) extends() {
+func (c *mirrorShell) partial() {
 	c.repo = "datasets/" + c.repo
 	commit := c.hub.Commit(c.repo, "v1", fileTree{"a/x.csv": "1", "b/x.csv": "2", "empty": ""})
 	assert.Contains(c.t, c.must(c.importing("--revision=v1", "--include=*.csv", "--exclude=b/")...), "1 of 3 files")
 	assert.Equal(c.t, "1", c.load(commit, "a/x.csv"))
-	assert.Contains(c.t, c.run(c.importing("--revision", commit)...).stderr, "--extend")
-	assert.NotContains(c.t, c.must(c.importing("--revision", commit, "--exclude=a/", "--extend")...), "partial:")
-	assert.Equal(c.t, "12", c.load("v1", "a/x.csv")+c.load(commit, "b/x.csv"))
+	assert.Contains(c.t, c.run(c.importing("--revision", commit)...).stderr, "cannot change")
 	assert.Contains(c.t, c.load("main", "a/x.csv"), "no current release")
+	c.must("release", "rm", "/"+c.repo, commit)
+	assert.NotZero(c.t, c.run(c.importing("--revision=v1")...).status, "the commit stays bound to its files")
+	c.must(c.importing("--revision=v1", "--include=a/")...)
+	assert.Equal(c.t, "1", c.load("v1", "a/x.csv"))
 }
 
 func (c *mirrorShell) keepsLocal() {

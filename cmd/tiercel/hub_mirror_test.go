@@ -113,6 +113,8 @@ func TestMirror(t *testing.T) {
 		"main-follows-until-rollback": (*mirrorShell).follows,
 		"local-names-stay-local":      (*mirrorShell).localNames,
 		"caches-rejections":           (*mirrorShell).rejections,
+		"serves-a-partial-commit":     (*mirrorShell).partlyMirrored,
+		"every-read-can-be-the-first": (*mirrorShell).firstReads,
 		"loops-end":                   (*mirrorShell).loop,
 	})
 	runOnHub(t, hub, node, map[string]func(*mirrorShell){"reports-a-gated-model": (*mirrorShell).gated})
@@ -152,6 +154,56 @@ func (c *mirrorShell) streams() {
 	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit")
 }
 
+func (c *mirrorShell) firstReads() {
+	content, id := c.weights(1000)
+	tree := fileTree{"README.md": "---\nlicense: mit\n---\n", "a/w.bin": content, "model.safetensors": content}
+	for i, read := range []struct{ path, want string }{
+		{"", `"license":"mit"`}, {"?blobs=true", id}, {"/refs", "refs/heads/main"}, {"/refs", "refs/tags/v1"},
+		{"/commits/main", "Mirror of"}, {"/auth-check", `"sha"`}, {"/tree/v1?recursive=true&expand=true", "lastCommit"},
+	} {
+		repo := c.repo + strconv.Itoa(i)
+		c.hub.Commit(repo, "main", tree)
+		c.hub.Commit(repo, "v1", tree)
+		c.await(func() bool { // the card and the upstream's tags are left out if they are slow
+			text := c.text("GET", "api/models/"+repo+read.path)
+			assert.NotContains(c.t, text, `"error"`)
+			assert.NotContains(c.t, text, model.MirrorListing)
+			return strings.Contains(text, read.want)
+		})
+	}
+	c.hub.Commit(c.repo, "main", tree)
+	resp, err := http.PostForm("http://"+c.node+"/hub/api/models/"+c.repo+"/paths-info/main",
+		url.Values{"paths": {"a", "a/w.bin", "b"}})
+	require.NoError(c.t, err)
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	assert.Regexp(c.t, `"directory".*`+id, string(body))
+	assert.Empty(c.t, append(c.hub.Requests(id), c.hub.Requests("model.safetensors")...))
+}
+
+func (c *mirrorShell) partlyMirrored() {
+	commit := c.hub.Commit(c.repo, "main", fileTree{"fetched": "1", "other": "2"})
+	assert.Equal(c.t, "1", c.load("main", "fetched"))
+	c.awaitOutput("fetched", "ls", c.dir)
+	assert.Contains(c.t, c.must("release", "ls", c.dir), "1 of 2")
+	address := c.dir + "@" + commit + "/"
+	assert.Equal(c.t, "1", c.must("get", "--trust-server", address+"fetched", "-"))
+	for _, args := range [][]string{
+		{"get", "--trust-server", address + "other", "-"}, {"get", c.dir + "/other", "-"}, {"ls", address},
+		{"get", "--trust-server", address, c.t.TempDir()},
+	} {
+		assert.Contains(c.t, c.run(args...).stderr, "partly mirrored", args)
+	}
+	assert.NotContains(c.t, c.run("get", c.dir+"/typo", "-").stderr, "partly mirrored")
+	for _, args := range [][]string{{"release", "publish", c.dir, "v1"}, {"release", "tag", c.dir, commit, "v1"}} {
+		assert.Contains(c.t, c.run(args...).stderr, "read-only", args)
+	}
+	assert.Equal(c.t, "2", c.load("main", "other"))
+	c.awaitOutput("other", "ls", address)
+	c.must("release", "rm", c.dir, commit)
+	assert.Equal(c.t, "1", c.load("main", "fetched"))
+}
+
 func (c *mirrorShell) badContent() {
 	content, id := c.weights(1 << 20)
 	commit := c.hub.Commit(c.repo, "main", fileTree{"w.bin": content})
@@ -164,7 +216,7 @@ func (c *mirrorShell) badContent() {
 	}
 	c.hub.Handle(id, nil)
 	assert.Equal(c.t, 500, c.request("GET", file, "bytes=9999-").StatusCode, "a client cannot append good content")
-	assert.NotContains(c.t, c.run("release", "ls", c.dir).stdout, commit)
+	assert.Contains(c.t, c.run("get", "--trust-server", c.dir+"@"+commit+"/w.bin", "-").stderr, "partly")
 }
 
 func (c *mirrorShell) follows() {
@@ -175,8 +227,8 @@ func (c *mirrorShell) follows() {
 	pin, first := commit("main", "old"), commit("main", "1")
 	assert.Equal(c.t, "old", c.load(pin, "v"))
 	c.awaitOutput(pin, "release", "ls", c.dir)
-	assert.Equal(c.t, "1", c.load("main", "v"))
-	c.awaitOutput("upstream-main", "release", "ls", c.dir)
+	assert.Equal(c.t, "1"+content, c.load("main", "v")+c.load("main", "w.bin"))
+	c.awaitOutput("w.bin", "ls", c.dir)
 	commit("stable", "tagged")
 	assert.Equal(c.t, "tagged", c.load("stable", "v"))
 	c.awaitOutput("stable", "release", "ls", c.dir)
@@ -202,6 +254,8 @@ func (c *mirrorShell) localNames() {
 	assert.Contains(c.t, c.load(pin, "v"), "no release")
 	c.must("release", "rm", c.dir, "v1")
 	assert.Contains(c.t, c.load("main", "v"), "no release")
+	c.must("rm", c.dir+"/v")
+	assert.Contains(c.t, c.load("main", "v"), "no directory")
 	assert.Empty(c.t, c.hub.Requests(c.repo))
 	assert.Equal(c.t, 404, c.request("GET", "api/models/unlisted/m", "").StatusCode)
 	assert.Empty(c.t, c.hub.Requests("unlisted"))
@@ -209,12 +263,12 @@ func (c *mirrorShell) localNames() {
 
 func (c *mirrorShell) rejections() {
 	content, id := c.weights(3 << 20)
-	c.hub.Commit(c.repo, "main", fileTree{"w.bin": content})
+	pin := c.hub.Commit(c.repo, "main", fileTree{"w.bin": content})
 	code := func(path string) string { return c.request("GET", "api/models/"+path, "").Header.Get("X-Error-Code") }
 	for range 3 {
 		assert.Equal(c.t, "RepoNotFound", code(c.repo+"-typo"))
 		assert.Equal(c.t, "RevisionNotFound", code(c.repo+"/revision/typo"))
-		assert.Contains(c.t, c.load("main", "w.bin"), "--hub-max-size")
+		assert.Contains(c.t, c.load(pin, "w.bin"), "--hub-max-size")
 	}
 	assert.Len(c.t, c.hub.Requests(c.repo), 5)
 	assert.Empty(c.t, c.hub.Requests(id))
@@ -229,8 +283,8 @@ func (c *mirrorShell) loop() {
 
 func (c *mirrorShell) gated() {
 	content, id := c.weights(1 << 20)
-	c.hub.Commit(c.repo, "main", fileTree{"w.bin": content})
+	commit := c.hub.Commit(c.repo, "main", fileTree{"w.bin": content})
 	c.hub.Handle(id, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	assert.Equal(c.t, http.StatusForbidden, c.request("GET", c.repo+"/resolve/main/w.bin", "").StatusCode)
-	c.awaitOutput(c.repo+"@main could not be mirrored", "status")
+	c.awaitOutput(c.repo+"@"+commit+"/w.bin could not be mirrored", "status")
 }

@@ -29,6 +29,8 @@ type Release struct {
 	Parent   string   `json:"parent,omitempty"`   // id of the release that was current, or the head of its branch
 	Branches []string `json:"branches,omitempty"` // of which it is the head; lifecycle rules do not delete a head
 	Warning  string   `json:"warning,omitempty"`  // only from a publish: the directory is near its limit of releases
+	// UpstreamFiles is the number of files of a mirrored commit. Files counts those that are fetched, and the listing.
+	UpstreamFiles int64 `json:"upstream_files,omitempty"`
 }
 
 // HashProgress is the response with status 202 to a PublishRequest with Progress. Nothing is published yet.
@@ -64,8 +66,6 @@ type PublishRequest struct {
 
 	Tags []string `json:"tags,omitempty"` // a repeat does not set them
 	Move bool     `json:"move,omitempty"` // take the tags from other releases
-	// Replaces is the id of the release that has the name. It is deleted, and the new one gets its tags and Keep.
-	Replaces string `json:"replaces,omitempty"`
 }
 
 // TagRequest gives a release a further name.

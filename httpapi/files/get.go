@@ -63,7 +63,10 @@ func sendFile(c *request.Call, path string) (err error) {
 	if release != nil {
 		return sendReleased(c, read, *release)
 	}
-	return sendStored(c, read, path)
+	if err = sendStored(c, read, path); err == nil {
+		return nil
+	}
+	return c.Env.Config.Mirror.ExplainMissing(c.Context(), c.Tenant(), path, err)
 }
 
 // sendStored answers with the row at path, which differs from read.path for a file of a release.

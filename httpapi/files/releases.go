@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -21,7 +22,8 @@ func Releases(c *request.Call) releases.Service {
 	return releases.Service{
 		Store: c.Env.Gateway, Tenant: c.Tenant(), Turns: c.Env.ReleaseTurns, StepTimeout: c.Env.Config.RequestTimeout,
 		HashTurns: c.Env.ScanTurns, Hashes: &c.Env.Hashes,
-		MayDelete: func(dir string) bool { return c.May(access.Destroy, access.Tree, dir) },
+		AllowListed: func(dir string) bool { return c.Env.Config.Mirror.Allows(c.Tenant(), mirroring.RepoAt(dir)) },
+		MayDelete:   func(dir string) bool { return c.May(access.Destroy, access.Tree, dir) },
 	}
 }
 
@@ -32,6 +34,7 @@ func describeRelease(r *messages.Release) api.Release {
 		SizeBytes: int64(r.GetSizeBytes()), Digest: r.GetDigest(), Current: r.GetCurrent(), Keep: r.GetKeep(),
 		Message: r.GetMessage(), Author: r.GetAuthor(), Tags: r.GetTags(),
 		Parent: r.GetParent(), Branches: r.GetBranches(), Warning: releases.Warning(r),
+		UpstreamFiles: int64(r.GetUpstreamFiles()),
 	}
 }
 
@@ -85,13 +88,13 @@ func Publish(c *request.Call) error {
 		return err
 	}
 	f := parse.FieldsOf(parse.DecodeJSON(text, parse.FieldsWithList("tags",
-		"directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive", "move", "replaces",
+		"directory", "name", "from", "expect_files", "if_current", "keep", "message", "inactive", "move",
 		"expect_digest", "branch", "progress")))
 	p := releases.Publication{
 		Directory: requiredText(f, "directory"), Name: requiredText(f, "name"), From: f.Text("from"),
 		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"), Inactive: f.Flag("inactive"),
 		Message: f.Text("message"), Author: c.Who.Name,
-		Tags: f.Texts("tags"), Move: f.Flag("move"), Replaces: f.Text("replaces"),
+		Tags: f.Texts("tags"), Move: f.Flag("move"),
 		ExpectDigest: optionalText(f, "expect_digest"), Branch: optionalText(f, "branch"),
 	}
 	reports := f.Flag("progress")
@@ -106,7 +109,7 @@ func Publish(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	if p.Move || p.Replaces != "" { // a new tag needs only the right to publish
+	if p.Move { // a new tag needs only the right to publish
 		if err := c.Authorize(access.Destroy, access.Tree, model.AsDirectory(p.Directory)); err != nil {
 			return err
 		}
@@ -340,7 +343,7 @@ func Lease(c *request.Call) error {
 func describeToReader(c *request.Call, release *messages.Release) api.Release {
 	r := describeRelease(release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
-		r.Files, r.SizeBytes, r.Digest = 0, 0, ""
+		r.Files, r.UpstreamFiles, r.SizeBytes, r.Digest = 0, 0, 0, ""
 		r.Message, r.Author, r.Parent, r.Tags, r.Branches = "", "", "", nil, nil
 	}
 	return r

@@ -26,7 +26,7 @@ func (c call) sendFile(r *messages.Release) error {
 		return c.noEntry(r)
 	}
 	h := &c.HTTP.Response.Header
-	etag := `"` + sha256Of(row) + `"`
+	etag := `"` + oidOf(row) + `"`
 	h.Set("X-Linked-Etag", etag)
 	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
 	if c.probes() && c.revision != r.Id {
@@ -34,6 +34,14 @@ func (c call) sendFile(r *messages.Release) error {
 		h.Set("Location", c.filesURL()+r.Id+"/"+escape(c.path))
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
 		return nil
+	}
+	if c.mirrored != nil {
+		if row, err = c.mirrored.storedRow(c.Context(), c.path); err != nil {
+			return err
+		}
+		if row == nil {
+			return c.sendFetched(etag)
+		}
 	}
 	c.translateConditions(etag)
 	source := &download.Source{
@@ -97,6 +105,13 @@ func (c call) findFile(r *messages.Release, relative string) (*messages.FileRow,
 	stored := releases.StoredPath(r, path)
 	if relative == "" || len(stored) > model.MaxStoredPathBytes {
 		return nil, nil
+	}
+	if c.mirrored != nil {
+		first, err := c.firstFile(r, path)
+		if first.GetPath() != path {
+			return nil, err
+		}
+		return first.Row, nil
 	}
 	stat, err := files.Stat(c.Context(), c.Env.Gateway, c.Tenant(), stored, false)
 	if model.CodeOf(err) != model.CodeNotFound {

@@ -18,18 +18,19 @@ func (c call) read() (err error) {
 		return err
 	}
 	if c.resource == "refs" {
-		return c.sendRefs()
+		return c.sendMirroredRefs()
 	}
 	if c.step, err = c.nextStep(); err != nil {
 		return err
 	}
-	if fetch, err := c.findFetch(); err != nil {
+	if err := c.ensureMirrored(); err != nil {
 		c.recordStep(c.step, nil, err)
 		return err
-	} else if fetch != nil {
-		return c.sendFetched(fetch)
 	}
 	r, err := c.hub.resolve(c)
+	if r.Mirrored() {
+		r, err = c.showWhole(r)
+	}
 	defer func() { c.recordStep(c.step, r, err) }()
 	if err != nil {
 		return err

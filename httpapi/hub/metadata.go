@@ -25,8 +25,11 @@ func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 	key := card.Key{
 		Tenant: c.Tenant(), Directory: r.Directory, ID: r.Id, Dataset: strings.HasPrefix(r.Directory, "/datasets/"),
 	}
+	if c.mirrored != nil {
+		key.ID += c.mirrored.stored.Id // fetched weights add to the metadata
+	}
 	started := c.hub.cards.Start(c.Env.Base, c.Env.Config.Env, c.Owner(), key,
-		&releaseFiles{env: c.Env, service: c.releases, release: r})
+		&releaseFiles{env: c.Env, service: c.releases, release: r, mirrored: c.mirrored})
 	return func() card.Metadata {
 		return started.Wait(func(name string) bool { return c.May(access.Read, access.File, r.Directory+name) })
 	}
@@ -34,10 +37,11 @@ func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 
 // releaseFiles implements card.Files. It outlives its request.
 type releaseFiles struct {
-	env     *request.Env
-	service releases.Service
-	release *messages.Release
-	root    *messages.ListReply // the first page; it answers most lookups
+	env      *request.Env
+	service  releases.Service
+	release  *messages.Release
+	mirrored *upstreamTree       // as in call
+	root     *messages.ListReply // the first page; it answers most lookups
 }
 
 func (f *releaseFiles) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
@@ -74,6 +78,16 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 		return nil, nil
 	}
 	stored, row := releases.StoredPath(f.release, path), page.Files[i].Row
+	if f.mirrored != nil {
+		ctx, cancel := context.WithTimeout(ctx, f.env.Config.RequestTimeout)
+		defer cancel()
+		if row, err = f.mirrored.storedRow(ctx, name); err != nil {
+			return nil, err
+		}
+		if row == nil {
+			return f.mirrored.open(ctx, name)
+		}
+	}
 	source := &download.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: row}
 	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(row.SizeBytes)), nil
 }

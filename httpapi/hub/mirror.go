@@ -1,27 +1,27 @@
 package hub
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/data/mirror"
+	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
-
-// maxFetchedEntries limits a listing during a fetch. It has one page, because a cursor would not survive the publish.
-const maxFetchedEntries = 20_000
 
 func (c call) upstreamRepo() mirroring.Repo { return mirroring.Repo{Kind: c.kind, Name: c.repo} }
 
@@ -34,140 +34,147 @@ func (c call) checkNotMirrored() error {
 		"%s is mirrored from an upstream hub, and is read-only; push to another name", c.repo)
 }
 
-// findFetch returns the fetch that serves the request, or nil if releases do.
-func (c call) findFetch() (*mirror.Fetch, error) {
-	m := c.Env.Config.Mirror
-	if !m.Allows(c.Tenant(), c.upstreamRepo()) {
-		return nil, nil
-	}
+func (c call) mirrorRequest() mirror.Request {
 	revision := cmp.Or(c.step.release, c.ref())
 	if revision == model.LatestRelease {
 		revision = mirroring.Main
 	}
-	f, err := m.Find(c.Context(), mirror.Request{
-		Tenant: c.Tenant(), Repo: c.upstreamRepo(), By: *c.AuditAction(),
-		Revision: revision,
-		Via:      string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)),
-	})
+	return mirror.Request{
+		Tenant: c.Tenant(), Repo: c.upstreamRepo(), Revision: revision, By: *c.AuditAction(),
+		Via: string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)),
+	}
+}
+
+// ensureMirrored lets the mirror create the release of the request's revision.
+func (c call) ensureMirrored() error {
+	if m := c.Env.Config.Mirror; m.Allows(c.Tenant(), c.upstreamRepo()) {
+		return c.explainFetch(m.Ensure(c.Context(), c.mirrorRequest()))
+	}
+	return nil
+}
+
+// explainFetch returns an error of the mirror, which may be nil, in the form that clients show.
+func (c call) explainFetch(err error) error {
 	if err == nil {
-		return f, nil
+		return nil
 	}
 	message := c.repo + ": " + messages.FromError(err).Message
 	switch {
 	case model.ReasonOf(err) == upstream.ReasonNoRevision:
-		return nil, notFound(c.Call, revisionNotFound, "%s", message)
+		return notFound(c.Call, revisionNotFound, "%s", message)
 	case model.CodeOf(err) == model.CodeNotFound:
-		return nil, notFound(c.Call, repoNotFound, "%s", message)
+		return notFound(c.Call, repoNotFound, "%s", message)
 	}
 	c.HTTP.Response.Header.Set("X-HF-Warning", c.filesURL()+"; "+headerText(message)) // see advise
-	return nil, err
+	return err
 }
 
-// sendFetched is send for a commit that is being fetched.
-func (c call) sendFetched(f *mirror.Fetch) (err error) {
-	r := &messages.Release{Directory: c.directory(), Name: f.Commit, Id: f.Commit, CreatedUnixMs: c.Start.UnixMilli()}
-	for _, file := range f.Files {
-		r.SizeBytes += uint64(file.Size)
-	}
-	defer func() { c.recordStep(c.step, r, err) }()
-	c.HTTP.Response.Header.Set("X-Repo-Commit", f.Commit)
-	switch c.resource {
-	case "resolve":
-		if found := upstream.WithPrefix(f.Files, c.path); len(found) > 0 && found[0].Path == c.path {
-			return c.sendFetchedFile(f, found[0])
+// sendMirroredRefs is sendRefs for a repository that may not be mirrored yet.
+func (c call) sendMirroredRefs() error {
+	if err := c.ensureMirrored(); err != nil {
+		if all, _ := c.releases.List(c.Context(), c.directory()); len(all) == 0 {
+			return err
 		}
-		return c.noEntry(r)
-	case "tree":
-		return c.sendFetchedTree(r, f.Files)
-	case "paths-info":
-		return c.sendFetchedPaths(r, f.Files)
-	case "commits":
-		return c.sendCommits(r)
+		c.HTTP.Response.Header.Del("X-Error-Code") // only main is missing
 	}
-	siblings := make([]sibling, len(f.Files))
-	for i, file := range f.Files {
-		siblings[i] = sibling{Path: file.Path, Size: uint64(file.Size)}
-	}
-	return c.answer(map[string]any{
-		"id": c.repo, "sha": f.Commit, "lastModified": createdAt(r), "siblings": siblings, "tags": []string{},
-		"private": true,
-	})
+	return c.sendRefs(c.Env.Config.Mirror.Refs(c.Context(), c.mirrorRequest()))
 }
 
-func fetchedEntry(file upstream.File) entry {
-	e := entry{Type: "file", Path: file.Path, Size: uint64(file.Size), OID: file.ID[:40]}
-	switch file.Algorithm {
-	case upstream.SHA256:
-		e.LFS = newLFSEntry(file.Sum, e.Size)
-	case upstream.CRC32C:
-		e.CRC32C = file.Sum
-	}
-	return e
+// upstreamTree is a store in which a mirrored release has all files of its commit. The rows have no content.
+type upstreamTree struct {
+	releases.Store
+	*mirror.Commit
+	stored *messages.Release
 }
 
-func (c call) sendFetchedTree(r *messages.Release, all []upstream.File) error {
-	var entries []entry
-	prefix, previous, recursive := model.AsDirectory(c.path), "", c.recursive()
-	for _, file := range upstream.WithPrefix(all, prefix) {
-		listed := true
-		for i := len(prefix); i < len(file.Path) && listed; i++ {
-			if file.Path[i] != '/' {
-				continue
-			}
-			if !strings.HasPrefix(previous, file.Path[:i+1]) {
-				entries = append(entries, directoryEntry(r, file.Path[:i]))
-			}
-			listed = recursive
-		}
-		if listed {
-			entries = append(entries, fetchedEntry(file))
-		}
-		if len(entries) > maxFetchedEntries {
-			return model.Errorf(model.CodeOverloaded, "read hub", "%s is still being fetched; try again", c.repo)
-		}
-		previous = file.Path
-	}
-	if entries == nil {
-		return c.noEntry(r)
-	}
-	return c.sendEntries(r, entries, false)
-}
-
-func (c call) sendFetchedPaths(r *messages.Release, all []upstream.File) error {
-	paths, err := c.readPaths()
+// showWhole makes the call see the whole commit of a mirrored release, and returns the release as clients know it.
+func (c *call) showWhole(r *messages.Release) (*messages.Release, error) {
+	commit, err := c.Env.Config.Mirror.Commit(c.Context(), c.mirrorRequest(), r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	entries := []entry{}
-	for _, path := range paths {
-		path = strings.Trim(path, "/")
-		if found := upstream.WithPrefix(all, path); len(found) > 0 && found[0].Path == path {
-			entries = append(entries, fetchedEntry(found[0]))
-		} else if len(upstream.WithPrefix(all, path+"/")) > 0 {
-			entries = append(entries, directoryEntry(r, path))
-		}
-	}
-	return c.sendEntries(r, entries, false)
+	c.mirrored = &upstreamTree{c.releases.Store, commit, r}
+	c.releases.Store, r = c.mirrored, proto.CloneOf(r)
+	r.Id, r.Files, r.SizeBytes, r.UpstreamFiles = commit.ID, uint64(len(commit.Files)), uint64(commit.SizeBytes()), 0
+	return r, nil
 }
 
-func (c call) sendFetchedFile(f *mirror.Fetch, file upstream.File) error {
-	h, etag := &c.HTTP.Response.Header, `"`+file.ID+`"`
+// List returns a page of the commit.
+func (t *upstreamTree) List(_ context.Context, q *messages.List) (*messages.ListReply, error) {
+	page, dir, last := &messages.ListReply{}, t.stored.Directory, q.After
+	prefix, limit := strings.TrimPrefix(q.Prefix, dir), int(cmp.Or(q.Limit, model.MaxListLimit))
+	for _, file := range upstream.WithPrefix(t.Files, prefix) {
+		path := dir + file.Path
+		folder, _, grouped := strings.Cut(file.Path[len(prefix):], "/")
+		if grouped = grouped && q.Delimiter != ""; grouped {
+			path = dir + prefix + folder + "/"
+		}
+		switch {
+		case path <= last:
+			continue
+		case len(page.Files)+len(page.Prefixes) == limit:
+			page.Next = last
+			return page, nil
+		case grouped:
+			page.Prefixes = append(page.Prefixes, path)
+		default:
+			row := &messages.FileRow{SizeBytes: uint64(file.Size), Meta: map[string]string{listedOID: file.Sum}}
+			page.Files = append(page.Files, &messages.ListedFile{Path: path, Row: row})
+		}
+		last = path
+	}
+	return page, nil
+}
+
+// listedOID is the metadata entry with the upstream's hash in a row of upstreamTree. No stored row can have this key,
+// because it is not UTF-8.
+const listedOID = "\xffoid"
+
+// oidOf returns the hash by which clients know a file: the one that an upstream has listed, or else its SHA-256.
+func oidOf(row *messages.FileRow) string {
+	return cmp.Or(row.GetMeta()[listedOID], sha256Of(row))
+}
+
+// maxCardFileBytes limits a file that is fetched only to describe its repository.
+const maxCardFileBytes = 1 << 20
+
+// open is card.Files.Open for a file that the release lacks. It fetches small files, but no weights.
+func (t *upstreamTree) open(ctx context.Context, name string) (*io.SectionReader, error) {
+	file, listed := t.File(name)
+	if !listed || file.Size > maxCardFileBytes || strings.Contains(name, ".safetensors") {
+		return nil, nil
+	}
+	r, err := t.Open(ctx, file, 0, file.Size)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	var content []byte
+	err = r.Send(func(p []byte) error { content = append(content, p...); return nil })
+	return io.NewSectionReader(bytes.NewReader(content), 0, file.Size), err
+}
+
+// storedRow returns the row of a file of the commit, or nil if the release lacks it.
+func (t *upstreamTree) storedRow(ctx context.Context, path string) (*messages.FileRow, error) {
+	file, _ := t.File(path)
+	found, err := t.In(ctx, t.stored, file)
+	return found.GetRow(), err
+}
+
+// sendFetched answers with a file that its release lacks. GET fetches it.
+func (c call) sendFetched(etag string) error {
+	file, _ := c.mirrored.File(c.path)
+	h := &c.HTTP.Response.Header
 	h.Set("ETag", etag)
-	h.Set("X-Linked-Etag", etag)
-	h.Set("X-Linked-Size", strconv.FormatInt(file.Size, 10))
 	h.SetContentType("application/octet-stream")
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
-	switch {
-	case c.HTTP.IsHead() && c.revision != f.Commit: // see sendFile
-		h.Set("Location", c.filesURL()+f.Commit+"/"+escape(c.path))
-		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
-		return nil
-	case c.HTTP.IsHead():
+	c.adaptDownload(file.Size == 0)
+	if c.HTTP.IsHead() {
 		h.SetContentLength(int(file.Size))
 		return nil
 	}
 	span, status := parse.Span{To: file.Size}, fasthttp.StatusOK
-	if c.Headers.Range != nil && cmp.Or(string(c.Headers.IfRange), etag) == etag {
+	if c.Headers.Range != nil && file.Size > 0 && cmp.Or(string(c.Headers.IfRange), etag) == etag {
 		spans, err := parse.Range(c.Headers.Range, file.Size)
 		if err != nil {
 			return err
@@ -176,9 +183,9 @@ func (c call) sendFetchedFile(f *mirror.Fetch, file upstream.File) error {
 			span, status = spans[0], fasthttp.StatusPartialContent
 		}
 	}
-	content, err := f.Open(c.BaseContext(), file, span.From, span.To)
+	content, err := c.mirrored.Open(c.BaseContext(), file, span.From, span.To)
 	if err != nil {
-		return err
+		return c.explainFetch(err)
 	}
 	if status == fasthttp.StatusPartialContent {
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", span.From, span.To-1, file.Size))

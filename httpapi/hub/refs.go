@@ -13,12 +13,13 @@ import (
 	"tiercel/cluster/release"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
 
 // sendRefs answers with the branches and the tags. No rule deletes what it lists, so the name of a release counts as a
-// tag only if the release is kept or has a tag.
-func (c call) sendRefs() error {
+// tag only if the release is kept or has a tag. It adds those of an upstream that are not mirrored yet.
+func (c call) sendRefs(remote upstream.Refs) error {
 	type ref struct {
 		Name   string `json:"name"`
 		Ref    string `json:"ref"`
@@ -29,12 +30,14 @@ func (c call) sendRefs() error {
 		return err
 	}
 	refs := map[string][]ref{"branches": {}, "tags": {}, "converts": {}, "pullRequests": {}}
+	mirrored := map[string]bool{}
 	for _, r := range all {
 		names, id := r.Tags, releases.CommitID(r)
 		if releases.HasOwnName(r) && (r.Keep || len(r.Tags) > 0) && !slices.Contains(r.Tags, r.Name) {
 			names = append([]string{r.Name}, names...)
 		}
 		for _, name := range names {
+			mirrored[name] = true
 			refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, id})
 		}
 		for _, name := range r.Branches {
@@ -42,6 +45,16 @@ func (c call) sendRefs() error {
 		}
 		if r.Current {
 			refs["branches"] = slices.Insert(refs["branches"], 0, ref{mainRevision, "refs/heads/" + mainRevision, id})
+		}
+	}
+	for _, r := range remote.Branches {
+		if !mirrored[r.Name] {
+			refs["branches"] = append(refs["branches"], ref{r.Name, "refs/heads/" + r.Name, r.TargetCommit})
+		}
+	}
+	for _, r := range remote.Tags {
+		if !mirrored[r.Name] {
+			refs["tags"] = append(refs["tags"], ref{r.Name, "refs/tags/" + r.Name, r.TargetCommit})
 		}
 	}
 	return c.answer(refs)

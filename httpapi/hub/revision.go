@@ -19,6 +19,7 @@ type call struct {
 	releases releases.Service
 	memory   *request.Share // held until the handler returns
 	step     loadStep
+	mirrored *upstreamTree // nil unless a mirrored release is read
 }
 
 // ref returns the request's revision in the form that package releases accepts.

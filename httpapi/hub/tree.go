@@ -27,8 +27,6 @@ type entry struct {
 	Size uint64    `json:"size"`
 	OID  string    `json:"oid"`
 	LFS  *lfsEntry `json:"lfs,omitempty"`
-	// CRC32C lets a mirror check a file that has no SHA-256. It is not part of the protocol.
-	CRC32C string `json:"crc32c,omitempty"`
 	// LastCommit is the listed release, because a file has no history. HfFileSystem.modified fails without it.
 	LastCommit *lastCommit `json:"lastCommit,omitempty"`
 }
@@ -52,9 +50,12 @@ func newLFSEntry(sum string, size uint64) *lfsEntry {
 }
 
 func fileEntry(path string, row *messages.FileRow) entry {
-	sum := sha256Of(row)
-	oid := fmt.Sprintf("%.40s", sum) // has the length of Git's hash; clients verify lfs.oid
-	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: oid, LFS: newLFSEntry(sum, row.GetSizeBytes())}
+	sum := oidOf(row)
+	e := entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: fmt.Sprintf("%.40s", sum)}
+	if sum != e.OID { // a SHA-256 is cut to the length of Git's hash; clients verify lfs.oid
+		e.LFS = newLFSEntry(sum, e.Size)
+	}
+	return e
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
@@ -70,7 +71,7 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 			entries[i].LastCommit = last
 		}
 		if e.Type == "file" && !c.May(access.Read, access.File, c.directory()+e.Path) {
-			entries[i].LFS, entries[i].CRC32C, entries[i].OID = nil, "", last.ID
+			entries[i].LFS, entries[i].OID = nil, last.ID
 		}
 	}
 	return c.answer(entries)

@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
 
@@ -51,5 +53,29 @@ func TestSiblings_AreCompleteOrAbsent(t *testing.T) {
 			&messages.Release{Directory: "/m/", Files: uint64(files)}, func(string) bool { return false })
 		require.NoError(t, err)
 		assert.Len(t, all, want)
+	}
+}
+
+func TestUpstreamTree_ListsEachEntryOnceAcrossPages(t *testing.T) {
+	tree := &upstreamTree{Commit: &mirror.Commit{}, stored: &messages.Release{Directory: "/d/"}}
+	for _, path := range []string{"a.x", "a/b", "a/c/d", "a/c/e", "a0"} {
+		tree.Files = append(tree.Files, upstream.File{Path: path})
+	}
+	for q, want := range map[*messages.List][]string{
+		{Delimiter: "/"}:                  {"/d/a.x", "/d/a/", "/d/a0"},
+		{Prefix: "/d/a/", Delimiter: "/"}: {"/d/a/b", "/d/a/c/"},
+		{Prefix: "/d/a/"}:                 {"/d/a/b", "/d/a/c/d", "/d/a/c/e"},
+	} {
+		var got []string
+		q.Limit = 1
+		for range want {
+			page, _ := tree.List(t.Context(), q)
+			got, q.After = append(got, page.Prefixes...), page.Next
+			for _, f := range page.Files {
+				got = append(got, f.Path)
+			}
+		}
+		assert.Equal(t, want, got)
+		assert.Empty(t, q.After)
 	}
 }

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
 
@@ -42,6 +44,11 @@ func (r *request) stat(o *object) (*messages.FileRow, error) {
 // existing is stat with S3's errors and headers for a missing version or a delete marker.
 func (r *request) existing(o *object) (*messages.FileRow, error) {
 	row, err := r.stat(o)
+	if o.address == nil {
+		err = r.Mirror.ExplainMissing(r.ctx, r.releases().Tenant, o.path, err)
+	} else if model.CodeOf(err) == model.CodeNotFound {
+		err = cmp.Or(releases.CheckComplete(o.address.Release), err)
+	}
 	return row, r.versionError(o, err)
 }
 

@@ -17,6 +17,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -73,6 +74,7 @@ type Config struct {
 	// Buckets is shared with the node's other interfaces. If it is nil, New creates one.
 	Buckets *BucketCache
 	Leases  *releases.Leases // shared with the hub
+	Mirror  *mirror.Mirror   // may be nil
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(who *model.Principal, a api.AuditRecord)
 	// Audit, if not nil, is called concurrently for each other record. who is nil for an unsigned request.

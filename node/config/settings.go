@@ -227,7 +227,7 @@ var settings = []setting{
 			"*.DOMAIN for subdomains",
 		parse: func(s *Server, v string) error { s.Hub.Upstream.RedirectHosts = splitList(v); return nil }},
 	{name: "hub-max-size", value: "200GiB", parse: parseHubMaxSize,
-		usage: "`BYTES` of the largest commit that is fetched"},
+		usage: "`BYTES` that the mirror stores of one commit"},
 	{name: "hub-refresh", value: "1h", parse: parseHubRefresh,
 		usage: "`DURATION` after which a request for main checks the upstream for a new commit, or never"},
 	{name: "hub-spread", value: "false", boolean: true,

@@ -63,6 +63,6 @@ func (s *serving) serveS3() error {
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Buckets: s.policies, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 		Audit: s.auditS3, AdmitAudit: s.admitS3, WithAuthor: s.withS3Author, Watched: s.watched,
-		Sessions: sessions, Leases: s.http.Leases(),
+		Sessions: sessions, Leases: s.http.Leases(), Mirror: s.mirror,
 	}))
 }

@@ -155,8 +155,8 @@ type serving struct {
 	ofFiles     atomic.Pointer[[]*messages.Warning] // the last result of fileWarnings
 	replayer    *recovery.Replayer
 	links       *nodeLinks
-	mirror      *mirror.Mirror // nil: off
-	tracer      trace.Tracer   // nil: off
+	mirror      *mirror.Mirror
+	tracer      trace.Tracer // nil: off
 	closeTraces func()
 
 	// The stages of the start, closed in this order.

@@ -18,6 +18,7 @@ func (s *serving) tasks() []task.Task {
 		{Name: "download-pacing", Run: s.http.Pace},
 		{Name: "file-warnings", Run: s.watchFileWarnings},
 		{Name: "key-versions", Run: sec.keys.Run, After: s.printedReady},
+		{Name: "mirror", Run: s.runMirror},
 		{Name: "receive-windows", Run: s.windows.Run},
 		{Name: "replay", Run: s.replayer.Run, After: s.printedReady},
 		{Name: "revocations", Run: s.http.Recheck},
@@ -34,7 +35,6 @@ func (s *serving) tasks() []task.Task {
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
 	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
 	addIf(sec.local != nil && sec.local.Socket != "", task.Task{Name: "local-token", Run: sec.local.Serve})
-	addIf(s.mirror != nil, task.Task{Name: "mirror", Run: s.runMirror})
 	addIf(sec.certs.Nodes() != nil, task.Task{Name: "removed-nodes", Run: s.excludeRemoved})
 	return append(tasks, sec.reloads...)
 }

@@ -130,7 +130,7 @@ func (c *State) ReleaseDirectories(tenant string, m *messages.ReleaseDirectories
 	}
 	slices.Sort(dirs)
 	dirs = slices.Compact(dirs)
-	return &messages.ReleaseDirectories{Directories: dirs[:min(len(dirs), limit)]}
+	return &messages.ReleaseDirectories{Origin: c.Origin(tenant, m.Prefix), Directories: dirs[:min(len(dirs), limit)]}
 }
 
 // ArrivesOverLink reports whether a link waits for the files of a release.

@@ -173,7 +173,10 @@ var refusals = map[Reason]refusal{
 		"the directory has {releases} releases, which is the limit; delete some with 'tiercel release rm', or keep " +
 			"only the newest and the tagged ones with 'tiercel lifecycle set {directory} --keep-releases 100'"},
 	"replaces_current": {model.CodeConflict,
-		"the release {release} is current, so an inactive release cannot replace it"},
+		"replacing the release {release} would change whether it is current"},
+	"mirrored": {model.CodePermissionDenied,
+		"{directory} is mirrored from an upstream hub, and is read-only; publish under another name"},
+	"not_mirrored": {model.CodePermissionDenied, "{directory} has had local releases, so it is not mirrored"},
 	"tags_contested": {model.CodeConflict,
 		"too many releases have these tags; move them one at a time with 'tiercel release tag --move'"},
 	model.ReasonTagExists: {model.CodeConflict,

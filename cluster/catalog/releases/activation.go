@@ -199,7 +199,9 @@ func (c *State) run(e core.Entry, a *activation, deleted release.Deletions, paus
 func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *messages.CommandResult {
 	tenant := a.Request.Tenant
 	if res == nil {
-		c.SealStaging(tenant, a.Request.From)
+		if !grows(a) {
+			c.SealStaging(tenant, a.Request.From)
+		}
 		c.StoreActivation(a)
 		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Key}
 	}

@@ -24,19 +24,28 @@ func (c *State) Binding(tenant, dir, ref string) *messages.BindingRow {
 
 // bind records the id, the name and the tags of a stored release. Branches are meant to move, so they have no bindings.
 func (c *State) bind(tenant string, r *messages.Release) {
+	c.bindOrigin(tenant, r)
 	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
 		old := c.Binding(tenant, r.Directory, ref)
 		row := &messages.BindingRow{Name: !model.IsReleaseID(ref), Keys: old.GetKeys()}
 		if !row.Name {
-			row.Digest = r.Digest
+			row.Digest, row.UpstreamFiles = boundDigest(r, ref), r.UpstreamFiles
 		}
 		if ref == r.Id && !slices.Contains(row.Keys, r.Key) {
 			row.Keys = append(row.Keys, r.Key)
-		} else if old != nil {
+		} else if old != nil && (old.Digest != "" || row.Digest == "") {
 			continue
 		}
 		table.Bindings.Put(c, bindingName(tenant, r.Directory, ref), row)
 	}
+}
+
+// boundDigest returns the digest that the id or the upstream commit of a release means, or "" if that is not known.
+func boundDigest(r *messages.Release, ref string) string {
+	if ref != r.Id && r.Partial() {
+		return ""
+	}
+	return r.Digest
 }
 
 // unbindKey records that the id of a release no longer leads to its rows.
@@ -78,8 +87,9 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		if !model.IsReleaseID(ref) {
 			continue
 		}
-		switch row := c.Binding(tenant, r.Directory, ref); {
-		case row != nil && row.Digest != r.Digest,
+		switch row, digest := c.Binding(tenant, r.Directory, ref), boundDigest(r, ref); {
+		case row != nil && row.UpstreamFiles != r.UpstreamFiles,
+			row.GetDigest() != "" && digest != "" && row.Digest != digest,
 			c.boundAbove(tenant, r.Directory, ref), c.boundBelow(tenant, r.Directory, ref):
 			return refusal.New(model.ReasonIDBound, "release", ref)
 		case len(row.GetKeys()) >= model.MaxEqualReleases && !slices.Contains(row.Keys, r.Key):

@@ -52,6 +52,9 @@ func (c *State) checkFile(
 	if len(f.Row.SHA256()) == 0 {
 		return refusal.New(model.ReasonUnhashed, "directory", cmp.Or(m.From, m.Directory))
 	}
+	if refused := c.checkFileBinding(a, f); refused != nil {
+		return refused
+	}
 	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {
 		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))
 	}
@@ -154,6 +157,9 @@ func checkExpected(m *messages.ChangeRelease, r *messages.Release) *messages.Com
 
 // countFile accounts for a plain file that will be deleted.
 func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	if grows(a) && c.fileIn(a, baseOf(a), f) != nil {
+		return
+	}
 	if m := a.Request; !c.inSource(a, f.Path) && c.Linker.PlanPath(a, &PlannedFile{Path: f.Path, Plain: f.Row}) {
 		rows := c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
 		if (a.Kind == messages.ActivationRow_RECEIVED || m.Commit) && c.mayPause(e, a) {

@@ -61,6 +61,9 @@ func (c *State) deletionsOf(a *activation) release.Deletions {
 // commitPage is Page for the files that the release of a commit will have.
 func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*messages.ListedFile, next string) {
 	files, next = c.Page(a.Request.Tenant, a.Request.From, a.Cursor)
+	if grows(a) {
+		files = slices.DeleteFunc(files, func(f *messages.ListedFile) bool { return f.Row.Version > a.Began })
+	}
 	base, baseNext := c.Page(a.Request.Tenant, baseOf(a), a.Cursor)
 	if next == "" || baseNext != "" && baseNext < next {
 		next = baseNext
@@ -74,7 +77,8 @@ func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*m
 }
 
 func (c *State) inSource(a *activation, path string) bool {
-	return c.Exists(namespace.FileKey(a.Request.Tenant, sourceOf(a)+path))
+	key := namespace.FileKey(a.Request.Tenant, sourceOf(a)+path)
+	return c.Exists(key) && (!grows(a) || c.FileAt(key).GetVersion() <= a.Began)
 }
 
 // inherited reports whether a file of the new release comes from the base of a commit.

@@ -30,7 +30,7 @@ func (c *State) checkName(m *messages.ChangeRelease, replaced *messages.Release)
 		return c.checkNewName(m)
 	case replaced == nil:
 		return noRelease(m.Directory, m.Name)
-	case replaced.Current && m.Inactive:
+	case replaced.Current && m.Inactive, m.ByMirror && !replaced.Current && !m.Inactive: // it must not undo a rollback
 		return refusal.New("replaces_current", "release", m.Name)
 	}
 	return nil

@@ -81,6 +81,9 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 			return nil
 		}}
 	}
+	if a.Pass == messages.ActivationRow_WRITE && a.Release.Mirrored() {
+		return over(storeOf(a), c.writeMirrored)
+	}
 	if skipsPass(a) {
 		return Pass{}
 	}
@@ -136,7 +139,8 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 	}
 	a.Release = &messages.Release{
 		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author, PushedTo: m.Branch,
-		Parent: cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
+		UpstreamFiles: m.UpstreamFiles,
+		Parent:        cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
 	}
 	if m.From != "" {
 		a.Release.Staged = release.Hash(m.From)
@@ -156,6 +160,11 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 	}
 	if refused := cmp.Or(c.checkName(m, known), c.checkRequestedRefs(a, known)); refused != nil {
 		return refused
+	}
+	if grows(a) {
+		a.Base, a.Release.Parent = known.Key, known.Parent
+	} else if current := c.head(m); m.ByMirror && current.Mirrored() {
+		a.Release.Parent = current.Name // its id changes as it grows
 	}
 	if ended == nil && m.Commit {
 		return c.beginCommit(a, deleted)
@@ -179,7 +188,9 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 		}
 		return c.endChecks(e, a)
 	case messages.ActivationRow_CLEAR:
-		c.EndStaging(e, m.Tenant, m.From)
+		if !grows(a) {
+			c.EndStaging(e, m.Tenant, m.From)
+		}
 		if a.Repeats != "" {
 			return &messages.CommandResult{Version: e.Index, Release: c.NamedRelease(m.Tenant, m.Directory, m.Name)}
 		}
@@ -284,6 +295,9 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	if created {
 		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, c.DirRow(tenant, r.Directory).GetLastOrder()+1
 		r.Tags, r.Branches, r.Keep = known.GetTags(), known.GetBranches(), r.Keep || known.GetKeep()
+		if grows(a) {
+			r.CreatedUnixMs, r.Order = known.CreatedUnixMs, known.Order
+		}
 		if r.PushedTo != "" {
 			r.Branches = []string{r.PushedTo}
 		}

@@ -16,6 +16,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	if release.CheckChange(m) != nil {
 		return refusal.BadField("release")
 	}
+	if refused := c.checkOrigin(m); refused != nil {
+		return refused
+	}
 	if refused := c.checkAllowance(e, m); refused != nil {
 		return refused
 	}
@@ -152,16 +155,16 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 	c.observeRecord(e, tenant, r.Directory, r, nil)
 	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
 	c.indexRecord(e, tenant, r.Directory, r, nil)
-	c.retire(e, tenant, r)
-}
-
-// retire completes the deletion of a release whose record was removed or overwritten.
-func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
 	current := c.CurrentName(tenant, r.Directory)
 	if current == r.Name {
 		current = ""
 	}
 	c.SetCurrent(e, tenant, r.Directory, current)
+	c.retire(e, tenant, r)
+}
+
+// retire completes the deletion of a release whose record was removed or overwritten.
+func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
 	r.Current, r.Deleted, r.Tags, r.Branches = false, true, nil, nil
 	row := c.KeyRow(tenant, r.Directory, r.Key)
 	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs

@@ -1,9 +1,12 @@
-// Package mirror fetches missing repositories from an upstream hub into releases, and serves their files meanwhile
+// Package mirror fetches the requested files of an upstream hub into releases, and serves them as they arrive
 // (docs/operations/hub-mirror.md).
 //
-// The nodes cooperate through the catalog only. A fetch has a staging area, and a record with its file list and its
-// locks. Any node may download a file whose lock is free, and continues after the parts that are stored. Locks only
-// prevent duplicate work: a part is never replaced, and a file is created only from verified parts.
+// The release of a commit begins with one file: the listing of the upstream's tree. A requested file is downloaded into
+// the commit's staging area. Then the release is replaced by one that also has the staged files.
 //
-// Read first: mirror.go, then fetch.go.
+// The nodes cooperate through the catalog only. Any node may download a file whose lock is free, and continues after
+// the parts that are stored. Locks only prevent duplicate work: a part is never replaced, and a file is created only
+// from verified parts.
+//
+// Read first: revision.go, commit.go, then transfer.go.
 package mirror

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"log/slog"
 	"net/url"
 	"sync/atomic"
 	"testing"
@@ -24,16 +23,16 @@ import (
 	"tiercel/messages"
 )
 
-var twoParts = upstream.File{Path: "f", Size: 2 * firstPartBytes, ID: "id"}
+var twoParts = upstream.File{Path: "f", Size: 2 * firstPartBytes, Sum: "id"}
 
 // stagedStore has no release, and uploads with the version 1 and at most one part.
 type stagedStore struct {
 	Store
-	part               *messages.ListedFile
-	whole              atomic.Pointer[messages.FileRow] // the verified file
-	readErr, renewErr  error
-	terms              []uint64 // of the leases
-	discarded, aborted bool
+	part              *messages.ListedFile
+	whole             atomic.Pointer[messages.FileRow] // the verified file
+	readErr, renewErr error
+	terms             []uint64 // of the leases
+	aborted           bool
 }
 
 func (s *stagedStore) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {
@@ -46,7 +45,7 @@ func (s *stagedStore) Query(_ context.Context, q *messages.Query) (*messages.Que
 		parts.Parts = append(parts.Parts, s.part)
 	}
 	uploads := &messages.UploadsPage{Uploads: []*messages.ListedUpload{upload}}
-	return &messages.QueryReply{Parts: parts, Uploads: uploads}, nil
+	return &messages.QueryReply{Parts: parts, Uploads: uploads, ReleaseDirectories: &messages.ReleaseDirectories{}}, nil
 }
 
 func (s *stagedStore) Stat(context.Context, string, string, bool) (*messages.StatReply, error) {
@@ -70,9 +69,8 @@ func (s *stagedStore) OpenExtents(_ context.Context, _ []*messages.Extent, from,
 	return io.NopCloser(bytes.NewReader(make([]byte, to-from)))
 }
 
-func (s *stagedStore) ChangeRelease(_ context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
-	s.discarded = m.Action == messages.ChangeRelease_DISCARD
-	return &messages.CommandResult{}, nil
+func (*stagedStore) List(context.Context, *messages.List) (*messages.ListReply, error) {
+	return &messages.ListReply{}, nil
 }
 
 func (s *stagedStore) ChangeMultipart(
@@ -87,23 +85,17 @@ func (s *stagedStore) ChangeMultipart(
 	return &messages.CommandResult{}, nil
 }
 
-// stagedFetch returns a fetch that has stored the first part of twoParts, and is transferring the second.
-func stagedFetch(t *testing.T) (*stagedStore, *Fetch) {
+// stagedFetch returns a commit that has stored the first part of twoParts, and is transferring the second.
+func stagedFetch(t *testing.T) (*stagedStore, *Commit) {
 	s := &stagedStore{
 		part: &messages.ListedFile{Path: multipart.PartName(1), Row: &messages.FileRow{SizeBytes: firstPartBytes}},
 	}
-	settings := Settings{Upstream: upstream.Config{URL: &url.URL{}}}
-	m := New(env.Live{}, settings, s, slog.New(slog.DiscardHandler), func(api.AuditRecord) {})
-	m.ctx, m.lookups = t.Context(), map[key]*lookup{}
-	f := &Fetch{
-		Commit: "c", m: m, done: make(chan struct{}),
-		transfers: map[string]chan struct{}{twoParts.Path: make(chan struct{})},
-	}
-	f.req.Repo, _ = mirroring.ParseRepo("o/n")
-	f.ctx, f.fail = context.WithCancelCause(m.ctx)
-	f.record = record{f.upload("record"), m}
-	require.NoError(t, f.record.Find(t.Context()))
-	return s, f
+	m := New(env.Live{}, Settings{
+		Upstream: upstream.Config{URL: &url.URL{}}, Allow: mirroring.AllowList{repo.Name}, Tenants: []string{tenant},
+	}, s, quiet, func(api.AuditRecord) {})
+	c := &Commit{ID: "c", m: m, req: Request{Tenant: tenant, Repo: repo}}
+	m.ctx, m.downloads.jobs = t.Context(), map[key]*job[struct{}]{c.req.key("c/f"): {done: make(chan struct{})}}
+	return s, c
 }
 
 func TestSend_CompletesARangeOnlyIfItsContentIsVerified(t *testing.T) {
@@ -116,11 +108,12 @@ func TestSend_CompletesARangeOnlyIfItsContentIsVerified(t *testing.T) {
 			time.AfterFunc(time.Minute, func() {
 				assert.EqualValues(t, 9, sent.Load(), "single bytes prevent a timeout")
 				if upload == "" {
-					f.err = twoParts.Mismatch()
-					close(f.done)
+					job := f.start(twoParts)
+					job.err = twoParts.Mismatch()
+					close(job.done)
 					return
 				}
-				meta := map[string]string{upstream.MetaID: twoParts.ID, multipart.MetaUpload: upload}
+				meta := map[string]string{upstream.MetaID: twoParts.Sum, multipart.MetaUpload: upload}
 				s.whole.Store(&messages.FileRow{SizeBytes: uint64(twoParts.Size), Meta: meta})
 			})
 			err = r.Send(func(p []byte) error { sent.Add(int64(len(p))); return nil })
@@ -140,21 +133,6 @@ func TestOpen_LetsTheClientRetryBeforeItTimesOut(t *testing.T) {
 	})
 }
 
-func TestFinish_KeepsStagedContentForARetryOrAQuarantine(t *testing.T) {
-	for code, discards := range map[model.Code]bool{
-		model.CodeUnavailable: false, model.CodeCorrupt: false, model.CodeQuotaExceeded: true, model.CodeNotFound: true,
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s, f := stagedFetch(t)
-			f.finish(model.Errorf(code, op, "failed"))
-			assert.Equal(t, discards, s.discarded, code)
-			assert.Error(t, f.ctx.Err(), "the other transfers end")
-			_, err := f.m.join(f.req, f.Commit)
-			assert.ErrorContains(t, err, "failed", "the next request does not fetch again")
-		})
-	}
-}
-
 func TestHashStored_StartsAgainOnlyIfAPartIsLost(t *testing.T) {
 	for _, c := range []struct {
 		part    int32
@@ -167,7 +145,7 @@ func TestHashStored_StartsAgainOnlyIfAPartIsLost(t *testing.T) {
 	} {
 		s, f := stagedFetch(t)
 		s.part.Path, s.readErr = multipart.PartName(c.part), c.readErr
-		_, err := f.hashStored(t.Context(), f.record.Upload, io.Discard)
+		_, err := f.hashStored(t.Context(), f.downloadOf(twoParts).Upload, io.Discard)
 		assert.True(t, isTransient(err), c)
 		assert.Equal(t, c.aborts, s.aborted, c)
 	}
@@ -184,36 +162,8 @@ func TestWithLock_StopsTheWorkOnlyIfTheLockIsLost(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), lockTerm-time.Second)
 			defer cancel()
 			work := func(ctx context.Context) error { return f.m.env.Wait(ctx, nil) }
-			assert.ErrorIs(t, f.record.withLock(ctx, driverLock, work), want)
+			assert.ErrorIs(t, f.downloadOf(twoParts).withLock(ctx, work), want)
 			assert.Zero(t, s.terms[len(s.terms)-1], "the lock is released")
-		})
-	}
-}
-
-func TestWithLock_DoesNoWorkDuringAQuarantine(t *testing.T) {
-	for age, works := range map[time.Duration]bool{quarantine / 2: false, 2 * quarantine: true} {
-		s, f := stagedFetch(t)
-		s.part.Path, s.part.Row.ModifiedUnixMs = partRejected, time.Now().Add(-age).UnixMilli()
-		worked := false
-		err := f.record.withLock(t.Context(), driverLock, func(context.Context) error { worked = true; return nil })
-		assert.Equal(t, works, worked)
-		assert.Equal(t, works, err == nil)
-	}
-}
-
-func TestStart_FreesItsDownloadSlotAfterSuccessOrFailure(t *testing.T) {
-	for _, fails := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			s, f := stagedFetch(t)
-			file := upstream.File{Path: "other", ID: "id"}
-			if fails {
-				s.part.Path, s.part.Row.ModifiedUnixMs = partRejected, time.Now().UnixMilli()
-			} else {
-				s.whole.Store(&messages.FileRow{Meta: map[string]string{upstream.MetaID: file.ID}})
-			}
-			<-f.start(file, 1)
-			require.Equal(t, fails, f.ctx.Err() != nil)
-			assert.Zero(t, f.m.downloads, "fails: %v", fails)
 		})
 	}
 }

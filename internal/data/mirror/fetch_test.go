@@ -37,8 +37,10 @@ func TestDownload_RequestsAgainOnlyWhatIsNotStored(t *testing.T) {
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.commit("main", content)
+			commit := w.list(w.start(), "main")
 			w.failOnce(c.call, c.err)
-			<-w.fetch(w.start(), "main").done
+			commit.start(commit.Files[0])
+			pass(time.Second)
 			var ranges []string
 			for _, request := range w.hub.Requests("/objects/") {
 				ranges = append(ranges, strings.Fields(request)[1])
@@ -56,177 +58,179 @@ func TestDownload_RequestsAgainOnlyWhatIsNotStored(t *testing.T) {
 func TestDownload_NeverReplacesAPart(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.commit("main", "good")
-		resume, f := w.stall("/objects/"), w.fetch(w.start(), "main")
-		u := f.uploadOf(f.Files[0])
+		resume, c := w.stall("/objects/"), w.list(w.start(), "main")
+		job, u := c.start(c.Files[0]), c.downloadOf(c.Files[0])
+		pass(time.Second)
 		require.NoError(t, u.Find(t.Context()))
 		_, err := u.PutPart(t.Context(), "00001", &model.PutRequest{Size: 4, Body: strings.NewReader("evil")})
 		require.NoError(t, err)
 		resume()
-		<-f.done
-		assert.Equal(t, upstream.ReasonMismatch, model.ReasonOf(f.err))
+		assert.Equal(t, upstream.ReasonMismatch, model.ReasonOf(job.failure()))
 	})
 }
 
-func TestDownload_WrongContentQuarantinesOnlyItsCommitOnAllNodes(t *testing.T) {
+func TestDownload_WrongContentQuarantinesOnlyItsFileOnAllNodes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		forged := w.commit("main", "good")
+		w.hub.Commit(repo.Name, "main", files{"f": "good", "g": "other"})
 		w.hub.Handle("/objects/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "evil") })
-		w.fetch(w.start(), "main")
-		w.hub.Handle("/objects/", nil)
-		_, err := w.find(w.start(), "main")
-		assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
-		next := w.commit("main", "next")
-		assert.Equal(t, next, w.fetch(w.start(), "main").Commit)
-
+		for range 2 {
+			_, err := w.read(w.list(w.start(), "main"), "f")
+			assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
+			w.hub.Handle("/objects/", nil)
+		}
+		_, err := w.read(w.list(w.start(), "main"), "g")
+		assert.NoError(t, err)
 		w.clock.ahead = quarantine
-		w.fetch(w.start(), forged)
-		assert.Equal(t, forged, w.resolve(forged), "the wrong parts are gone")
-		assert.Equal(t, next, w.resolve(model.LatestRelease))
+		assert.Equal(t, "good", w.load(w.start(), "main"))
+	})
+}
+
+func TestOpen_FetchesOnlyItsFileAndNeverReportsOneAsMissing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.hub.Commit(repo.Name, "main", files{"f": "1", "g": "2"})
+		assert.Equal(t, "1", w.load(w.start(), "main"))
+		pass(2 * sweepInterval)
+		assert.Len(t, w.hub.Requests("/objects/"), 1)
+		assert.Empty(t, w.areas())
+		expect := func(code model.Code) {
+			m := w.start()
+			assert.Equal(t, "1", w.load(m, "main"))
+			_, err := w.read(w.list(m, "main"), "g")
+			assert.Equal(t, code, model.CodeOf(err))
+		}
+		w.hub.Handle("/", respond(http.StatusNotFound))
+		expect(model.CodeUnavailable)
+		w.hub.Handle("/", respond(http.StatusBadGateway))
+		expect(model.CodeOverloaded)
+		w.settings = Settings{}
+		expect(model.CodeConflict)
+	})
+}
+
+func TestEnsure_BindsACommitToOneTreeEvenAfterItsDeletion(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		tree := files{"f": "1", "unfetched": "2"}
+		pin := w.hub.Commit(repo.Name, "main", tree)
+		w.load(w.start(), "main")
+		require.NoError(t, w.releases.Delete(t.Context(), repo.Directory(), pin))
+		for _, other := range []files{{"f": "1"}, {"f": "1", "unfetched": "3"}, {"f": "1", "unfetched": "2", "g": ""}} {
+			w.hub.Rewrite(pin, w.hub.Commit(repo.Name, "other", other))
+			_, err := w.find(w.start(), pin)
+			assert.ErrorContains(t, err, "lists other files")
+		}
+		w.hub.Rewrite(pin, w.hub.Commit(repo.Name, "other", tree))
+		assert.Equal(t, "1", w.load(w.start(), pin))
+		assert.Empty(t, w.areas())
 	})
 }
 
 func TestTransfer_DownloadsAFileThatItCannotReuse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.start()
-		w.fetch(m, w.commit("v1", "same"))
-		w.fetch(m, w.commit("v2", "else"))
-		w.fetch(m, w.commit("v3", "same"))
+		for _, content := range []string{"same", "else", "same"} {
+			assert.Equal(t, content, w.load(m, w.commit("v", content)))
+		}
 		assert.Len(t, w.hub.Requests("/objects/"), 2)
 		w.failOnce("copy", errOffline)
-		assert.NotEmpty(t, w.resolve(w.fetch(m, w.commit("v4", "same")).Commit))
-	})
-}
-
-func TestResumeAbandoned_JoinsOnlyRecentAllowedFetchesWithoutADriver(t *testing.T) {
-	for name, change := range map[string]func(*world, *Mirror){
-		"abandoned":   func(_ *world, driver *Mirror) { stop(driver) },
-		"driven":      func(*world, *Mirror) {},
-		"old":         func(w *world, driver *Mirror) { stop(driver); w.clock.ahead = maxResumeAge },
-		"not allowed": func(w *world, driver *Mirror) { stop(driver); w.settings.Allow = nil },
-	} {
-		inWorld(t, func(t *testing.T, w *world) {
-			driver, commit, resume := w.start(), w.commit("v1", "1"), w.stall("/objects/")
-			w.fetch(driver, "v1")
-			change(w, driver)
-			assert.Empty(t, driver.Warnings(), "a shutdown is no failure")
-			m := w.start()
-			pass(sweepInterval + time.Second)
-			assert.Equal(t, name == "abandoned", len(m.fetches) == 1, name)
-			resume()
-			assert.Equal(t, name == "abandoned" || name == "driven", w.resolve("v1") == commit, name)
-			assert.Empty(t, w.resolve(model.LatestRelease), name)
-		})
-	}
-}
-
-func TestFetch_NodesThatBeginTogetherShareOneAreaAndKeepTheirRevisions(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		commit, list, download := w.commit("main", "1"), w.stall("/tree/"), w.stall("/objects/")
-		a, b := w.start(), w.start()
-		for revision, m := range map[string]*Mirror{"main": a, "v1": a, "v2": b, "v3": b} {
-			_, err := m.join(Request{Tenant: tenant, Repo: repo, Revision: revision}, commit)
-			require.NoError(t, err)
-		}
-		_, err := w.find(a, "main")
-		assert.Equal(t, model.CodeOverloaded, model.CodeOf(err), "the files are not listed yet")
-		list()
-		assert.Len(t, w.areas(), 1)
-		download()
-		for _, ref := range []string{model.LatestRelease, mirroring.MainTag, "v1", "v2", "v3"} {
-			assert.Equal(t, commit, w.resolve(ref), ref)
-		}
-		assert.Len(t, w.hub.Requests("/objects/"), 1)
-
-		late, err := b.join(Request{Tenant: tenant, Repo: repo, Revision: commit}, commit)
-		require.NoError(t, err)
-		<-late.done
-		assert.Empty(t, w.areas(), "the commit was already published")
-		assert.Empty(t, append(a.Warnings(), b.Warnings()...))
-	})
-}
-
-func TestFetch_DoesNotOverwriteLocalContentThatArrivesMeanwhile(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		commit, resume, f := w.commit("main", "1"), w.stall("/objects/"), w.fetch(w.start(), "main")
-		local := &model.PutRequest{Tenant: tenant, Path: repo.Directory() + "f", Body: strings.NewReader("")}
-		require.NoError(t, messages.PutError(w.Client.Put(t.Context(), local)))
-		resume()
-		assert.Equal(t, model.CodePermissionDenied, model.CodeOf(f.err))
-		assert.Empty(t, w.resolve(commit))
+		assert.Equal(t, "same", w.load(m, w.commit("v", "same")))
 		assert.Empty(t, w.areas())
 	})
 }
 
-func TestFetch_KeepsWhatAnOperatorSetsMeanwhile(t *testing.T) {
-	for _, c := range []struct{ revision, before string }{
-		{"main", "compose"}, {"main", "PUBLISH"}, {"main", "ACTIVATE"}, {"v1", "PUBLISH"}, {"v1", "TAG"},
+func TestResumeAbandoned_ContinuesOnlyRecentAllowedDownloadsWithoutALock(t *testing.T) {
+	for name, change := range map[string]func(*world, *Mirror){
+		"abandoned":   func(_ *world, first *Mirror) { stop(first) },
+		"locked":      func(*world, *Mirror) {},
+		"old":         func(w *world, first *Mirror) { stop(first); w.clock.ahead = maxResumeAge },
+		"not allowed": func(w *world, first *Mirror) { stop(first); w.settings.Allow = nil },
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
-			m, chosen, commit := w.start(), w.commit("old", "0"), w.commit(c.revision, "1")
-			w.fetch(m, chosen)
-			if c.before == "ACTIVATE" || c.before == "TAG" {
-				w.fetch(m, commit)
-			}
-			w.faults.Store(c.before, func() error {
-				_, err := w.releases.Activate(t.Context(), repo.Directory(), chosen, nil, "v1")
-				return err
-			})
-			_, err := w.find(m, c.revision)
-			assert.True(t, err == nil || c.before == "TAG", "%v: %v", c, err)
-			assert.Equal(t, []string{chosen, chosen, commit},
-				[]string{w.resolve(model.LatestRelease), w.resolve("v1"), w.resolve(commit)}, c)
+			c, resume := w.list(w.start(), w.commit("v1", "1")), w.stall("/objects/")
+			c.start(c.Files[0])
+			pass(time.Second)
+			change(w, c.m)
+			assert.Empty(t, c.m.Warnings(), "a shutdown is no failure")
+			m := w.start()
+			pass(sweepInterval + time.Second)
+			assert.Equal(t, name == "abandoned", m.downloads.running == 1, name)
+			resume()
+			assert.Equal(t, name == "abandoned" || name == "locked", w.published(c.ID) == 1, name)
 		})
 	}
 }
 
-func TestJoin_LimitsTheFetchesOfANode(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		m, resume := w.start(), w.stall("/objects/")
-		for range maxFetches {
-			commit := w.commit("v", "1")
-			assert.Same(t, w.fetch(m, commit), w.fetch(m, commit))
-		}
-		_, err := w.find(m, w.commit("v", "1"))
-		assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
-		resume()
-		assert.NotNil(t, w.fetch(m, "v"))
-	})
-}
-
-func TestFetch_LimitsItsSizeAndItsDownloads(t *testing.T) {
+func TestMirror_NodesThatBeginTogetherShareOneReleaseAndEachDownload(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		all := files{}
-		for i := range smallAtOnce + maxDownloads + 1 {
-			all[strconv.Itoa(i)] = "1"
+		for i := range maxDownloads + 1 {
+			all[fmt.Sprintf("%02d", i)] = strconv.Itoa(i)
 		}
-		commit, resume := w.hub.Commit(repo.Name, "main", all), w.stall("/objects/")
-		w.settings.MaxBytes = int64(len(all) - 1)
-		_, err := w.find(w.start(), "main")
-		assert.Equal(t, model.CodeTooLarge, model.CodeOf(err))
-
-		w.settings.MaxBytes++
-		f := w.fetch(w.start(), "main")
-		assert.Len(t, w.hub.Requests("/objects/"), smallAtOnce)
-		for _, file := range f.Files {
-			go func() { _, _ = f.Open(t.Context(), file, 0, 1) }() // it times out
+		commit, list, download := w.hub.Commit(repo.Name, "main", all), w.stall("/tree/"), w.stall("/objects/")
+		nodes := []*Mirror{w.start(), w.start()}
+		for _, m := range nodes {
+			_, err := w.find(m, "main")
+			assert.Equal(t, model.CodeOverloaded, model.CodeOf(err), "the files are not listed yet")
 		}
-		pass(firstByteTimeout)
-		assert.Len(t, w.hub.Requests("/objects/"), smallAtOnce+maxDownloads)
-		resume()
-		assert.Equal(t, commit, w.resolve(commit))
+		list()
+		for _, m := range nodes {
+			c := w.list(m, "main")
+			for i, file := range c.Files {
+				assert.Equal(t, i < maxDownloads, c.start(file) != nil)
+			}
+		}
+		pass(time.Second)
+		download()
+		pass(retryAfter)
+		assert.Equal(t, commit, w.resolve(mirroring.MainTag))
+		assert.Equal(t, maxDownloads, w.published(model.LatestRelease))
+		assert.Len(t, w.hub.Requests("/objects/"), maxDownloads)
+		assert.Empty(t, w.areas())
+		assert.Empty(t, append(nodes[0].Warnings(), nodes[1].Warnings()...))
 	})
 }
 
-func TestDrive_DownloadsLargeFilesOneAtATimeAndSafetensorsFirst(t *testing.T) {
+func TestEnsure_DoesNotOverwriteLocalContentThatArrivesMeanwhile(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.hub.Handle("/tree/", func(w http.ResponseWriter, _ *http.Request) {
-			rest := fmt.Sprintf(`"type":"file","size":%d,"oid":"%040d"`, smallBytes+1, 0)
-			fmt.Fprintf(w, `[{"path":"a.bin",%s},{"path":"b.safetensors",%[1]s}]`, rest)
+		commit, resume := w.commit("main", "1"), w.stall("/tree/")
+		_, err := w.find(w.start(), "main")
+		require.Error(t, err)
+		local := &model.PutRequest{Tenant: tenant, Path: repo.Directory() + "f", Body: strings.NewReader("")}
+		require.NoError(t, messages.PutError(w.Client.Put(t.Context(), local)))
+		resume()
+		assert.Empty(t, w.resolve(commit))
+	})
+}
+
+func TestEnsure_KeepsARevisionThatIsSetMeanwhile(t *testing.T) {
+	for revision, before := range map[string]string{"main": "ACTIVATE", "v1": "TAG"} {
+		inWorld(t, func(t *testing.T, w *world) {
+			m, chosen := w.start(), w.commit("old", "0")
+			w.commit(revision, "1")
+			w.list(m, chosen)
+			w.faults.Store(before, func() error {
+				_, err := m.releases(tenant).Activate(t.Context(), repo.Directory(), chosen, nil, "v1")
+				return err
+			})
+			assert.Equal(t, chosen, w.list(m, revision).ID)
 		})
-		w.stall("/resolve/")
-		w.fetch(w.start(), w.commit("main", ""))
-		assert.Len(t, w.hub.Requests("b.safetensors"), 1)
-		assert.Empty(t, w.hub.Requests("a.bin"))
+	}
+}
+
+func TestTransfer_LimitsWhatIsStoredOrArrivingOnAnyNode(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.hub.Commit(repo.Name, "main", files{"f": "11", "arriving": "22", "large": "33", "small": "4"})
+		w.settings.MaxBytes = 5
+		w.load(w.start(), "main")
+		resume, a, b := w.stall("arriving"), w.list(w.start(), "main"), w.list(w.start(), "main")
+		a.start(a.Files[0])
+		pass(time.Second)
+		_, err := w.read(b, "large")
+		assert.Equal(t, model.CodeTooLarge, model.CodeOf(err))
+		_, err = w.read(b, "small")
+		assert.NoError(t, err)
+		resume()
+		assert.Equal(t, 3, w.published(a.ID))
+		assert.Empty(t, w.areas())
 	})
 }
 
@@ -239,7 +243,7 @@ func TestRetry_RepeatsOnlyTransientFailuresAFewTimes(t *testing.T) {
 		_, f := stagedFetch(t)
 		for result, want := range cases {
 			calls := 0
-			assert.Equal(t, result, f.retry(func() error { calls++; return result }))
+			assert.Equal(t, result, f.m.retry(t.Context(), func() error { calls++; return result }))
 			assert.Equal(t, want, calls, result)
 		}
 	})
@@ -251,7 +255,7 @@ func TestSend_RetriesAReadButNotAWrite(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, f := stagedFetch(t)
-			s.whole.Store(&messages.FileRow{SizeBytes: 2 * firstPartBytes, Meta: files{upstream.MetaID: twoParts.ID}})
+			s.whole.Store(&messages.FileRow{SizeBytes: 2 * firstPartBytes, Meta: files{upstream.MetaID: twoParts.Sum}})
 			s.readErr = errOffline
 			r, err := f.Open(t.Context(), twoParts, 0, 10)
 			require.NoError(t, err)

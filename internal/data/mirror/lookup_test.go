@@ -11,50 +11,50 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
 )
 
 func withoutStore(t *testing.T) *Mirror {
-	return &Mirror{
-		env: env.Live{}, ctx: t.Context(), log: quiet, lookups: map[key]*lookup{}, failures: map[key]failure{},
-	}
+	m := New(env.Live{}, Settings{}, nil, quiet, nil)
+	m.ctx = t.Context()
+	return m
 }
 
 func TestShare_CachesATransientFailureOnlyBriefly(t *testing.T) {
 	for result, ttl := range map[error]time.Duration{
-		nil: lookupTTL, model.Errorf(model.CodeNotFound, op, "no such repository"): lookupTTL, errOffline: retryAfter,
+		nil: lookupTTL, model.Errorf(model.CodeNotFound, op, "no such repository"): failureTTL, errOffline: retryAfter,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, run := withoutStore(t), func(context.Context) (string, error) { return "", result }
-			first := m.share(key{}, lookupTTL, run)
+			first := m.lookups.share(m, key{}, run)
 			pass(ttl - time.Second)
-			assert.Same(t, first, m.share(key{}, lookupTTL, run), result)
+			assert.Same(t, first, m.lookups.share(m, key{}, run), result)
 			pass(2 * time.Second)
-			assert.NotSame(t, first, m.share(key{}, lookupTTL, run), result)
+			assert.NotSame(t, first, m.lookups.share(m, key{}, run), result)
 		})
 	}
 }
 
-func TestShare_LimitsLookupsUntilTheyTimeOutOrExpire(t *testing.T) {
+func TestShare_LimitsJobsUntilTheyEndOrExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := withoutStore(t)
-		share := func(i int) *lookup {
-			return m.share(key{ref: strconv.Itoa(i)}, lookupTTL, func(ctx context.Context) (string, error) {
-				return "", m.env.Wait(ctx, nil)
+		share := func(i int) *job[string] {
+			return m.lookups.share(m, key{ref: strconv.Itoa(i)}, func(ctx context.Context) (string, error) {
+				m.env.Sleep(ctx, time.Second)
+				return "", errOffline
 			})
 		}
 		for i := range maxLookups {
 			require.NotNil(t, share(i))
 		}
-		assert.NotNil(t, share(0), "it is in flight")
-		_, err := m.cachedCommit(t.Context(), Request{})
+		assert.NotNil(t, share(0), "it is running")
+		_, err := share(-1).wait(t.Context(), m)
 		assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
 
-		pass(lookupTimeout)
-		for i := range maxCachedLookups {
-			m.lookups[key{ref: strconv.Itoa(i)}] = &lookup{expires: time.Now()}
+		pass(time.Second)
+		for i := range maxResults {
+			m.lookups.jobs[key{ref: strconv.Itoa(i)}] = &job[string]{expires: time.Now().Add(time.Second)}
 		}
 		assert.Nil(t, share(-1))
 		pass(time.Second)
@@ -62,60 +62,59 @@ func TestShare_LimitsLookupsUntilTheyTimeOutOrExpire(t *testing.T) {
 	})
 }
 
-func TestFind_ALookupOutlivesItsClient(t *testing.T) {
+func TestEnsure_ALookupOutlivesItsClient(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m, commit, resume := w.start(), w.commit("main", "1"), w.stall("/revision/")
 		_, err := w.find(m, "main")
 		assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
 		resume()
-		assert.Equal(t, commit, w.fetch(m, "main").Commit)
+		assert.Equal(t, commit, w.list(m, "main").ID)
 		assert.Len(t, w.hub.Requests("/revision/main"), 1)
 	})
 }
 
-func TestFind_ARevisionKeepsItsCommitDuringTheFetchOfItsTenant(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.stall("/objects/")
-		old, second := w.commit("main", "1"), w.start()
-		w.fetch(w.start(), "main")
-		moved, elsewhere := w.commit("main", "2"), mirroring.Repo{Kind: "models", Name: "o/else"}
-		for req, want := range map[*Request]string{
-			{Tenant: tenant, Repo: repo, Revision: "main"}:      old,
-			{Tenant: tenant, Repo: repo, Revision: old}:         old,
-			{Tenant: tenant, Repo: repo, Revision: "v1"}:        w.commit("v1", "3"),
-			{Tenant: "other", Repo: repo, Revision: "main"}:     moved,
-			{Tenant: "other", Repo: repo, Revision: old}:        old,
-			{Tenant: tenant, Repo: elsewhere, Revision: "main"}: w.hub.Commit(elsewhere.Name, "main", files{"f": ""}),
-		} {
-			f, err := second.Find(t.Context(), *req)
-			require.NoError(t, err)
-			assert.Equal(t, []string{req.Tenant, want}, []string{f.req.Tenant, f.Commit})
-		}
-		assert.Len(t, w.hub.Requests("/tree/"+old), 2, "once for each tenant")
-	})
+func TestRefresh_MovesMainOnlyAfterItsFilesAreFetchedAndNotAfterARollback(t *testing.T) {
+	for _, rollsBack := range []bool{false, true} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.settings.Refresh = lookupTTL
+			m, old, first := w.start(), w.commit("main", "0"), w.commit("main", "1")
+			w.list(m, old)
+			w.load(m, "main")
+			next, resume := w.hub.Commit(repo.Name, "main", files{"f": "2", "g": "3"}), w.stall("/objects/")
+			pass(w.settings.Refresh)
+			w.list(m, "main")
+			assert.Equal(t, first, w.resolve(model.LatestRelease))
+			want := next
+			if rollsBack {
+				_, err := w.releases.Activate(t.Context(), repo.Directory(), old, nil)
+				require.NoError(t, err)
+				want = old
+			}
+			resume()
+			assert.Equal(t, want, w.resolve(model.LatestRelease))
+			assert.Equal(t, 1, w.published(next))
+		})
+	}
 }
 
-func TestFind_SendsNothingUpstreamThatItMustNot(t *testing.T) {
+func TestEnsure_SendsNothingUpstreamThatItMustNot(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.start()
 		for _, req := range []Request{
 			{Tenant: "unlisted", Repo: repo, Revision: "main"},
-			{Tenant: tenant, Repo: repo, Revision: refreshRef},
+			{Tenant: tenant, Repo: repo, Revision: "a/b"},
 			{Tenant: tenant, Repo: repo, Revision: model.LatestRelease},
 		} {
-			_, err := m.Find(t.Context(), req)
-			assert.NoError(t, err)
+			assert.NoError(t, m.Ensure(t.Context(), req))
 		}
 		stop(m)
 		_, err := w.find(m, "main")
 		assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
-		_, err = m.join(Request{}, "commit")
-		assert.Equal(t, errStopped, err)
 		assert.Empty(t, w.hub.Requests(""))
 	})
 }
 
-func TestFind_WarnsOfAFailedLookupButNotOfATypo(t *testing.T) {
+func TestEnsure_WarnsOfAFailedLookupButNotOfATypo(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.start()
 		w.hub.Handle("gated", respond(http.StatusForbidden))
@@ -132,10 +131,10 @@ func TestRefresh_ChecksOncePerIntervalEvenAfterAFailure(t *testing.T) {
 		never := w.start()
 		w.settings.Refresh = 2 * lookupTTL
 		m, first := w.start(), w.commit("main", "1")
-		w.fetch(m, "main")
+		w.list(m, "main")
 		second := w.commit("main", "2")
 		expect := func(m *Mirror, current, why string) {
-			w.fetch(m, "main")
+			w.list(m, "main")
 			assert.Equal(t, current, w.resolve(model.LatestRelease), why)
 		}
 		expect(m, first, "the release is new")

@@ -24,20 +24,25 @@ import (
 const (
 	op = "mirror"
 
-	maxFiles     = 10_000 // of a commit
-	maxFetches   = 8      // commits in which a node takes part
-	maxDownloads = 32     // files that a node downloads for waiting clients
+	maxFiles = 10_000 // of a commit
+
+	// The jobs that a node runs at a time.
+	maxLookups   = 16
+	maxCommits   = 8 // for each kind of job that holds a listing
+	maxDownloads = 32
 
 	retryAfter    = 10 * time.Second
 	sweepInterval = 30 * time.Second
 )
 
+var errStopped = busy("the mirror of this node is not running")
+
 // Settings are the operator's.
 type Settings struct {
-	Upstream upstream.Config // without a URL, there is no mirror
+	Upstream upstream.Config // without a URL, nothing is fetched
 	Allow    mirroring.AllowList
 	Tenants  []string
-	MaxBytes int64         // of a commit
+	MaxBytes int64         // of the stored files of a commit
 	Refresh  time.Duration // between checks of main; 0: never
 }
 
@@ -45,7 +50,6 @@ type Settings struct {
 type Store interface {
 	multipart.Store
 	releases.Store
-	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	PartExtents(
@@ -56,7 +60,7 @@ type Store interface {
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 }
 
-// Mirror is the mirror of one node. It is safe for concurrent use. A nil Mirror is off.
+// Mirror is the mirror of one node. It is safe for concurrent use. A nil Mirror allows nothing.
 type Mirror struct {
 	env      env.Env
 	settings Settings
@@ -70,33 +74,47 @@ type Mirror struct {
 	ended    chan struct{} // signals that one of them has ended
 	panicked atomic.Pointer[env.Panic]
 
+	lookups                         pool[string] // commits of revisions
+	refs                            pool[upstream.Refs]
+	listings                        pool[*messages.Release] // from the upstream
+	reads                           pool[[]upstream.File]   // of stored listings
+	downloads, publishes, refreshes pool[struct{}]
+
 	mu sync.Mutex
 	// ctx belongs to the latest Run, whose goroutines read it without the lock.
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
-	downloads int // for waiting clients
-	fetches   map[key]*Fetch
-	lookups   map[key]*lookup
-	inFlight  int // of lookups
+	trees     map[key][]upstream.File
+	treeBytes uint64
 	failures  map[key]failure
 }
 
-// key names a revision or a commit of a tenant's repository.
+// key names a revision, a commit or a file of a tenant's repository.
 type key struct {
 	tenant string
 	repo   mirroring.Repo
 	ref    string
 }
 
-// New returns a mirror, or nil if the settings have no upstream. It fetches only during Run.
+// New returns a mirror. It works only during Run. Without an upstream, it serves the mirrored releases that exist.
 func New(e env.Env, s Settings, store Store, log *slog.Logger, audit func(api.AuditRecord)) *Mirror {
-	if s.Upstream.URL == nil {
-		return nil
-	}
-	s.Upstream.Env = e
 	m := &Mirror{
-		env: e, settings: s, store: store, log: log, audit: audit, upstream: upstream.New(s.Upstream),
-		id: fmt.Sprintf("%016x", e.Random()), ended: make(chan struct{}, 1), failures: map[key]failure{},
+		env: e, settings: s, store: store, log: log, audit: audit, id: fmt.Sprintf("%016x", e.Random()),
+		ended: make(chan struct{}, 1), trees: map[key][]upstream.File{}, failures: map[key]failure{},
+
+		lookups:   pool[string]{limit: maxLookups, ttl: lookupTTL},
+		refs:      pool[upstream.Refs]{limit: maxLookups, ttl: time.Second},
+		listings:  pool[*messages.Release]{limit: maxCommits},
+		reads:     pool[[]upstream.File]{limit: maxCommits},
+		downloads: pool[struct{}]{limit: maxDownloads},
+		publishes: pool[struct{}]{limit: maxDownloads, repeats: true},
+		refreshes: pool[struct{}]{limit: maxCommits, ttl: s.Refresh},
+	}
+	if s.Upstream.URL == nil {
+		m.settings.Tenants = nil
+	} else {
+		s.Upstream.Env = e
+		m.upstream = upstream.New(s.Upstream)
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.cancel(nil)
@@ -112,9 +130,41 @@ type Request struct {
 	By       api.AuditRecord // the caller
 }
 
-func (m *Mirror) releases(tenant string) releases.Service {
-	return releases.Service{Store: m.store, Tenant: tenant, Env: m.env}
+func (r Request) key(ref string) key { return key{r.Tenant, r.Repo, ref} }
+
+// forwards reports whether a request may go upstream: its repository is allowed, and it is in no loop of mirrors.
+func (m *Mirror) forwards(req Request) bool {
+	if !m.Allows(req.Tenant, req.Repo) {
+		return false
+	}
+	_, ok := mirroring.Forward(req.Via, m.id)
+	return ok
 }
+
+func (m *Mirror) client(req Request) upstream.Client {
+	via, _ := mirroring.Forward(req.Via, m.id)
+	return m.upstream.Via(via)
+}
+
+func (m *Mirror) releases(tenant string) releases.Service {
+	return releases.Service{Store: m.store, Tenant: tenant, Env: m.env, IsMirror: true}
+}
+
+// list returns a page of files as a quorum sees it.
+func (m *Mirror) list(ctx context.Context, tenant string, q *messages.List) (*messages.ListReply, error) {
+	q.Header, q.Tenant = &messages.Header{CheckedOnly: true}, tenant
+	return m.store.List(ctx, q)
+}
+
+// putRequest returns a request for a file in the tier of its path.
+func (m *Mirror) putRequest(ctx context.Context, tenant, path string) (*model.PutRequest, error) {
+	status, err := m.store.Cluster(ctx)
+	req := &model.PutRequest{Tenant: tenant, Path: path}
+	req.Placed, _ = m.store.TierOf(status.GetCluster().GetTiers(), path)
+	return req, err
+}
+
+func (m *Mirror) age(unixMs int64) time.Duration { return m.env.Now().Sub(time.UnixMilli(unixMs)) }
 
 // release returns a release of the request's repository, or nil.
 func (m *Mirror) release(ctx context.Context, req Request, ref string) (*messages.Release, error) {
@@ -138,104 +188,30 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 	if !m.Allows(tenant, repo) {
 		return false, nil
 	}
-	// Files are read first: those of a concurrent fetch appear only while its release is being published.
-	files, unlisted := m.store.List(ctx,
-		&messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: repo.Directory(), Limit: 1})
-	below, unknown := m.releases(tenant).Directories(ctx, repo.Directory())
-	all, err := m.awaitReleases(ctx, tenant, repo)
-	if err := cmp.Or(unlisted, unknown, err); err != nil {
+	// Files are read first: those of the mirror appear only after its first release.
+	files, unlisted := m.list(ctx, tenant, &messages.List{Prefix: repo.Directory(), Limit: 1})
+	dirs, err := messages.Ask(ctx, m.store, tenant,
+		&messages.ReleaseDirectoriesQuery{Prefix: repo.Directory(), Limit: 2})
+	if err := cmp.Or(unlisted, err); err != nil {
 		return false, err
 	}
-	return len(below) == 0 && !mirroring.IsLocal(all, len(files.Files) > 0), nil
+	return !mirroring.IsLocal(repo, dirs, len(files.Files) > 0), nil
 }
 
-// awaitReleases returns the releases of a repository. Unless it has local ones, it waits for a publish in steps, which
-// removes the record of its fetch and writes the plain files before the release appears.
-func (m *Mirror) awaitReleases(ctx context.Context, tenant string, repo mirroring.Repo) ([]*messages.Release, error) {
+// awaitPublish waits for a publish in steps, which removes the staged files before their release appears.
+func (m *Mirror) awaitPublish(ctx context.Context, req Request) error {
+	const afterAllNames = "~"
 	for range retryAfter / pollInterval {
-		page, err := messages.AskAll(ctx, m.store, tenant, &messages.ReleasesQuery{Directory: repo.Directory()})
-		if err != nil || !page.Publishing || mirroring.IsLocal(page.Releases, false) {
-			return page.GetReleases(), err
+		page, err := messages.Ask(ctx, m.store, req.Tenant,
+			&messages.ReleasesQuery{Directory: req.Repo.Directory(), After: afterAllNames})
+		if !page.GetPublishing() {
+			return err
 		}
 		if !m.env.Sleep(ctx, pollInterval) {
 			break
 		}
 	}
-	return nil, busy("a release of %s is being published", repo)
-}
-
-// Find returns the running fetch that serves a request, and starts it if necessary. It returns nil if the cluster's
-// releases decide the response.
-func (m *Mirror) Find(ctx context.Context, req Request) (*Fetch, error) {
-	var forward bool
-	req.Via, forward = mirroring.Forward(req.Via, m.id)
-	wellFormed := req.Revision == mirroring.Main || model.CheckReleaseName(req.Revision) == nil
-	if !forward || !wellFormed {
-		return nil, nil
-	}
-	r, err := m.release(ctx, req, req.Revision)
-	if r != nil && req.Revision == mirroring.Main {
-		m.refresh(req, r)
-	}
-	if r != nil || err != nil {
-		return nil, err
-	}
-	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns {
-		return nil, err
-	}
-	commit, err := m.cachedCommit(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return m.obtain(ctx, req, commit)
-}
-
-// obtain makes the request's revision mean a commit. It returns a fetch if that has to wait for one.
-func (m *Mirror) obtain(ctx context.Context, req Request, commit string) (*Fetch, error) {
-	switch r, err := m.release(ctx, req, commit); {
-	case err != nil:
-		return nil, err
-	case r != nil:
-		return nil, m.setRevision(ctx, req, commit)
-	}
-	f, err := m.join(req, commit)
-	if err != nil {
-		return nil, err
-	}
-	if m.env.Wait(ctx, f.opened) != nil {
-		return nil, busy("the upstream has not listed the files of %s yet", req.Repo)
-	}
-	if !f.listed {
-		return nil, f.err
-	}
-	return f, nil
-}
-
-// setRevision activates or tags the release of a commit, as the request's revision requires.
-func (m *Mirror) setRevision(ctx context.Context, req Request, commit string) error {
-	service, dir := m.releases(req.Tenant), req.Repo.Directory()
-	if mirroring.IsTag(req.Revision, commit) {
-		_, err := service.Tag(ctx, dir, commit, req.Revision, false)
-		m.record(req, commit, "tag", err)
-		return err
-	}
-	if req.Revision != mirroring.Main {
-		return nil
-	}
-	current, err := m.release(ctx, req, mirroring.Main)
-	if err != nil || !mirroring.Follows(current, commit) {
-		return err
-	}
-	if current.GetName() != commit {
-		_, err = service.Activate(ctx, dir, commit, new(current.GetId()), mirroring.MainTag)
-		m.record(req, commit, "activate", err)
-	} else if !slices.Contains(current.Tags, mirroring.MainTag) { // an operator has activated it
-		_, err = service.Tag(ctx, dir, commit, mirroring.MainTag, true)
-	}
-	if model.ReasonOf(err) == model.ReasonIfCurrent {
-		return nil
-	}
-	return err
+	return busy("a release of %s is being published", req.Repo)
 }
 
 // busy returns the one error that clients retry during a download.

@@ -1,65 +1,116 @@
 package mirror
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"time"
 
-	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
 
-// publish creates the release. The same command makes the revision that began the fetch mean it.
-func (f *Fetch) publish(ctx context.Context) error {
-	commitOnly := releases.Publication{
-		Directory: f.req.Repo.Directory(), Name: f.Commit, From: f.record.area(), Inactive: true,
-		ExpectFiles: new(uint64(len(f.Files))), Author: mirroring.Author,
-		Message: "Mirror of " + f.m.settings.Upstream.URL.String() + "/" + f.req.Repo.String(),
+// pausePerFile separates a node's publishes of one commit. Each copies the rows of all files of the release, so a
+// large release grows in batches.
+const pausePerFile = 50 * time.Millisecond
+
+// publishListing creates the first release of a commit, which is inactive and has only the listing.
+func (m *Mirror) publishListing(ctx context.Context, req Request, commit string) (r *messages.Release, _ error) {
+	ctx, cancel := m.env.Timeout(ctx, 10*lookupTimeout)
+	defer cancel()
+	files, err := m.client(req).Files(ctx, req.Repo, commit, maxFiles)
+	const advice = "; copy it with 'tiercel hub import'"
+	switch {
+	case model.CodeOf(err) == model.CodeTooLarge:
+		return nil, model.Errorf(model.CodeTooLarge, op, "%s has more than %d files"+advice, req.Repo, maxFiles)
+	case err != nil:
+		return nil, err
+	case len(upstream.WithPrefix(files, model.MirrorListing)) > 0:
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"%s has a file %s"+advice, req.Repo, model.MirrorListing)
 	}
-	p := commitOnly
-	switch revision := f.record.revision(); {
-	case mirroring.IsTag(revision, f.Commit):
-		p.Tags = []string{revision}
-	case revision == mirroring.Main:
-		current, err := f.m.release(ctx, f.req, mirroring.Main)
+	err = m.retry(ctx, func() error {
+		if r, err = m.release(ctx, req, commit); r == nil && err == nil { // another node may have been faster
+			r, err = m.storeListing(ctx, req, commit, files)
+		}
+		return err
+	})
+	if model.ReasonOf(err) == model.ReasonIDBound {
+		return nil, model.Errorf(model.CodeCorrupt, op,
+			"the upstream lists other files for the commit %s than this cluster has served, so it is rejected", commit)
+	}
+	return r, err
+}
+
+func (m *Mirror) storeListing(
+	ctx context.Context, req Request, commit string, files []upstream.File,
+) (_ *messages.Release, err error) {
+	service, dir := m.releases(req.Tenant), req.Repo.Directory()
+	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns { // the listing may have taken minutes
+		return nil, cmp.Or[error](err, model.Errorf(model.CodePermissionDenied, op,
+			"%s has received local content, so it is not mirrored", dir))
+	}
+	area, err := service.StagePrivately(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
 		if err != nil {
+			_ = service.Discard(ctx, area) // otherwise it expires
+		}
+	}()
+	put, err := m.putRequest(ctx, req.Tenant, area+model.MirrorListing)
+	if err != nil {
+		return nil, err
+	}
+	listing := upstream.Listing(files)
+	put.Body, put.Size = bytes.NewReader(listing), int64(len(listing))
+	if err := messages.PutError(m.store.Put(ctx, put)); err != nil {
+		return nil, err
+	}
+	return service.Publish(ctx, releases.Publication{
+		Directory: dir, Name: commit, From: area, Inactive: true, UpstreamFiles: uint64(len(files)),
+		Author: model.MirrorAuthor, Message: "Mirror of " + m.settings.Upstream.URL.String() + "/" + req.Repo.String(),
+	})
+}
+
+// startPublishing adds the staged files to the release in the background, and then ends the staging area unless it is
+// in use. If that fails, resumeAbandoned tries again.
+func (c *Commit) startPublishing() {
+	c.m.publishes.share(c.m, c.req.key(c.ID), func(ctx context.Context) (struct{}, error) {
+		service := c.m.releases(c.req.Tenant)
+		err := c.publishStaged(ctx)
+		if err != nil {
+			c.m.report(c.req, err)
+		}
+		if model.ReasonOf(err) == model.ReasonIDBound { // a staged file would block all others
+			_ = service.Discard(ctx, c.area())
+		}
+		if r, _ := c.m.release(ctx, c.req, c.ID); r.Partial() {
+			c.m.env.Sleep(ctx, time.Duration(r.Files)*pausePerFile)
+		}
+		return struct{}{}, cmp.Or(err, service.DiscardIfEmpty(ctx, c.area()))
+	})
+}
+
+// publishStaged replaces the release by one that also has the staged files. If the release has been deleted, they stay
+// for their readers until the area expires.
+func (c *Commit) publishStaged(ctx context.Context) error {
+	return c.m.retry(ctx, func() error {
+		r, err := c.m.release(ctx, c.req, c.ID)
+		if r == nil {
 			return err
 		}
-		if mirroring.Follows(current, f.Commit) && !f.overtakenBy(current) {
-			p.Inactive, p.IfCurrent, p.Tags, p.Move = false, new(current.GetId()), []string{mirroring.MainTag}, true
+		staged, err := c.m.list(ctx, c.req.Tenant, &messages.List{Prefix: c.area(), Limit: 1})
+		if len(staged.GetFiles()) == 0 {
+			return err
 		}
-	}
-	service := f.m.releases(f.req.Tenant)
-	r, err := service.Publish(ctx, p)
-	if p.Tags != nil && (model.CodeOf(err) == model.CodeConflict || model.ReasonOf(err) == model.ReasonIfCurrent) {
-		r, err = service.Publish(ctx, commitOnly) // the revision is taken, but clients are already reading the commit
-	}
-	f.m.record(f.req, f.Commit, "publish", err)
-	if r.GetCurrent() {
-		f.m.record(f.req, f.Commit, "activate", nil)
-	}
-	return err
-}
-
-// setRevisions applies the revisions of this node's clients, which may have joined the fetch of another revision. After
-// an error, a later request resolves its revision again.
-func (f *Fetch) setRevisions() {
-	if current, err := f.m.release(f.m.ctx, f.req, mirroring.Main); err != nil || f.overtakenBy(current) {
-		delete(f.revisions, mirroring.Main)
-	}
-	for _, revision := range slices.Sorted(maps.Keys(f.revisions)) {
-		req := f.revisions[revision]
-		f.m.report(req, f.m.setRevision(f.m.ctx, req, f.Commit))
-	}
-}
-
-// overtakenBy reports whether another fetch has published the current release, which may be nil, since this one began.
-func (f *Fetch) overtakenBy(current *messages.Release) bool {
-	beganMs := f.beganMs
-	if row := f.record.Row; row != nil {
-		beganMs = min(beganMs, row.File.ModifiedUnixMs)
-	}
-	return current.GetName() != f.Commit && current.GetCreatedUnixMs() > beganMs
+		_, err = c.m.releases(c.req.Tenant).Publish(ctx, releases.Publication{
+			Directory: r.Directory, Name: c.ID, From: c.area(), Replaces: r.Id, Inactive: !r.Current,
+			UpstreamFiles: r.UpstreamFiles, Author: r.Author, Message: r.Message,
+		})
+		return err
+	})
 }

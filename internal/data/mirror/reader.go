@@ -24,45 +24,44 @@ const (
 
 // Reader reads a range of a file while any node downloads it.
 type Reader struct {
-	f      *Fetch
+	c      *Commit
 	ctx    context.Context
 	file   upstream.File
 	at, to int64
 
 	upload  *multipart.Upload // from which unverified content was read; nil: none
 	content io.ReadCloser     // the rest of a part or of the file; nil: not open
+	owned   bool              // the mirror may fetch the file
 	final   bool              // the file is verified
 }
 
-// Open returns a reader of the bytes [from, to) of a file, and downloads it ahead of the others. It returns overloaded
-// if the first byte does not arrive in time.
-func (f *Fetch) Open(ctx context.Context, file upstream.File, from, to int64) (*Reader, error) {
-	r := &Reader{f: f, ctx: ctx, file: file, at: from, to: to}
-	wait, cancel := f.m.env.Timeout(ctx, firstByteTimeout)
+// Open returns a reader of the bytes [from, to) of a file, and fetches the whole file if necessary. It returns
+// overloaded if the first byte does not arrive in time. It never returns not_found, which clients would cache.
+func (c *Commit) Open(ctx context.Context, file upstream.File, from, to int64) (*Reader, error) {
+	r := &Reader{c: c, ctx: ctx, file: file, at: from, to: to}
+	wait, cancel := c.m.env.Timeout(ctx, firstByteTimeout)
 	defer cancel()
-	err := r.await(wait)
-	if err != nil && (wait.Err() != nil || isTransient(err)) {
+	switch err := r.await(wait); {
+	case err == nil:
+		return r, nil
+	case model.ReasonOf(err) == model.ReasonPartlyMirrored:
+		return nil, err
+	case wait.Err() != nil || isTransient(err):
 		return nil, busy("%s has not arrived from the upstream yet", file.Path)
+	case model.CodeOf(err) == model.CodeNotFound:
+		return nil, model.Errorf(model.CodeUnavailable, op, "the upstream lists %s, but does not serve it", file.Path)
+	default:
+		return nil, err
 	}
-	return r, err
 }
 
 // await opens the next content. At the end of the range, it waits until the file is verified.
 func (r *Reader) await(ctx context.Context) error {
 	for pause := pollInterval / 32; ; pause = min(2*pause, pollInterval) {
-		var ended error
-		select {
-		case <-r.f.done:
-			ended = cmp.Or(r.f.err, busy("the release has been deleted"))
-		default:
-		}
 		if err := r.open(ctx); r.content != nil || err != nil {
 			return err
 		}
-		if ended != nil {
-			return ended
-		}
-		if !r.f.m.env.Sleep(ctx, pause) {
+		if !r.c.m.env.Sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
 	}
@@ -70,13 +69,15 @@ func (r *Reader) await(ctx context.Context) error {
 
 // open sets content if the next byte is stored.
 func (r *Reader) open(ctx context.Context) error {
-	store := r.f.m.store
-	whole, err := r.f.verified(ctx, r.file)
+	store := r.c.m.store
+	whole, err := r.c.verified(ctx, r.file)
 	if err != nil {
 		return err
 	}
 	if whole == nil {
-		r.f.start(r.file, 1)
+		if err := r.fetch(ctx); err != nil {
+			return err
+		}
 		if err = r.openPart(ctx); errors.Is(err, multipart.ErrNoUpload) {
 			return nil
 		}
@@ -85,11 +86,24 @@ func (r *Reader) open(ctx context.Context) error {
 	if r.upload != nil && whole.Row.Meta[multipart.MetaUpload] != uploadID(r.upload) {
 		return model.Errorf(model.CodeCorrupt, op, "the download of %s was restarted", r.file.Path)
 	}
-	extents, err := store.Extents(ctx, r.f.req.Tenant, whole.Path, whole.Row)
+	extents, err := store.Extents(ctx, r.c.req.Tenant, whole.Path, whole.Row)
 	if err == nil {
 		r.content, r.final = store.OpenExtents(r.ctx, extents, uint64(r.at), uint64(r.to)), true
 	}
 	return storeError(err)
+}
+
+// fetch makes sure that the node is fetching the file. It returns the error of a recent attempt.
+func (r *Reader) fetch(ctx context.Context) error {
+	if m, req := r.c.m, r.c.req; !r.owned {
+		if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns || !m.forwards(req) {
+			return cmp.Or[error](err, model.Errorf(model.CodeConflict, op,
+				"%s has not been fetched, and this node does not fetch %s; see --hub-allow", r.file.Path, req.Repo).
+				With(model.DetailReason, model.ReasonPartlyMirrored))
+		}
+		r.owned = true
+	}
+	return r.c.start(r.file).failure()
 }
 
 func (r *Reader) openPart(ctx context.Context) error {
@@ -103,7 +117,7 @@ func (r *Reader) openPart(ctx context.Context) error {
 	}
 	u := r.upload
 	if u == nil {
-		u = r.f.uploadOf(r.file)
+		u = r.c.downloadOf(r.file).Upload
 		if err := u.Find(ctx); err != nil {
 			return err
 		}
@@ -111,7 +125,7 @@ func (r *Reader) openPart(ctx context.Context) error {
 	parts, _, err := u.Parts(ctx, multipart.PartName(before), 1)
 	if len(parts) > 0 && parts[0].Path == multipart.PartName(before+1) {
 		r.upload = u
-		r.content, err = r.f.openPart(r.ctx, u, parts[0], r.at-start)
+		r.content, err = r.c.openPart(r.ctx, u, parts[0], r.at-start)
 	}
 	return err
 }
@@ -133,7 +147,7 @@ func (r *Reader) read(p []byte) (n int, err error) {
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			failures++
-			if failures == attempts || !r.f.m.env.Sleep(r.ctx, pollInterval) {
+			if failures == attempts || !r.c.m.env.Sleep(r.ctx, pollInterval) {
 				return n, err
 			}
 		}
@@ -162,8 +176,8 @@ func (r *Reader) Send(write func([]byte) error) (err error) {
 			reserve = append(reserve[:0], reserve[n:]...)
 		}
 	}
-	wait := env.Guard{Env: r.f.m.env, Report: func(*env.Panic) { cancel(errStopped) }}.Go(func() {
-		for r.f.m.env.Sleep(ctx, trickleInterval) {
+	wait := env.Guard{Env: r.c.m.env, Report: func(*env.Panic) { cancel(errStopped) }}.Go(func() {
+		for r.c.m.env.Sleep(ctx, trickleInterval) {
 			send(nil, 1, 1)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"net/http"
+	"path"
 	"runtime"
 	"strings"
 	"sync"
@@ -172,7 +173,7 @@ func (w *world) fault(call string) error {
 }
 
 func (w *world) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	if err := w.fault("put " + req.Part.Name); err != nil {
+	if err := w.fault("put " + path.Base(req.Path)); err != nil {
 		return nil, err
 	}
 	return w.Client.Put(ctx, req)
@@ -203,19 +204,56 @@ func (w *world) commit(revision, content string) string {
 	return w.hub.Commit(repo.Name, revision, files{"f": content})
 }
 
-// find requests a revision, and gives the fetch a second.
-func (w *world) find(m *Mirror, revision string) (*Fetch, error) {
+// find requests a revision, and gives background work a second.
+func (w *world) find(m *Mirror, revision string) (*Commit, error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
 	defer pass(time.Second)
-	return m.Find(ctx, Request{Tenant: tenant, Repo: repo, Revision: revision})
+	req := Request{Tenant: tenant, Repo: repo, Revision: revision}
+	if err := m.Ensure(ctx, req); err != nil {
+		return nil, err
+	}
+	r, err := m.release(ctx, req, revision)
+	if r == nil {
+		return nil, err
+	}
+	return m.Commit(ctx, req, r)
 }
 
-func (w *world) fetch(m *Mirror, revision string) *Fetch {
+func (w *world) list(m *Mirror, revision string) *Commit {
 	w.t.Helper()
-	f, err := w.find(m, revision)
+	c, err := w.find(m, revision)
 	require.NoError(w.t, err)
-	return f
+	require.NotNil(w.t, c)
+	return c
+}
+
+// read downloads a file, and gives its publish a second.
+func (w *world) read(c *Commit, path string) (content string, _ error) {
+	defer pass(time.Second)
+	file, _ := c.File(path)
+	r, err := c.Open(w.t.Context(), file, 0, file.Size)
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	err = r.Send(func(p []byte) error { content += string(p); return nil })
+	return content, err
+}
+
+// load returns the file "f" of a revision.
+func (w *world) load(m *Mirror, revision string) string {
+	w.t.Helper()
+	content, err := w.read(w.list(m, revision), "f")
+	require.NoError(w.t, err)
+	return content
+}
+
+// published returns the number of the upstream's files in a release.
+func (w *world) published(ref string) int {
+	r, err := w.releases.Get(w.t.Context(), repo.Directory(), ref)
+	require.NoError(w.t, err)
+	return int(r.Files) - 1
 }
 
 // resolve returns the name of a release, or "".

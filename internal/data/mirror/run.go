@@ -1,10 +1,19 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"strings"
+	"time"
 
+	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
 	"tiercel/internal/env"
+	"tiercel/messages"
 )
+
+// maxResumeAge is the age from which a download resumes only on request.
+const maxResumeAge = 24 * time.Hour
 
 // Run lets the mirror fetch until ctx ends, and resumes abandoned fetches. It returns when the mirror no longer uses
 // the store; other nodes then continue its fetches. If one of its goroutines panics then so does Run, which may then be
@@ -12,7 +21,6 @@ import (
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mu.Lock()
 	m.ctx, m.cancel = context.WithCancelCause(ctx)
-	m.fetches, m.lookups, m.inFlight = map[key]*Fetch{}, map[key]*lookup{}, 0
 	m.mu.Unlock()
 	m.panicked.Store(nil)
 	defer m.stop()
@@ -23,6 +31,52 @@ func (m *Mirror) Run(ctx context.Context) error {
 		panic(p)
 	}
 	return nil
+}
+
+// resumeAbandoned continues the work in the staging areas of all commits. After an error, the next call tries again.
+func (m *Mirror) resumeAbandoned() {
+	for _, tenant := range m.settings.Tenants {
+		areas, _ := m.releases(tenant).Stagings(m.ctx)
+		for _, area := range areas {
+			req := Request{Tenant: tenant, Repo: mirroring.RepoAt(model.Destination(area))}
+			if !model.InPrivateStaging(area) {
+				continue
+			}
+			if owns, _ := m.Owns(m.ctx, tenant, req.Repo); !owns {
+				continue
+			}
+			all, _ := m.releases(tenant).List(m.ctx, req.Repo.Directory())
+			for _, r := range all {
+				if AreaOf(req.Repo, r.Name) == area {
+					m.resume(req, r)
+				}
+			}
+		}
+	}
+}
+
+// resume publishes the staged files of a release, and continues its recent downloads that no node has locked.
+func (m *Mirror) resume(req Request, r *messages.Release) {
+	req.Revision = r.Name
+	c, err := m.Commit(m.ctx, req, r)
+	if err != nil {
+		return
+	}
+	c.startPublishing()
+	uploads, _ := c.unfinished(m.ctx)
+	for _, u := range uploads {
+		file, listed := c.File(strings.TrimPrefix(u.Row.Path, c.area()))
+		d := c.downloadOf(file)
+		d.Row = u.Row
+		if !listed || m.age(u.Row.File.ModifiedUnixMs) > maxResumeAge {
+			continue
+		}
+		rejection, unread := d.rejection(m.ctx)
+		locked, err := d.Leased(m.ctx, lockName)
+		if cmp.Or(unread, err) == nil && rejection == nil && !locked {
+			c.start(file)
+		}
+	}
 }
 
 func (m *Mirror) stop() {

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strconv"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/internal/data/multipart"
-	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
@@ -17,74 +18,123 @@ import (
 // firstPartBytes is small, because a client times out unless its response begins within seconds.
 const firstPartBytes = 16 << 10
 
+// maxBaselines limits the newest releases whose unchanged files are reused.
+const maxBaselines = 4
+
 // partEnd returns where the part that begins at an offset ends. Parts grow geometrically.
 func partEnd(file upstream.File, offset int64) int64 {
 	return min(file.Size, offset+min(file.PartBytes(), max(firstPartBytes, 7*offset)))
 }
 
-func (f *Fetch) upload(name string) *multipart.Upload {
-	return &multipart.Upload{Store: f.m.store, Tenant: f.req.Tenant, Name: name}
+// uploadPrefix begins the names of the commit's uploads.
+func (c *Commit) uploadPrefix() string { return "mirrored-" + release.Hash(c.area()) + "-" }
+
+func (c *Commit) downloadOf(file upstream.File) download {
+	name := c.uploadPrefix() + release.Hash(file.Path)
+	return download{&multipart.Upload{Store: c.m.store, Tenant: c.req.Tenant, Name: name}, c.m}
 }
 
-func (f *Fetch) uploadOf(file upstream.File) *multipart.Upload {
-	return f.upload("mirrored-" + release.Hash(f.record.area(), file.Path))
+// unfinished returns the commit's uploads.
+func (c *Commit) unfinished(ctx context.Context) ([]*messages.ListedUpload, error) {
+	all, err := messages.AskAll(ctx, c.m.store, c.req.Tenant, &messages.UploadsQuery{NamePrefix: c.uploadPrefix()})
+	return all.GetUploads(), err
 }
 
 func uploadID(u *multipart.Upload) string { return strconv.FormatUint(u.Row.File.Version, 10) }
 
-func (f *Fetch) beginUpload(ctx context.Context, u *multipart.Upload, path string, meta map[string]string) error {
-	status, err := f.m.store.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	req := &model.PutRequest{Path: path, Meta: meta}
-	req.Placed, _ = f.m.store.TierOf(status.GetCluster().GetTiers(), path)
-	_, err = u.Begin(ctx, multipart.Target{File: multipart.Attributes(req)})
-	return err
-}
-
-// stat returns the file at a stored path if it has the content of file, or else nil.
-func (f *Fetch) stat(ctx context.Context, path string, file upstream.File) (*messages.ListedFile, error) {
-	s, err := f.m.store.Stat(ctx, f.req.Tenant, path, false)
-	if row := s.GetRow(); row.GetMeta()[upstream.MetaID] == file.ID && row.SizeBytes == uint64(file.Size) {
-		return &messages.ListedFile{Path: path, Row: row}, nil
-	}
-	if model.CodeOf(err) == model.CodeNotFound {
-		return nil, nil
-	}
-	return nil, err
-}
-
-// verified returns the staged or published copy of a file, or nil.
-func (f *Fetch) verified(ctx context.Context, file upstream.File) (*messages.ListedFile, error) {
-	if staged, err := f.stat(ctx, f.record.area()+file.Path, file); staged != nil || err != nil {
-		return staged, err
-	}
-	r, err := f.m.release(ctx, f.req, f.Commit)
-	if r == nil {
-		return nil, err
-	}
-	return f.stat(ctx, releases.StoredPath(r, r.Directory+file.Path), file)
-}
-
-// transfer stages a file, or waits while another node does.
-func (f *Fetch) transfer(file upstream.File) error {
-	if stored, err := f.verified(f.ctx, file); stored != nil || err != nil {
-		return err
-	}
-	return f.record.withLock(f.ctx, release.Hash(file.Path), func(ctx context.Context) error {
-		if stored, err := f.verified(ctx, file); stored != nil || err != nil || f.reuse(ctx, file) {
-			return err
-		}
-		return f.download(ctx, file)
+// start fetches a file in the background. It returns nil if the node has too many downloads.
+func (c *Commit) start(file upstream.File) *job[struct{}] {
+	return c.m.downloads.share(c.m, c.req.key(c.ID+"/"+file.Path), func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, c.fetch(ctx, file)
 	})
 }
 
-// reuse copies a file from an earlier release, and reports whether that succeeded.
-func (f *Fetch) reuse(ctx context.Context, file upstream.File) bool {
-	for _, r := range f.baselines {
-		if old, _ := f.stat(ctx, releases.StoredPath(r, r.Directory+file.Path), file); old != nil {
-			_, err := f.m.store.Copy(ctx, f.req.Tenant, old.Path, f.record.area()+file.Path, true)
+// fetch stages a file unless it is stored, or waits while another node does.
+func (c *Commit) fetch(ctx context.Context, file upstream.File) error {
+	defer c.startPublishing()
+	err := c.m.retry(ctx, func() error { return c.transfer(ctx, file) })
+	if err != nil {
+		c.m.record(c.req, c.ID, "fetch "+file.Path, err)
+	}
+	c.m.report(Request{Tenant: c.req.Tenant, Repo: c.req.Repo, Revision: c.ID + "/" + file.Path}, err)
+	return err
+}
+
+// transfer is one attempt of fetch. It keeps the upload only for a further attempt or a quarantine.
+func (c *Commit) transfer(ctx context.Context, file upstream.File) error {
+	if stored, err := c.verified(ctx, file); stored != nil || err != nil {
+		return err
+	}
+	d, err := c.begin(ctx, file)
+	if err != nil {
+		return err
+	}
+	return d.withLock(ctx, func(ctx context.Context) error {
+		stored, err := c.verified(ctx, file)
+		if stored == nil && err == nil {
+			err = c.checkRoom(ctx, d)
+		}
+		if stored == nil && err == nil && !c.reuse(ctx, file) {
+			if err = c.download(ctx, d, file); err == nil {
+				c.m.record(c.req, c.ID, "fetch "+file.Path, nil)
+				return nil
+			}
+		}
+		if !isTransient(err) && model.CodeOf(err) != model.CodeCorrupt {
+			_ = d.Abort(ctx) // otherwise it expires
+		}
+		return err
+	})
+}
+
+// begin finds or creates the staging area, and the upload of a file.
+func (c *Commit) begin(ctx context.Context, file upstream.File) (download, error) {
+	d := c.downloadOf(file)
+	put, err := c.m.putRequest(ctx, c.req.Tenant, c.area()+file.Path)
+	if err == nil {
+		err = c.m.releases(c.req.Tenant).StageAt(ctx, c.area())
+	}
+	if err == nil {
+		_, err = d.Begin(ctx, multipart.Target{File: multipart.Attributes(put)})
+	}
+	return d, err
+}
+
+// checkRoom applies the size limit to the stored files, a download, and those that began before it on any node.
+func (c *Commit) checkRoom(ctx context.Context, d download) error {
+	limit, size := c.m.settings.MaxBytes, int64(0)
+	if c.SizeBytes() <= limit {
+		return nil
+	}
+	uploads, unlisted := c.unfinished(ctx) // first, because an upload becomes a stored file
+	paths, err := c.storedPaths(ctx)
+	if err := cmp.Or(unlisted, err); err != nil {
+		return err
+	}
+	for _, u := range uploads {
+		if u.Row.File.Version <= d.Row.File.Version {
+			paths[strings.TrimPrefix(u.Row.Path, c.area())] = true
+		}
+	}
+	for _, file := range c.Files {
+		if paths[file.Path] {
+			size += file.Size
+		}
+	}
+	if size > limit {
+		return model.Errorf(model.CodeTooLarge, op, "with this file, the mirror would store %d bytes of %s@%.7s, "+
+			"above --hub-max-size; raise it, or delete the release with 'tiercel release rm'", size, c.req.Repo, c.ID)
+	}
+	return nil
+}
+
+// reuse copies a file from the release of another commit, and reports whether that succeeded.
+func (c *Commit) reuse(ctx context.Context, file upstream.File) bool {
+	all, _ := c.m.releases(c.req.Tenant).List(ctx, c.req.Repo.Directory()) // after an error, the file is downloaded
+	all = slices.DeleteFunc(all, func(r *messages.Release) bool { return !r.Mirrored() || r.Name == c.ID })
+	for _, r := range all[:min(len(all), maxBaselines)] {
+		if old, _ := c.In(ctx, r, file); old != nil {
+			_, err := c.m.store.Copy(ctx, c.req.Tenant, old.Path, c.area()+file.Path, true)
 			return err == nil
 		}
 	}
@@ -92,17 +142,14 @@ func (f *Fetch) reuse(ctx context.Context, file upstream.File) bool {
 }
 
 // download stores the missing parts of a file, verifies it, and creates it.
-func (f *Fetch) download(ctx context.Context, file upstream.File) error {
-	u, verifier := f.uploadOf(file), file.NewVerifier()
-	if err := f.beginUpload(ctx, u, f.record.area()+file.Path, nil); err != nil {
-		return err
-	}
-	parts, err := f.hashStored(ctx, u, verifier)
+func (c *Commit) download(ctx context.Context, d download, file upstream.File) error {
+	u, verifier := d.Upload, file.NewVerifier()
+	parts, err := c.hashStored(ctx, u, verifier)
 	if err != nil {
 		return err
 	}
 	stored, _ := parts.Sum()
-	content := f.m.upstream.Via(f.req.Via).Open(ctx, f.req.Repo, f.Commit, file, int64(stored))
+	content := c.m.client(c.req).Open(ctx, c.req.Repo, c.ID, file, int64(stored))
 	defer content.Close()
 	for at := int64(stored); at < file.Size || len(parts) == 0; at = partEnd(file, at) {
 		name, size := multipart.PartName(int32(len(parts)+1)), partEnd(file, at)-at
@@ -116,13 +163,10 @@ func (f *Fetch) download(ctx context.Context, file upstream.File) error {
 	}
 	sum, mismatch := verifier.Verify()
 	if mismatch != nil {
-		if err := f.record.addPart(ctx, partRejected, nil); err != nil {
-			return err
-		}
-		return cmp.Or(mismatch, u.Abort(ctx))
+		return cmp.Or(d.reject(ctx, parts), mismatch)
 	}
 	attributes := multipart.FileOf(u.Row)
-	attributes.Meta = map[string]string{upstream.MetaID: file.ID, multipart.MetaUpload: uploadID(u)}
+	attributes.Meta = map[string]string{upstream.MetaID: file.Sum, multipart.MetaUpload: uploadID(u)}
 	attributes.Digests = messages.DigestsOf(model.Digests{SHA256: sum})
 	if _, err = u.Join(ctx, attributes, parts); multipart.LostPart(err) != 0 {
 		return cmp.Or(err, u.Abort(ctx))
@@ -131,10 +175,10 @@ func (f *Fetch) download(ctx context.Context, file upstream.File) error {
 }
 
 // hashStored returns the parts of earlier attempts, and writes them to a hash. If one is lost, it aborts the upload.
-func (f *Fetch) hashStored(ctx context.Context, u *multipart.Upload, hash io.Writer) (multipart.Parts, error) {
+func (c *Commit) hashStored(ctx context.Context, u *multipart.Upload, hash io.Writer) (multipart.Parts, error) {
 	parts, _, err := u.Parts(ctx, "", multipart.AllParts)
 	for i, part := range parts {
-		content, err := f.openPart(ctx, u, part, 0)
+		content, err := c.openPart(ctx, u, part, 0)
 		if err == nil {
 			_, err = io.Copy(hash, content)
 			err = cmp.Or(err, content.Close())
@@ -150,14 +194,14 @@ func (f *Fetch) hashStored(ctx context.Context, u *multipart.Upload, hash io.Wri
 }
 
 // openPart returns the content of a part from an offset on.
-func (f *Fetch) openPart(
+func (c *Commit) openPart(
 	ctx context.Context, u *multipart.Upload, part *messages.ListedFile, offset int64,
 ) (io.ReadCloser, error) {
-	extents, err := f.m.store.PartExtents(ctx, u.Tenant, u.Ref(part.Path), part.Row)
+	extents, err := c.m.store.PartExtents(ctx, u.Tenant, u.Ref(part.Path), part.Row)
 	if err != nil {
 		return nil, storeError(err)
 	}
-	return f.m.store.OpenExtents(ctx, extents, uint64(offset), part.Row.SizeBytes), nil
+	return c.m.store.OpenExtents(ctx, extents, uint64(offset), part.Row.SizeBytes), nil
 }
 
 // storeError makes a failed read of stored content transient. Compaction may have moved the content.
@@ -165,5 +209,5 @@ func storeError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return model.Errorf(model.CodeUnavailable, op, "staged content cannot be read: %v", err)
+	return model.Errorf(model.CodeUnavailable, op, "mirrored content cannot be read: %v", err)
 }

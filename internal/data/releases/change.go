@@ -36,6 +36,10 @@ type Service struct {
 	Hashes *download.Hashes
 	// MayDelete reports whether the caller may delete the releases of a directory. nil: those of any.
 	MayDelete func(dir string) bool
+	// AllowListed reports whether the node may mirror a directory. nil: none.
+	AllowListed func(dir string) bool
+	// IsMirror is set if the mirror is the caller.
+	IsMirror bool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
 	// Env provides the clock and randomness. nil: the real ones.
@@ -56,9 +60,12 @@ type Publication struct {
 	Message, Author string // truncated to model.MaxReleaseMessageBytes and model.MaxReleaseAuthorBytes
 	Inactive        bool   // the current release and the plain files stay as they are
 
-	Tags     []string // a repeat does not set them
-	Move     bool     // the tags may be taken from other releases
-	Replaces string   // id of the release that has the name. It is deleted, and the new one gets its tags and Keep
+	Tags []string // a repeat does not set them
+	Move bool     // the tags may be taken from other releases
+
+	// Only for the mirror:
+	UpstreamFiles uint64 // of the whole commit
+	Replaces      string // id of the release that has the name. The new one inherits its files, tags and Keep
 }
 
 func (s Service) change(
@@ -69,6 +76,7 @@ func (s Service) change(
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
 		messages.ChangeRelease_TAG:
 		m.Undeletable = s.undeletable(m.Directory)
+		m.ByMirror, m.AllowListed = s.IsMirror, s.AllowListed != nil && s.AllowListed(m.Directory)
 	}
 	res, err := s.step(ctx, m)
 	for err == nil && res.GetUnfinished() != "" {
@@ -118,7 +126,7 @@ func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release,
 	res, err := s.publish(ctx, p.Directory, &messages.ChangeRelease{
 		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
 		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive || p.Branch != "",
-		Branch: p.Branch, ExpectDigest: p.ExpectDigest,
+		Branch: p.Branch, ExpectDigest: p.ExpectDigest, UpstreamFiles: p.UpstreamFiles,
 		Author: truncate(p.Author, model.MaxReleaseAuthorBytes), Tags: p.Tags, Move: p.Move, Replaces: p.Replaces,
 	})
 	return res.GetRelease(), err
@@ -262,6 +270,19 @@ func (s Service) StagePrivately(ctx context.Context, dir string) (string, error)
 	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir,
 		&messages.ChangeRelease{From: model.PrivateStaging(model.AsDirectory(dir), s.env().Random())})
 	return res.GetDetails()["path"], err
+}
+
+// StageAt creates the private staging area with an address, unless it exists.
+func (s Service) StageAt(ctx context.Context, area string) error {
+	_, err := s.change(ctx, messages.ChangeRelease_STAGE, model.Destination(area), &messages.ChangeRelease{From: area})
+	return err
+}
+
+// DiscardIfEmpty ends a staging area, unless it has files or uploads.
+func (s Service) DiscardIfEmpty(ctx context.Context, area string) error {
+	m := &messages.ChangeRelease{From: area, ExpectFiles: new(uint64)}
+	_, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", m)
+	return err
 }
 
 // Stagings returns the paths of the tenant's staging areas, in byte order.

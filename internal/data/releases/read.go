@@ -101,23 +101,44 @@ func (s Service) Read(
 				return err
 			}
 		}
-		page, err := s.ListFiles(ctx, r, &messages.List{Prefix: path, Limit: 1})
+		page, err := s.ListStored(ctx, r, &messages.List{Prefix: path, Limit: 1})
 		switch {
 		case model.ReasonOf(err) == model.ReasonNoRelease:
 		case err != nil:
 			return err
 		case len(page.Files) == 0 || page.Files[0].Path != path:
-			return model.Errorf(model.CodeNotFound, "read", "the release %s has no file %s", r.Name, path)
+			return cmp.Or[error](CheckComplete(r),
+				model.Errorf(model.CodeNotFound, "read", "the release %s has no file %s", r.Name, path))
 		}
 	}
 	return model.Errorf(model.CodeUnavailable, "read", "releases of %s are deleted faster than they can be read; "+
 		"take a lease, and read by its id", path)
 }
 
+// CheckComplete returns a conflict for a partial release. It takes the place of a short listing, and of not_found for a
+// file, which clients cache. r may be nil.
+func CheckComplete(r *messages.Release) error {
+	if !r.Partial() {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, "read", "%s of %s is partly mirrored (%d of %d files); "+
+		"fetch the others through /hub, for example with 'hf download'",
+		r.Name, r.Directory, r.Files-1, r.UpstreamFiles).
+		With(model.DetailReason, model.ReasonPartlyMirrored)
+}
+
 // ListFiles returns one page of a release's files. It reads Prefix, Delimiter, After and Limit of req. All paths in the
 // request and in the page are those of users. An empty prefix, or one above the directory, means the directory. If the
 // release is gone, the error has model.ReasonNoRelease: a listing is never short.
 func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
+	if err := CheckComplete(r); err != nil {
+		return nil, err
+	}
+	return s.ListStored(ctx, r, req)
+}
+
+// ListStored is ListFiles, but also lists a partial release.
+func (s Service) ListStored(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	return s.Store.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant,
 		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id, ReleaseKey: r.Key,

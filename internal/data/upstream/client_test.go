@@ -111,7 +111,7 @@ func TestClient_RejectsResponsesThatCannotBecomeARelease(t *testing.T) {
 		`[]`: model.CodeNotFound, `{}`: model.CodeCorrupt, `[{"lfs":{"oid":"***"}}]`: model.CodePermissionDenied,
 		fmt.Sprintf(`[{"type":"link","path":"a","oid":"%040d"}]`, 0): model.CodeCorrupt,
 		fmt.Sprintf(`[{"type":"file","path":"a","oid":"%064d"}]`, 0): model.CodeCorrupt,
-		`[{"type":"file","path":"a","crc32c":"00000000"}]`:           model.CodeCorrupt,
+		`[{"type":"file","path":"a"}]`:                               model.CodeCorrupt,
 	} {
 		_, client := scripted(response{status: 200, body: listing})
 		_, err := client.Files(t.Context(), repo, "c", 1)

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash"
-	"hash/crc32"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -16,11 +15,10 @@ import (
 const (
 	SHA256  = "SHA-256"
 	GitSHA1 = "Git SHA-1"
-	CRC32C  = "CRC-32C"
 )
 
 const (
-	// MetaID is the metadata entry with the File.ID of a stored file. It is set only on verified content.
+	// MetaID is the metadata entry with the File.Sum of a mirrored file. Only in a mirrored release is it verified.
 	MetaID = "hub-oid"
 	// ReasonMismatch is the reason of corrupt if content does not have its hash.
 	ReasonMismatch = "hash_mismatch"
@@ -28,20 +26,21 @@ const (
 
 // File is a file of a commit.
 type File struct {
-	Path           string // relative to the repository
-	Size           int64
-	Algorithm, Sum string // Sum is hexadecimal
-	ID             string // equal for two files of a repository only if their content is
+	Path string `json:"path"` // relative to the repository
+	Size int64  `json:"size"`
+	Sum  string `json:"oid"` // hexadecimal
 }
 
-func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
-
-// AlgorithmOf returns the algorithm of an object id by its form, or "".
-func AlgorithmOf(id string) string {
-	if !isHex(id) {
-		return ""
+// Algorithm returns the algorithm of Sum by its form, or "".
+func (f File) Algorithm() string {
+	switch {
+	case strings.Trim(f.Sum, "0123456789abcdef") != "":
+	case len(f.Sum) == 2*sha1.Size:
+		return GitSHA1
+	case len(f.Sum) == 2*sha256.Size:
+		return SHA256
 	}
-	return map[int]string{2 * sha1.Size: GitSHA1, 2 * sha256.Size: SHA256}[len(id)]
+	return ""
 }
 
 // PartBytes returns a size of parts with which the file fits into one upload, with some parts to spare.
@@ -50,19 +49,7 @@ func (f File) PartBytes() int64 { return max(16<<20, f.Size/(model.MaxComposePar
 // Mismatch returns the error for content that does not have the file's hash.
 func (f File) Mismatch() error {
 	return model.Errorf(model.CodeCorrupt, "verify", "the content of %s does not have the %s %s",
-		f.Path, f.Algorithm, f.Sum).With(model.DetailReason, ReasonMismatch)
-}
-
-func (f File) newHash() hash.Hash {
-	switch f.Algorithm {
-	case GitSHA1:
-		h := sha1.New()
-		fmt.Fprintf(h, "blob %d\x00", f.Size)
-		return h
-	case CRC32C:
-		return crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	}
-	return sha256.New()
+		f.Path, f.Algorithm(), f.Sum).With(model.DetailReason, ReasonMismatch)
 }
 
 // Verifier hashes the content of a file.
@@ -73,16 +60,18 @@ type Verifier struct {
 
 // NewVerifier returns a verifier to which the whole content must be written.
 func (f File) NewVerifier() *Verifier {
-	v := &Verifier{f, f.newHash(), sha256.New()}
-	if f.Algorithm == SHA256 {
-		v.sha256 = v.stated
+	v := &Verifier{file: f, sha256: sha256.New()}
+	v.stated = v.sha256
+	if f.Algorithm() == GitSHA1 {
+		v.stated = sha1.New()
+		fmt.Fprintf(v.stated, "blob %d\x00", f.Size)
 	}
 	return v
 }
 
 // Write implements io.Writer.
 func (v *Verifier) Write(p []byte) (int, error) {
-	if v.file.Algorithm != SHA256 {
+	if v.stated != v.sha256 {
 		v.sha256.Write(p)
 	}
 	return v.stated.Write(p)

@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -16,6 +18,7 @@ import (
 
 const (
 	maxResponseBytes = 16 << 20
+	maxRefsBytes     = 512 << 10
 	metadataAttempts = 3
 	// A listing may have so many entries for each allowed file. That leaves room for directories.
 	entriesPerFile = 4
@@ -77,6 +80,27 @@ func (c Client) Resolve(ctx context.Context, repo mirroring.Repo, revision strin
 	return info.SHA, nil
 }
 
+// Refs are the branches and the tags of a repository.
+type Refs struct{ Branches, Tags []Ref }
+
+// Ref is a branch or a tag.
+type Ref struct{ Name, TargetCommit string }
+
+// Refs returns the refs that a mirror can serve, except for main.
+func (c Client) Refs(ctx context.Context, repo mirroring.Repo) (refs Refs, _ error) {
+	page, _, err := c.getPage(ctx, c.apiURL(repo)+"refs")
+	if err != nil {
+		return refs, err
+	}
+	if len(page) > maxRefsBytes || json.Unmarshal(page, &refs) != nil {
+		return Refs{}, invalid("it is not a list of refs of at most %d bytes", maxRefsBytes)
+	}
+	unusable := func(r Ref) bool {
+		return !model.IsReleaseID(r.TargetCommit) || !mirroring.IsTag(r.Name, r.TargetCommit)
+	}
+	return Refs{slices.DeleteFunc(refs.Branches, unusable), slices.DeleteFunc(refs.Tags, unusable)}, nil
+}
+
 func (c Client) apiURL(repo mirroring.Repo) string {
 	return c.cfg.URL.String() + "/api" + repo.Directory()
 }
@@ -85,28 +109,60 @@ type entry struct {
 	Type, Path, OID string
 	Size            int64
 	LFS             *struct{ OID string }
-	CRC32C          string // from a Tiercel cluster that has no SHA-256; its oid is not Git's
 }
 
 func (e entry) file(repo mirroring.Repo) (File, error) {
-	f := File{Path: e.Path, Size: e.Size, Algorithm: GitSHA1, Sum: e.OID, ID: e.OID}
+	f, algorithm := File{Path: e.Path, Size: e.Size, Sum: e.OID}, GitSHA1
+	if e.LFS != nil {
+		f.Sum, algorithm = e.LFS.OID, SHA256
+	}
 	switch {
-	case e.LFS != nil && strings.HasPrefix(e.LFS.OID, "*"):
+	case strings.HasPrefix(f.Sum, "*"):
 		return f, denied("the upstream hides the hashes of this gated repository; set --hub-token")
-	case e.LFS != nil:
-		f.Algorithm, f.Sum, f.ID = SHA256, e.LFS.OID, e.LFS.OID
-	case e.CRC32C != "":
-		f.Algorithm, f.Sum = CRC32C, e.CRC32C
+	case e.Type != "file":
+		return f, invalid("%.200q is not a file", f.Path)
+	case f.Algorithm() != algorithm:
+		f.Sum = ""
 	}
+	return f, f.check(repo)
+}
+
+func (f File) check(repo mirroring.Repo) error {
 	switch {
-	case e.Type != "file" || !repo.ValidPath(f.Path):
-		return f, invalid("%.200q cannot be a file of a release", f.Path)
+	case !repo.ValidPath(f.Path):
+		return invalid("%.200q cannot be a file of a release", f.Path)
 	case f.Size < 0 || f.Size > model.MaxContentBytes:
-		return f, invalid("%q has %d bytes", f.Path, f.Size)
-	case len(f.Sum) != 2*f.newHash().Size() || AlgorithmOf(f.ID) == "" || !isHex(f.Sum):
-		return f, invalid("%q has no valid hash", f.Path)
+		return invalid("%q has %d bytes", f.Path, f.Size)
+	case f.Algorithm() == "":
+		return invalid("%q has no valid hash", f.Path)
 	}
-	return f, nil
+	return nil
+}
+
+// Listing returns the stored form of the result of Files: a line of JSON for each file. A commit is bound to these
+// bytes, so equal files must always give the same ones.
+func Listing(files []File) (listing []byte) {
+	for _, f := range files {
+		line, _ := json.Marshal(f) // strings and numbers
+		listing = append(append(listing, line...), '\n')
+	}
+	return listing
+}
+
+// ReadListing is the inverse of Listing. It checks the files again, because another cluster may have written them.
+func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []File, _ error) {
+	lines := bufio.NewScanner(listing)
+	for previous := ""; lines.Scan(); {
+		var f File
+		if err := cmp.Or(lines.Err(), json.Unmarshal(lines.Bytes(), &f)); err != nil {
+			return nil, err
+		}
+		if err := f.check(repo); err != nil || f.Path <= previous || len(files) == limit {
+			return nil, cmp.Or(err, invalid("the listing is too long, or not sorted"))
+		}
+		files, previous = append(files, f), f.Path
+	}
+	return files, lines.Err()
 }
 
 // Files returns the files of a commit, sorted by path. It returns too_large if there are more than limit.

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -85,8 +86,8 @@ class Sites:
     def snapshot(self, node, repo, cache):
         return read(hf.snapshot_download(repo, endpoint=self.nodes[node] + "/hub", cache_dir=self.dir / cache))
 
-    def await_release(self, node, repo):
-        wait_for(lambda: "upstream-main" in tiercel(self.nodes[node], "release", "ls", "/models/" + repo, "-o", "json"))
+    def await_file(self, node, repo, name):
+        wait_for(lambda: f'/{name}"' in tiercel(self.nodes[node], "ls", "/models/" + repo, "-o", "json"))
 
 
 @pytest.fixture
@@ -102,7 +103,6 @@ def test_clients_of_all_nodes_share_one_fetch_that_outlives_the_upstream(sites):
     with ThreadPoolExecutor(6) as pool:
         assert all(pool.map(lambda n: sites.snapshot(n % 3, "up/m", f"cache{n}") == files, range(6)))
     assert sites.link.bytes < 41 * MIB
-    sites.await_release(0, "up/m")
     sites.origin.kill()
     assert sites.snapshot(1, "up/m", "later") == files
 
@@ -112,7 +112,7 @@ def test_a_fetch_resumes_after_the_death_of_the_master_that_ran_it(sites):
     files = sites.publish("/models/up/watched", {"w": os.urandom(20 * MIB)})
     sites.publish("/models/up/abandoned", {"w": os.urandom(20 * MIB)})
     for repo in "up/watched", "up/abandoned":
-        hf.HfApi(sites.nodes[0] + "/hub").model_info(repo)
+        urllib.request.urlopen(f"{sites.nodes[0]}/hub/{repo}/resolve/main/w").close()
     wait_for(lambda: sites.link.bytes > 6 * MIB)
     with ThreadPoolExecutor(1) as pool:
         load = pool.submit(lambda: sites.snapshot(1, "up/watched", "cache") == files)
@@ -120,7 +120,7 @@ def test_a_fetch_resumes_after_the_death_of_the_master_that_ran_it(sites):
         sites.cluster.kill(0)
         before = sites.link.bytes
         assert load.result()
-    sites.await_release(2, "up/abandoned")
+    sites.await_file(2, "up/abandoned", "w")
     assert sites.link.bytes - before < 36 * MIB
 
 
@@ -152,7 +152,7 @@ def test_the_first_load_succeeds_and_can_be_imported(sites):
     origin = f"http://{sites.origin.http}/hub"
     pin = hf.HfApi(origin).model_info("up/bert").sha
     with contextlib.closing(rig.Node()) as third:
+        assert "(2 files" in tiercel(third.http, "hub", "import", "datasets/up/words", "--from", origin)
         tiercel(third.http, "hub", "import", sites.dir / "home")
         copy = hf.snapshot_download("up/bert", revision=pin, endpoint=f"http://{third.http}/hub", cache_dir=sites.dir)
         assert read(copy) == read(sites.dir / "bert")
-        assert "(2 files" in tiercel(third.http, "hub", "import", "datasets/up/words", "--from", origin, "--extend")

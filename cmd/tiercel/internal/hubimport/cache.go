@@ -107,8 +107,7 @@ func (s *Snapshot) read(root string, verify bool) error {
 		}
 		f := upstream.File{Path: path, Size: size}
 		if blob, err := os.Readlink(filepath.Join(dir, path)); err == nil && verify {
-			f.ID = filepath.Base(blob)
-			f.Algorithm, f.Sum = upstream.AlgorithmOf(f.ID), f.ID
+			f.Sum = filepath.Base(blob)
 		}
 		s.files = append(s.files, f)
 		return file.Close()

@@ -3,6 +3,7 @@ package hubimport
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +21,6 @@ import (
 // Options apply to all snapshots of an import.
 type Options struct {
 	Include, Exclude []string
-	Extend           bool // replace a release of the commit that lacks files
 	Jobs             int
 	Progress         transfer.Progress
 }
@@ -45,7 +45,6 @@ type importer struct {
 	dir, area     string
 	releases      []api.Release // newest first
 	same, current api.Release   // of the commit, and of main; zero: none
-	kept          []api.File    // the files of same
 	sent          atomic.Int64
 }
 
@@ -55,6 +54,7 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	if s.err != nil || len(s.files) == 0 {
 		return Result{}, cmp.Or(s.err, ErrEmpty)
 	}
+	slices.SortFunc(s.files, func(a, b upstream.File) int { return strings.Compare(a.Path, b.Path) })
 	m := &importer{Snapshot: s, Options: o, c: c, dir: s.Repo.Directory()}
 	if err := m.inspect(ctx); err != nil {
 		return Result{}, err
@@ -62,7 +62,7 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	if i := slices.IndexFunc(m.releases, func(r api.Release) bool { return r.ID == s.Commit }); i >= 0 {
 		return Result{Release: m.releases[i], Existed: true, CommitFiles: s.total}, nil // it came from this cluster
 	}
-	res := Result{Release: m.same, Existed: len(m.files) == 0, CommitFiles: s.total}
+	res := Result{Release: m.same, Existed: m.same.ID != "", CommitFiles: s.total}
 	var err error
 	if !res.Existed {
 		if err := m.stage(ctx); err != nil {
@@ -99,7 +99,7 @@ func (m *importer) readReleases(ctx context.Context) error {
 	return nil
 }
 
-// inspect finds the commit's release, and drops the files that it already has.
+// inspect finds the commit's release, and fails if that lacks a file. A commit keeps the files of its first import.
 func (m *importer) inspect(ctx context.Context) error {
 	if err := m.readReleases(ctx); err != nil {
 		return err
@@ -114,64 +114,45 @@ func (m *importer) inspect(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.kept, has[e.File.Path] = append(m.kept, e.File), true
+		has[e.File.Path] = true
 	}
 	m.files = slices.DeleteFunc(m.files, func(f upstream.File) bool { return has[m.dir+f.Path] })
-	if len(m.files) > 0 && !m.Extend {
-		return fmt.Errorf("the commit was imported without %d of these files, such as %s; --extend adds them",
-			len(m.files), m.files[0].Path)
+	if len(m.files) > 0 {
+		return fmt.Errorf("the commit was imported without %d of these files, such as %s, and cannot change; "+
+			"import another commit, or into another tenant", len(m.files), m.files[0].Path)
 	}
 	return nil
 }
 
-// openArea finds the staging area of an earlier attempt, or creates one. An empty upload marks it with the commit.
-func (m *importer) openArea(ctx context.Context) (err error) {
-	marker := ".import-" + m.Commit
-	for u, err := range m.c.Uploads(ctx) {
-		if err != nil {
-			return err
-		}
-		if area := model.StagingOf(u.Path); area != "" && model.Destination(u.Path) == m.dir+marker {
-			m.area = area
-			return nil
-		}
-	}
-	req := api.StagingRequest{Directory: m.dir}
-	if m.same.ID == "" {
-		req.Name = m.Commit // checks the name and the permission before the upload
-	}
-	if m.area, err = m.c.Stage(ctx, req); err == nil {
-		_, err = m.c.BeginUpload(ctx, m.area+marker, "", tiercel.PutOptions{})
-	}
-	return err
-}
-
-// publish creates the release from all staged files. Those of earlier attempts belong to the commit, too.
+// publish creates the release, if the staged files are exactly those that this process has verified.
 func (m *importer) publish(ctx context.Context) (api.Release, error) {
-	staged := int64(0)
-	for _, err := range m.c.List(ctx, m.area, "") {
+	digest, wanted := "", map[string]bool{}
+	for _, f := range m.files {
+		sum, _ := hex.DecodeString(f.Sum) // stageFile has set it to the SHA-256
+		digest, wanted[m.area+f.Path] = model.AddToDigest(digest, f.Path, uint64(f.Size), sum), true
+	}
+	for e, err := range m.c.List(ctx, m.area, "") {
+		if err == nil && !wanted[e.File.Path] { // an earlier attempt has had other patterns
+			err = m.c.Delete(ctx, e.File.Path)
+		}
 		if err != nil {
 			return api.Release{}, err
 		}
-		staged++
-	}
-	if staged < int64(len(m.files)+len(m.kept)) {
-		return api.Release{}, errors.New("another process has changed the staging area; run the command again")
 	}
 	if err := m.readReleases(ctx); err != nil { // the transfer may have taken hours
 		return api.Release{}, err
 	}
 	tags := m.missingTags(m.same)
 	req := api.PublishRequest{
-		Directory: m.dir, Name: m.Commit, From: m.area, ExpectFiles: &staged, Replaces: m.same.ID,
+		Directory: m.dir, Name: m.Commit, From: m.area, ExpectDigest: digest,
 		Tags: tags, Move: m.moves(tags...),
 		Inactive: m.current.Name != m.Commit && !m.becomesMain(), Message: "Imported from " + m.origin,
 	}
 	if !req.Inactive {
 		req.IfCurrent = &m.current.ID
 	}
-	if staged < int64(m.total) {
-		req.Message += fmt.Sprintf(" (%d of %d files)", staged, m.total)
+	if len(m.files) < m.total {
+		req.Message += fmt.Sprintf(" (%d of %d files)", len(m.files), m.total)
 	}
 	return m.c.Publish(ctx, req)
 }

@@ -1,11 +1,10 @@
 package hubimport
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"io"
 	"slices"
 
@@ -30,8 +29,10 @@ type stored struct {
 }
 
 // stage fills the staging area.
-func (m *importer) stage(ctx context.Context) error {
-	if err := m.openArea(ctx); err != nil {
+func (m *importer) stage(ctx context.Context) (err error) {
+	// The key finds the area of an earlier attempt. The name checks the permission before the upload.
+	req := api.StagingRequest{Directory: m.dir, Name: m.Commit, Key: "import-" + m.Commit}
+	if m.area, err = m.c.Stage(ctx, req); err != nil {
 		return err
 	}
 	for _, f := range m.files {
@@ -39,18 +40,13 @@ func (m *importer) stage(ctx context.Context) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(m.Jobs)
-	for _, f := range m.kept {
-		group.Go(func() error {
-			return m.c.InRelease(m.same.ID).Copy(ctx, f.Path, m.area+f.Path[len(m.dir):], f.SizeBytes, true)
-		})
-	}
 	memory := semaphore.NewWeighted(bufferBytes)
 	for chunk := range slices.Chunk(m.files, model.MaxListLimit) {
 		found, err := m.findStored(ctx, chunk)
 		if err != nil {
 			return cmp.Or(group.Wait(), err)
 		}
-		for _, f := range chunk {
+		for i, f := range chunk {
 			group.Go(func() error {
 				need := min(f.Size, 2*f.PartBytes(), bufferBytes)
 				if err := memory.Acquire(ctx, need); err != nil {
@@ -58,7 +54,7 @@ func (m *importer) stage(ctx context.Context) error {
 				}
 				defer memory.Release(need)
 				defer m.Progress.Done()
-				return m.stageFile(ctx, f, found[f.Path])
+				return m.stageFile(ctx, &chunk[i], found[f.Path])
 			})
 		}
 	}
@@ -86,71 +82,71 @@ func (m *importer) findStored(ctx context.Context, files []upstream.File) (map[s
 	return found, err
 }
 
-// stageFile reuses one of the candidates, or sends the file.
-func (m *importer) stageFile(ctx context.Context, f upstream.File, candidates []stored) (err error) {
-	if f.Algorithm == "" {
-		if f.Sum, err = m.hash(ctx, f); err != nil {
+// stageFile reuses one of the candidates, or sends the file. It replaces any other hash of f by its SHA-256: only that
+// is verified by the cluster, and any publisher may have stored the candidates.
+func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates []stored) error {
+	small, content := &bytes.Buffer{}, io.Discard
+	if f.Size <= f.PartBytes() {
+		content = small
+	}
+	if f.Algorithm() != upstream.SHA256 {
+		if err := m.verify(ctx, f, content); err != nil {
 			return err
 		}
-		f.Algorithm, f.ID = upstream.SHA256, f.Sum
 	}
 	for _, s := range candidates {
-		equal := s.SizeBytes == f.Size && !s.InDoubt && (s.SHA256 == f.ID || s.Meta[upstream.MetaID] == f.ID)
+		equal := s.SizeBytes == f.Size && !s.InDoubt && s.SHA256 == f.Sum
 		from := m.c.InRelease(s.release)
 		if equal && (s.release == "" || from.Copy(ctx, s.Path, m.area+f.Path, f.Size, true) == nil) {
 			m.Progress.Moved(f.Size)
 			return nil
 		}
 	}
-	o := tiercel.PutOptions{Meta: map[string]string{upstream.MetaID: f.ID}, Progress: func(bytes int64) {
+	o := tiercel.PutOptions{Progress: func(bytes int64) {
 		m.sent.Add(bytes)
 		m.Progress.Moved(bytes)
 	}}
 	if f.Size > f.PartBytes() {
-		return m.sendLarge(ctx, f, o)
+		return m.sendLarge(ctx, *f, o)
 	}
-	content, err := m.open(ctx, f, 0)
-	if err != nil {
-		return err
+	if small.Len() == 0 {
+		if err := m.verify(ctx, f, small); err != nil {
+			return err
+		}
 	}
-	defer content.Close()
-	data, verifier := make([]byte, f.Size), f.NewVerifier()
-	if _, err = io.ReadFull(io.TeeReader(content, verifier), data); err != nil {
-		return err
-	}
-	if _, err = verifier.Verify(); err == nil {
-		o.Hash = true
-		_, err = m.c.Put(ctx, m.area+f.Path, tiercel.BytesSource(data), o)
-	}
+	o.Hash = true
+	_, err := m.c.Put(ctx, m.area+f.Path, tiercel.BytesSource(small.Bytes()), o)
 	return err
 }
 
-// hash returns the SHA-256 of a local file.
-func (m *importer) hash(ctx context.Context, f upstream.File) (string, error) {
-	content, err := m.open(ctx, f, 0)
+// verify copies a file to w, checks its hash if it has one, and sets that to its SHA-256.
+func (m *importer) verify(ctx context.Context, f *upstream.File, w io.Writer) error {
+	content, err := m.open(ctx, *f, 0)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer content.Close()
-	sum := sha256.New()
+	verifier := f.NewVerifier()
 	for at := int64(0); at < f.Size && err == nil; at += f.PartBytes() {
-		_, err = io.CopyN(sum, content, min(f.PartBytes(), f.Size-at))
+		_, err = io.CopyN(io.MultiWriter(w, verifier), content, min(f.PartBytes(), f.Size-at))
 		err = cmp.Or(err, ctx.Err())
 	}
-	return hex.EncodeToString(sum.Sum(nil)), err
+	sum, mismatch := verifier.Verify()
+	if f.Algorithm() != "" {
+		err = cmp.Or(err, mismatch)
+	}
+	f.Sum = hex.EncodeToString(sum)
+	return err
 }
 
-// sendLarge continues the upload of a file. The cluster verifies a resumed file, whose first parts only it has. It
-// cannot compute Git's hash, so such a file starts again.
+// sendLarge continues the upload of a file whose hash is a SHA-256. The cluster verifies a resumed file, whose first
+// parts only it has.
 func (m *importer) sendLarge(ctx context.Context, f upstream.File, o tiercel.PutOptions) error {
-	u, err := m.c.BeginUpload(ctx, m.area+f.Path, f.ID, o)
+	u, err := m.c.BeginUpload(ctx, m.area+f.Path, f.Sum, o)
 	if err != nil {
 		return err
 	}
 	_, offset := u.Stored()
-	if f.Algorithm == upstream.GitSHA1 {
-		offset = 0
-	}
 	m.Progress.Moved(offset)
 	content, err := m.open(ctx, f, offset)
 	if err != nil {
@@ -161,18 +157,12 @@ func (m *importer) sendLarge(ctx context.Context, f upstream.File, o tiercel.Put
 	if err := sendParts(ctx, u, f, offset, io.TeeReader(content, verifier)); err != nil {
 		return err
 	}
-	var sum []byte
-	switch {
-	case offset == 0:
-		sum, err = verifier.Verify()
-	case f.Algorithm == upstream.SHA256:
-		sum, err = hex.DecodeString(f.Sum)
-	case fmt.Sprintf("%08x", u.Checksum()) != f.Sum:
-		err = f.Mismatch()
+	if offset == 0 {
+		_, err = verifier.Verify()
 	}
 	if err == nil {
 		parts, _ := u.Stored()
-		_, err = u.CompleteWithHash(ctx, parts, hex.EncodeToString(sum))
+		_, err = u.CompleteWithHash(ctx, parts, f.Sum)
 	}
 	if model.CodeOf(err) == model.CodeConflict || model.CodeOf(err) == model.CodeCorrupt {
 		_ = m.c.AbortUpload(ctx, u.ID()) // otherwise the next attempt does

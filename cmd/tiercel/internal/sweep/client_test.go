@@ -113,8 +113,13 @@ func withFiles(all files) func(*run) {
 func (r *run) observe() state {
 	s := state{Plain: r.read(r.client)}
 	for _, found := range r.releases() {
-		s.Releases = append(s.Releases, release{r.read(r.client.InRelease(found.ID)), found.Current, found.Tags})
+		read := r.read
+		if found.UpstreamFiles > 0 {
+			read = r.readFetched
+		}
+		s.Releases = append(s.Releases, release{read(r.client.InRelease(found.ID)), found.Current, found.Tags})
 	}
+	delete(s.Plain, model.MirrorListing)
 	return s
 }
 

@@ -138,6 +138,7 @@ func (c *cluster) newRun() *run {
 	server := httpapi.New(httpapi.Config{Logger: quiet, RequestTimeout: timeout, Mirror: m, Policies: buckets}, r.edge)
 	protocol := s3.New(s3.Config{
 		Store: r.edge, Buckets: buckets, Keys: anyKey{}, Log: quiet, Sessions: &sts.Sessions{}, Leases: server.Leases(),
+		Mirror: m,
 	})
 	listeners := map[string]*fasthttputil.InmemoryListener{
 		restHost: fasthttputil.NewInmemoryListener(), s3Host: fasthttputil.NewInmemoryListener(),

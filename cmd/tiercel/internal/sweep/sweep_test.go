@@ -30,7 +30,8 @@ type operation struct {
 	prepare func(*run) // without faults; may be nil
 	cleanUp func(*run) // removes what prepare has stored outside the directory; may be nil
 	do      func(*run) error
-	want    state // the whole effect
+	want    state   // the whole effect
+	steps   []state // valid states on the way, at which a failure may stop
 	// background means that the effect follows the response, so success does not promise it.
 	background bool
 	costly     bool // without -all-modes, only the basic modes are tried
@@ -134,7 +135,7 @@ func (c *cluster) try(op operation, f fault) []call {
 	if err != nil || fired && op.background {
 		assert.True(c.t, err == nil || invitesRetry(err, f), "%v: the error blames the request: %v", f, err)
 		got := r.observe().String()
-		if got != c.before.String() && got != op.want.String() {
+		if !slices.ContainsFunc(append(op.steps, c.before, op.want), func(s state) bool { return s.String() == got }) {
 			c.t.Errorf("%v: an error left a partial effect: %v\n%s", f, err, got)
 		}
 		time.Sleep(retryPause)

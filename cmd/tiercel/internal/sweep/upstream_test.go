@@ -2,6 +2,8 @@ package sweep
 
 import (
 	"cmp"
+	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -11,9 +13,11 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/mirroring"
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/hubimport"
 	"tiercel/cmd/tiercel/internal/transfer"
-	"tiercel/httpapi/api"
+	"tiercel/internal/data/upstream"
+	"tiercel/internal/data/upstream/upstreamtest"
 )
 
 // Two commits of an upstream. The mirror stores the changed file in two parts.
@@ -56,18 +60,6 @@ func TestSweep_Import(t *testing.T) {
 			do:      func(r *run) error { return r.importRevision("v2", hubimport.Options{}) },
 		})
 	})
-	t.Run("that extends a release", func(t *testing.T) {
-		sweep(t, operation{
-			prepare: func(r *run) {
-				commit := r.hub.Commit(r.repo.Name, "main", firstCommit)
-				require.NoError(r.t, r.importRevision("main", hubimport.Options{Include: []string{"same"}}))
-				_, err := r.client.TagRelease(r.ctx, api.TagRequest{Directory: r.dir, Name: commit, Tag: "ours"})
-				require.NoError(r.t, err)
-			},
-			do:   func(r *run) error { return r.importRevision("main", hubimport.Options{Extend: true}) },
-			want: state{firstCommit, []release{{firstCommit, true, []string{"ours"}}}},
-		})
-	})
 }
 
 // duringTransfer calls a function when an import has staged a file.
@@ -84,30 +76,45 @@ func TestImport_KeepsWhatAUserStoresDuringItsTransfer(t *testing.T) {
 	put := func(r *run) error { return r.put(r.dir, ours, tiercel.PutOptions{}) }
 	withCluster(t, func(t *testing.T, c *cluster) {
 		for _, tc := range []struct {
-			name          string
-			meanwhile     func(*run) error
-			extend, fails bool
+			name      string
+			meanwhile func(*run) error
+			fails     bool
 		}{
-			{"a release", publish, false, false},
-			{"a release, during --extend", publish, true, false},
-			{"plain files", put, false, true},
+			{"a release", publish, false},
+			{"plain files", put, true},
 			{"plain files and an inactive release", func(r *run) error {
 				r.hub.Commit(r.repo.Name, "v1", files{"other": "other"})
 				return cmp.Or(r.importRevision("v1", hubimport.Options{}), put(r),
 					r.importRevision("v1", hubimport.Options{})) // replaces nothing
-			}, false, true},
+			}, true},
 		} {
 			r := c.newRun()
 			r.hub.Commit(r.repo.Name, "main", firstCommit)
-			if tc.extend {
-				require.NoError(t, r.importRevision("main", hubimport.Options{Include: []string{"same"}}))
-			}
 			progress := duringTransfer{call: sync.OnceFunc(func() { assert.NoError(t, tc.meanwhile(r)) })}
-			err := r.importRevision("main", hubimport.Options{Extend: tc.extend, Progress: progress})
+			err := r.importRevision("main", hubimport.Options{Progress: progress})
 			assert.Equal(t, tc.fails, err != nil, "%s: %v", tc.name, err)
 			assert.Equal(t, ours, r.observe().Plain, tc.name)
 			r.close()
 		}
+	})
+}
+
+func TestImport_PublishesOnlyWhatItHasVerified(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		r := c.newRun()
+		defer r.close()
+		commit := files{"code.py": "good"}
+		r.hub.Commit(r.repo.Name, "main", commit)
+		forge := duringTransfer{call: func() {
+			areas, err := r.client.Stagings(r.ctx)
+			require.NoError(t, err)
+			claim := tiercel.PutOptions{Meta: files{upstream.MetaID: upstreamtest.ObjectID("", "good")}}
+			assert.NoError(t, r.put(areas[0], files{"code.py": "evil", "planted": ""}, claim))
+		}}
+		err := r.importRevision("main", hubimport.Options{Progress: forge})
+		assert.Equal(t, model.ReasonExpectDigest, model.ReasonOf(err))
+		require.NoError(t, r.importRevision("main", hubimport.Options{}))
+		assert.Equal(t, commit, r.observe().Plain)
 	})
 }
 
@@ -122,7 +129,8 @@ func (r *run) download(revision string, commit files) error {
 }
 
 func TestSweep_Mirror(t *testing.T) {
-	old := release{Files: firstCommit, Tags: []string{"v1"}}
+	old, fetched := release{Files: files{"a.bin": "old"}, Tags: []string{"v1"}}, secondCommit.with(nil, "same")
+	main := []string{mirroring.MainTag}
 	sweep(t, operation{
 		prepare: func(r *run) {
 			r.repo.Kind = "datasets"
@@ -132,7 +140,39 @@ func TestSweep_Mirror(t *testing.T) {
 			require.NoError(r.t, r.download("v1", firstCommit))
 		},
 		do:         func(r *run) error { return r.download("main", secondCommit) },
-		want:       state{secondCommit, []release{{secondCommit, true, []string{mirroring.MainTag}}, old}},
+		steps:      []state{{nil, []release{{}, old}}, {nil, []release{{nil, true, main}, old}}},
+		want:       state{fetched, []release{{fetched, true, main}, old}},
 		background: true, costly: true,
 	})
+}
+
+func TestMirror_S3ReportsNoUnfetchedFileAsMissing(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		r := c.newRun()
+		defer r.close()
+		r.repo.Kind = "datasets"
+		r.dir = r.repo.Directory()
+		pin := "@" + r.hub.Commit(r.repo.String(), "main", firstCommit)
+		require.NoError(t, r.download("main", firstCommit))
+		r.dir = strings.TrimSuffix(r.dir, "/")
+		for key, want := range map[string]int{"/same": 409, "/typo": 404, pin + "/same": 409, pin + "/a.bin": 0} {
+			_, err := r.s3("HEAD", key, "")
+			failure, _ := errors.AsType[statusError](err)
+			assert.Equal(t, want, failure.status, key)
+		}
+	})
+}
+
+// readFetched is read for a mirrored release, which cannot be listed while it is partial.
+func (r *run) readFetched(c *tiercel.Client) files {
+	all := files{}
+	for path := range firstCommit {
+		var body sink
+		_, err := c.Get(r.ctx, r.dir+path, &body, tiercel.Resume{}, func(int64) {})
+		if model.ReasonOf(err) != model.ReasonPartlyMirrored {
+			require.NoError(r.t, err)
+			all[path] = body.String()
+		}
+	}
+	return all
 }

@@ -83,6 +83,13 @@ func (h *Hub) Commit(repo, revision string, files map[string]string) string {
 	return commit
 }
 
+// Rewrite gives a commit the files of another one, as no honest hub does.
+func (h *Hub) Rewrite(commit, other string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.commits[commit] = h.commits[other]
+}
+
 // Handle replaces the responses for the paths that contain a text. nil restores them.
 func (h *Hub) Handle(text string, handler http.HandlerFunc) {
 	h.mu.Lock()
@@ -115,7 +122,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handler(w, r)
 }
 
-var target = regexp.MustCompile(`^(?:/api/models|/api)?/(.+?)/(revision|tree|resolve)/([^/]+)/?(.*)$`)
+var target = regexp.MustCompile(`^(?:/api/models|/api)?/(.+?)/(revision|tree|resolve|refs)(?:/([^/]+)/?(.*))?$`)
 
 func (h *Hub) serveRepo(w http.ResponseWriter, r *http.Request) {
 	h.mu.Lock()
@@ -128,6 +135,12 @@ func (h *Hub) serveRepo(w http.ResponseWriter, r *http.Request) {
 	}
 	resource, commit, path := match[2], h.revisions[match[1]][match[3]], match[4]
 	switch id := cmp.Or(h.commits[commit][path], "missing"); {
+	case resource == "refs":
+		var tags []map[string]string
+		for _, name := range slices.Sorted(maps.Keys(h.revisions[match[1]])) {
+			tags = append(tags, map[string]string{"name": name, "targetCommit": h.revisions[match[1]][name]})
+		}
+		_ = json.NewEncoder(w).Encode(map[string]any{"tags": tags})
 	case commit == "":
 		w.Header().Set("X-Error-Code", "RevisionNotFound")
 		w.WriteHeader(http.StatusNotFound)

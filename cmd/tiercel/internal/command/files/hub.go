@@ -45,7 +45,8 @@ datasets/ORG/NAME on that hub, and nothing is written to the local disk.
 Files are verified by their hashes. Files that a recent release has are not sent again. After
 Ctrl-C or a failure, run the same command again: it resumes, also within a large file.
 
-A cache has only the files that were downloaded. --extend adds others to the commit later.`,
+A commit keeps the files of its first import, even if its release is deleted. A cache has
+only the files that were downloaded. An import needs the right to delete releases.`,
 		Example: `  tiercel hub import ~/.cache/huggingface
   tiercel hub import Qwen/Qwen3-8B --from https://huggingface.co --exclude onnx/
   tiercel hub import datasets/acme/words --from https://other:8880/hub --revision v2`,
@@ -56,7 +57,6 @@ A cache has only the files that were downloaded. --extend adds others to the com
 	flags.StringVar(&f.revision, "revision", "", "`REVISION`: a branch, tag or commit (default: main; all of a cache)")
 	flags.StringArrayVar(&f.Include, "include", nil, "import only paths that match `PATTERN`; may be repeated")
 	flags.StringArrayVar(&f.Exclude, "exclude", nil, "skip paths that match `PATTERN`, with * and ?; may be repeated")
-	flags.BoolVar(&f.Extend, "extend", false, "replace a partial import of the commit by a release with more files")
 	flags.BoolVar(&f.noVerify, "no-verify", false, "accept a cache whose blobs are not named by their hashes")
 	flags.StringVar(&f.hub.TokenFile, "hub-token", "", "`FILE` with the token for --from; HF_TOKEN is not used")
 	flags.StringSliceVar(&f.hub.RedirectHosts, "hub-redirect-hosts", nil,
@@ -127,7 +127,7 @@ func (f *importFlags) importOne(c *cli.Call, s hubimport.Snapshot) error {
 	if res.CommitFiles == 0 {
 		text += "\n  may be partial: a cache has only the files that were downloaded"
 	} else if r.Files < int64(res.CommitFiles) {
-		text += fmt.Sprintf("\n  partial: %d of %d files; --extend adds others later", r.Files, res.CommitFiles)
+		text += fmt.Sprintf("\n  partial: %d of %d files", r.Files, res.CommitFiles)
 	}
 	if !r.Current {
 		text += fmt.Sprintf("\n  to serve it as main: tiercel release activate %s %.12s", r.Directory, s.Commit)

@@ -130,6 +130,9 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 			if r.Current {
 				state = append(state, "current")
 			}
+			if r.UpstreamFiles > 0 {
+				state = append(state, fmt.Sprintf("%d of %d fetched", r.Files-1, r.UpstreamFiles))
+			}
 			if r.Keep {
 				state = append(state, "keep")
 			}

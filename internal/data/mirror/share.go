@@ -1,0 +1,133 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
+)
+
+const (
+	attempts   = 3
+	failureTTL = time.Minute // unless the failure is transient
+	maxResults = 4096        // of a pool. This also limits the rate at which clients can cause upstream requests
+)
+
+// pool runs one kind of background work, once for all requests of the node with the same key.
+type pool[T any] struct {
+	limit   int           // of running jobs
+	ttl     time.Duration // of a successful result
+	repeats bool          // a job runs again if it is requested while it runs
+
+	// Guarded by Mirror.mu:
+	jobs    map[key]*job[T]
+	running int
+}
+
+// job is work that outlives the request which started it.
+type job[T any] struct {
+	done   chan struct{} // closed when result and err are set
+	result T
+	err    error
+
+	// Guarded by Mirror.mu:
+	expires   time.Time // zero while it runs
+	requested bool      // since its latest run began
+}
+
+// share returns the running or cached job of a key, or starts one. It returns nil if the node has no room for it.
+func (p *pool[T]) share(m *Mirror, k key, run func(context.Context) (T, error)) *job[T] {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	expired := func(_ key, j *job[T]) bool { return !j.expires.IsZero() && !m.env.Now().Before(j.expires) }
+	if j := p.jobs[k]; j != nil && !expired(k, j) {
+		j.requested = true
+		return j
+	}
+	maps.DeleteFunc(p.jobs, expired)
+	if p.running == p.limit || len(p.jobs) >= maxResults || m.ctx.Err() != nil {
+		return nil
+	}
+	if p.jobs == nil {
+		p.jobs = map[key]*job[T]{}
+	}
+	j := &job[T]{done: make(chan struct{})}
+	p.jobs[k] = j
+	p.running++
+	m.spawn(func() {
+		defer close(j.done)
+		for ended := false; !ended; ended = p.end(m, j) {
+			j.err = errStopped // remains after a panic
+			m.guard(func() { j.result, j.err = run(m.ctx) })
+		}
+	})
+	return j
+}
+
+// end caches the result of a job. It reports false instead if the job must run again.
+func (p *pool[T]) end(m *Mirror, j *job[T]) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ttl := p.ttl
+	switch {
+	case isTransient(j.err):
+		ttl = retryAfter
+	case j.err != nil:
+		ttl = failureTTL
+	case p.repeats && j.requested:
+		j.requested = false
+		return false
+	}
+	j.expires = m.env.Now().Add(ttl)
+	p.running--
+	return true
+}
+
+// wait returns the result of a job, which may be nil. It returns overloaded if ctx ends first.
+func (j *job[T]) wait(ctx context.Context, m *Mirror) (none T, _ error) {
+	switch {
+	case j == nil:
+		return none, busy("this node has too many requests for the upstream")
+	case m.env.Wait(ctx, j.done) != nil:
+		return none, busy("the upstream has not responded yet")
+	}
+	return j.result, j.err
+}
+
+// failure returns the error of a job that has ended. The job may be nil.
+func (j *job[T]) failure() error {
+	if j == nil {
+		return nil
+	}
+	select {
+	case <-j.done:
+		return j.err
+	default:
+		return nil
+	}
+}
+
+// isTransient reports whether a retry may succeed without a change by the operator or the upstream.
+func isTransient(err error) bool {
+	switch model.CodeOf(err) {
+	case model.CodeNotFound:
+		return errors.Is(err, multipart.ErrNoUpload) || model.ReasonOf(err) == model.ReasonNoStaging
+	case model.CodeQuotaExceeded, model.CodeClusterFull, model.CodeTooLarge, model.CodePermissionDenied,
+		model.CodeCorrupt, model.CodeInvalidArgument:
+		return false
+	}
+	return err != nil && model.ReasonOf(err) != model.ReasonIDBound
+}
+
+// retry repeats a call after a transient failure. The first repeat is immediate, because the usual cause is that
+// another node has just ended an upload or a staging area.
+func (m *Mirror) retry(ctx context.Context, try func() error) error {
+	for n := 0; ; n++ {
+		if err := try(); !isTransient(err) || n+1 == attempts || !m.env.Sleep(ctx, time.Duration(n)*2*time.Second) {
+			return err
+		}
+	}
+}
