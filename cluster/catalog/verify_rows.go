@@ -27,6 +27,11 @@ func (a *audit) row(key, value string) {
 		return
 	}
 	a.holdings(key, value)
+	a.tableRow(key, value)
+}
+
+// tableRow makes the checks that depend on the table of a row.
+func (a *audit) tableRow(key, value string) {
 	prefix, rest := key[:2], key[2:]
 	switch prefix {
 	case table.PrefixFile:

@@ -41,7 +41,7 @@ func (c call) mirrorRequest() mirror.Request {
 	}
 	return mirror.Request{
 		Tenant: c.Tenant(), Repo: c.upstreamRepo(), Revision: revision, By: *c.AuditAction(),
-		Via: string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)),
+		Via: string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)), Owner: c.Owner(),
 	}
 }
 

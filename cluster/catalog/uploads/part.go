@@ -92,7 +92,8 @@ func (c *State) admitWrite(
 	store = func(row *messages.FileRow) *messages.CommandResult { return c.storePart(u, file.Part.Part, row) }
 	return store, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file),
 		u.checkEncryption(file), c.CheckStagingOpen(u.tenant, u.Path),
-		c.CheckPending(file.Tenant, c.Holder(table.PrefixMultipart+u.name), c.ChargeFor(file).Minus(quota.Charged(old))))
+		c.CheckPending(file.Tenant, c.Holder(table.PrefixMultipart+u.name),
+			c.ChargeFor(file).Minus(quota.Charged(old))))
 }
 
 // storePart stores a part in place of an earlier one of its name, and saves the upload.

@@ -23,6 +23,11 @@ func Allows(held, n, free int64) bool {
 	return n <= free && (held == 0 || held+n <= greed*(free-n))
 }
 
+// AllowsPrincipal is Allows for a principal. together is what all principals of its tenant hold.
+func AllowsPrincipal(held, together, n, free int64) bool {
+	return Allows(held, n, free) && (together == 0 || together+n <= tenantGreed*(free-n))
+}
+
 // Pool shares an amount, such as bytes or request slots, fairly between owners. Make one with NewPool.
 type Pool struct {
 	env   env.Env
@@ -117,8 +122,7 @@ func (p *Pool) take(owner string, n int64) bool {
 }
 
 func (p *Pool) allows(owner string, n int64) bool {
-	together := p.tenants[TenantOf(owner)]
-	return Allows(p.held[owner], n, p.free) && (together == 0 || together+n <= tenantGreed*(p.free-n))
+	return AllowsPrincipal(p.held[owner], p.tenants[TenantOf(owner)], n, p.free)
 }
 
 // count adds n, which may be negative, to what an owner holds.

@@ -35,7 +35,7 @@ func (m *Mirror) Commit(ctx context.Context, req Request, r *messages.Release) (
 	if c.Files != nil {
 		return c, nil
 	}
-	c.Files, err = m.reads.share(m, k, func(ctx context.Context) (files []upstream.File, err error) {
+	c.Files, err = m.reads.share(m, req.Owner, k, func(ctx context.Context) (files []upstream.File, err error) {
 		ctx, cancel := m.env.Timeout(ctx, lookupTimeout)
 		defer cancel()
 		err = m.retry(ctx, func() error {

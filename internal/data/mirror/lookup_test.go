@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/env"
 )
 
@@ -27,11 +28,11 @@ func TestShare_CachesATransientFailureOnlyBriefly(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, run := withoutStore(t), func(context.Context) (string, error) { return "", result }
-			first := m.lookups.share(m, key{}, run)
+			first := m.lookups.share(m, "", key{}, run)
 			pass(ttl - time.Second)
-			assert.Same(t, first, m.lookups.share(m, key{}, run), result)
+			assert.Same(t, first, m.lookups.share(m, "", key{}, run), result)
 			pass(2 * time.Second)
-			assert.NotSame(t, first, m.lookups.share(m, key{}, run), result)
+			assert.NotSame(t, first, m.lookups.share(m, "", key{}, run), result)
 		})
 	}
 }
@@ -40,7 +41,7 @@ func TestShare_LimitsJobsUntilTheyEndOrExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := withoutStore(t)
 		share := func(i int) *job[string] {
-			return m.lookups.share(m, key{ref: strconv.Itoa(i)}, func(ctx context.Context) (string, error) {
+			return m.lookups.share(m, "", key{ref: strconv.Itoa(i)}, func(ctx context.Context) (string, error) {
 				m.env.Sleep(ctx, time.Second)
 				return "", errOffline
 			})
@@ -168,5 +169,23 @@ func TestWarnings_AreTheLatestFailuresAndExpire(t *testing.T) {
 		assert.NotContains(t, m.failures, key{ref: "0"})
 		pass(warningTTL)
 		assert.Empty(t, m.Warnings())
+	})
+}
+
+func TestPool_APrincipalLeavesJobsForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := withoutStore(t)
+		run := func(ctx context.Context) (string, error) {
+			m.env.Sleep(ctx, time.Second)
+			return "", nil
+		}
+		fill := func(tenant, name string) (n int) {
+			for m.lookups.share(m, credit.Owner(tenant, name), key{ref: name + strconv.Itoa(n)}, run) != nil {
+				n++
+			}
+			return n
+		}
+		assert.Equal(t, []int{12, 2, 1}, []int{fill("a", "ann"), fill("a", "bob"), fill("b", "eve")})
+		pass(time.Second)
 	})
 }

@@ -128,6 +128,7 @@ type Request struct {
 	Revision string
 	Via      string          // upstream.HeaderVia
 	By       api.AuditRecord // the caller
+	Owner    string          // the caller as a credit.Owner; empty for the work of the node
 }
 
 func (r Request) key(ref string) key { return key{r.Tenant, r.Repo, ref} }

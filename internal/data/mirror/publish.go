@@ -79,7 +79,7 @@ func (m *Mirror) storeListing(
 // startPublishing adds the staged files to the release in the background, and then ends the staging area unless it is
 // in use. If that fails, resumeAbandoned tries again.
 func (c *Commit) startPublishing() {
-	c.m.publishes.share(c.m, c.req.key(c.ID), func(ctx context.Context) (struct{}, error) {
+	c.m.publishes.share(c.m, c.req.Owner, c.req.key(c.ID), func(ctx context.Context) (struct{}, error) {
 		service := c.m.releases(c.req.Tenant)
 		err := c.publishStaged(ctx)
 		if err != nil {

@@ -35,7 +35,7 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) error {
 	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns {
 		return err
 	}
-	commit, err := m.lookups.share(m, req.key(req.Revision), func(ctx context.Context) (string, error) {
+	commit, err := m.lookups.share(m, req.Owner, req.key(req.Revision), func(ctx context.Context) (string, error) {
 		commit, err := m.resolve(ctx, req)
 		if model.CodeOf(err) != model.CodeNotFound {
 			m.report(req, err)
@@ -59,7 +59,7 @@ func (m *Mirror) resolve(ctx context.Context, req Request) (string, error) {
 
 // obtain returns the release of a commit, and creates it if necessary.
 func (m *Mirror) obtain(ctx context.Context, req Request, commit string) (*messages.Release, error) {
-	return m.listings.share(m, req.key(commit), func(ctx context.Context) (*messages.Release, error) {
+	return m.listings.share(m, req.Owner, req.key(commit), func(ctx context.Context) (*messages.Release, error) {
 		if r, err := m.release(ctx, req, commit); r != nil || err != nil {
 			return r, err
 		}
@@ -95,7 +95,7 @@ func (m *Mirror) refresh(req Request, current *messages.Release) {
 	if interval := m.settings.Refresh; interval == 0 || !current.Mirrored() || m.age(current.CreatedUnixMs) < interval {
 		return
 	}
-	m.refreshes.share(m, req.key(mirroring.Main), func(ctx context.Context) (struct{}, error) {
+	m.refreshes.share(m, req.Owner, req.key(mirroring.Main), func(ctx context.Context) (struct{}, error) {
 		m.report(req, m.follow(ctx, req, current))
 		return struct{}{}, nil // a failure also waits for the interval
 	})
@@ -153,7 +153,7 @@ func (m *Mirror) Refs(ctx context.Context, req Request) (refs upstream.Refs) {
 	}
 	ctx, cancel := m.env.Timeout(ctx, refsWait)
 	defer cancel()
-	refs, _ = m.refs.share(m, req.key(""), func(ctx context.Context) (upstream.Refs, error) {
+	refs, _ = m.refs.share(m, req.Owner, req.key(""), func(ctx context.Context) (upstream.Refs, error) {
 		ctx, cancel := m.env.Timeout(ctx, refsWait)
 		defer cancel()
 		return m.client(req).Refs(ctx, req.Repo)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/multipart"
 )
 
@@ -29,6 +30,7 @@ type pool[T any] struct {
 
 // job is work that outlives the request which started it.
 type job[T any] struct {
+	owner  string        // Request.Owner of that request
 	done   chan struct{} // closed when result and err are set
 	result T
 	err    error
@@ -39,7 +41,7 @@ type job[T any] struct {
 }
 
 // share returns the running or cached job of a key, or starts one. It returns nil if the node has no room for it.
-func (p *pool[T]) share(m *Mirror, k key, run func(context.Context) (T, error)) *job[T] {
+func (p *pool[T]) share(m *Mirror, owner string, k key, run func(context.Context) (T, error)) *job[T] {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	expired := func(_ key, j *job[T]) bool { return !j.expires.IsZero() && !m.env.Now().Before(j.expires) }
@@ -48,13 +50,13 @@ func (p *pool[T]) share(m *Mirror, k key, run func(context.Context) (T, error)) 
 		return j
 	}
 	maps.DeleteFunc(p.jobs, expired)
-	if p.running == p.limit || len(p.jobs) >= maxResults || m.ctx.Err() != nil {
+	if p.running == p.limit || len(p.jobs) >= maxResults || !p.allows(owner) || m.ctx.Err() != nil {
 		return nil
 	}
 	if p.jobs == nil {
 		p.jobs = map[key]*job[T]{}
 	}
-	j := &job[T]{done: make(chan struct{})}
+	j := &job[T]{owner: owner, done: make(chan struct{})}
 	p.jobs[k] = j
 	p.running++
 	m.spawn(func() {
@@ -65,6 +67,25 @@ func (p *pool[T]) share(m *Mirror, k key, run func(context.Context) (T, error)) 
 		}
 	})
 	return j
+}
+
+// allows reports whether another job keeps a principal within its share of the running jobs and of the results.
+func (p *pool[T]) allows(owner string) bool {
+	tenant := credit.TenantOf(owner)
+	within := func(free int, counts func(*job[T]) bool) bool {
+		var own, together int64
+		for _, j := range p.jobs { // sums: the order does not matter
+			if credit.TenantOf(j.owner) != tenant || !counts(j) {
+				continue
+			}
+			if together++; j.owner == owner {
+				own++
+			}
+		}
+		return credit.AllowsPrincipal(own, together, 1, int64(free))
+	}
+	return tenant == owner || within(p.limit-p.running, func(j *job[T]) bool { return j.expires.IsZero() }) &&
+		within(maxResults-len(p.jobs), func(*job[T]) bool { return true })
 }
 
 // end caches the result of a job. It reports false instead if the job must run again.

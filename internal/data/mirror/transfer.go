@@ -44,9 +44,10 @@ func uploadID(u *multipart.Upload) string { return strconv.FormatUint(u.Row.File
 
 // start fetches a file in the background. It returns nil if the node has too many downloads.
 func (c *Commit) start(file upstream.File) *job[struct{}] {
-	return c.m.downloads.share(c.m, c.req.key(c.ID+"/"+file.Path), func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, c.fetch(ctx, file)
-	})
+	return c.m.downloads.share(c.m, c.req.Owner, c.req.key(c.ID+"/"+file.Path),
+		func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, c.fetch(ctx, file)
+		})
 }
 
 // fetch stages a file unless it is stored, or waits while another node does.

@@ -143,7 +143,7 @@ func usedBytes(shard wire.Shard) map[string]uint64 {
 type inventory struct {
 	content map[string]uint64 // by baseName: the sizes of its complete xorbs, or without any, of its bases
 	marked  map[string]bool   // the names in usedDir
-	newest  uint64            // log index of its own last write; 0: it has no files
+	newest  uint64            // log index of its last write, without marks; 0: it has no files
 }
 
 func (s *Session) inventory(ctx context.Context) (inventory, error) {
