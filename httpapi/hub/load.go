@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -57,7 +58,7 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 	if state == s.before || err != nil && !missing {
 		return
 	}
-	if missing && s.release != "" && s.request.MustRepeat() {
+	if missing && cmp.Or(s.release, s.withdrawn) != "" && s.request.MustRepeat() {
 		c.HTTP.Response.Header.Del("X-Repo-Commit")
 	}
 	if state.Mixed() {

@@ -99,6 +99,8 @@ func (s State) Next(r Request) (id string, next State) {
 		s.last.steps += step
 	case step == rootListing, step == "T", step == "W": // a plain call of huggingface_hub
 		return "", s
+	case s.last.release == "": // a rollback has ended the last load, so nothing can resume it
+		s.last = load{steps: step}
 	default:
 		s.last, s.previous = load{steps: step}, s.last
 	}

@@ -191,6 +191,9 @@ func TestSince_NoRequestGetsAWithdrawnRelease(t *testing.T) {
 			for _, r := range tr.requests {
 				id, next := s.Since(1).Next(r.Request)
 				require.NotContains(t, id+next.String(), older, "%s after request %d", tr, at)
+				if next = next.Served(r.Request, newer, r.missing); next.last.steps != "" {
+					require.Equal(t, next, Parse(next.String()), "the cookie must hold the new load")
+				}
 			}
 		}
 	}

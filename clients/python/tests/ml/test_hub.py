@@ -148,8 +148,9 @@ def test_files_are_listed_and_downloaded(store, tmp_path, repo):
     found = hf.get_paths_info(repo, ["a.txt", "sub/deep", "missing"])
     assert [(e.path, type(e).__name__) for e in found] == [("a.txt", "RepoFile"), ("sub/deep", "RepoFolder")]
     assert hf.model_info(repo).sha == second
+    hf.create_tag(repo, tag="v1", revision="v1", token=store.tokens["writer"])
     refs = hf.list_repo_refs(repo)
-    assert {r.name: r.target_commit for r in refs.branches + refs.tags} == {"main": second, "v1": first, "v2": second}
+    assert {r.name: r.target_commit for r in refs.branches + refs.tags} == {"main": second, "v1": first}
     assert [c.commit_id for c in hf.list_repo_commits(repo)] == [second, first]
     for revision, content in [(None, b"two"), ("v1", b"one"), (first, b"one")]:
         assert pathlib.Path(hf.hf_hub_download(repo, "a.txt", revision=revision)).read_bytes() == content
