@@ -151,7 +151,7 @@ func (c *mirrorShell) streams() {
 	assert.True(c.t, content == c.load("main", "w.bin") && content == c.load(commit, "w.bin"))
 	assert.Len(c.t, c.hub.Requests(id), 1)
 	assert.Contains(c.t, c.text("POST", "api/models/"+c.repo+"/commit/main"), "read-only")
-	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit")
+	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit", "--limit", "0")
 }
 
 func (c *mirrorShell) firstReads() {
@@ -200,6 +200,12 @@ func (c *mirrorShell) partlyMirrored() {
 	}
 	assert.Equal(c.t, "2", c.load("main", "other"))
 	c.awaitOutput("other", "ls", address)
+	resp, err := http.Post("http://"+c.node+"/hub/api/models/"+c.repo+"/duplicate", "application/json",
+		strings.NewReader(`{"repository":"ours/copy"}`))
+	require.NoError(c.t, err)
+	defer resp.Body.Close()
+	assert.Contains(c.t, c.must("ls", "/models/ours/copy"), "other")
+	assert.NotContains(c.t, c.must("ls", "/models/ours/copy"), model.MirrorListing)
 	c.must("release", "rm", c.dir, commit)
 	assert.Equal(c.t, "1", c.load("main", "fetched"))
 }

@@ -159,6 +159,9 @@ func (a *Draft) AddReference(ctx context.Context, path string, id pending.OID, s
 // its source, unless its new path needs another tier or encryption.
 func (a *Draft) AddRelease(ctx context.Context, from *messages.Release, leases *releases.Leases) error {
 	stage := func(ctx context.Context, f **messages.ListedFile) error {
+		if from.Mirrored() && (*f).Path == from.Directory+model.MirrorListing { // the hub does not show it
+			return nil
+		}
 		if err := leases.Hold(ctx, a.Releases, from); err != nil {
 			return err
 		}
