@@ -34,7 +34,9 @@ const labelOf = (release: Release) =>
 
 function find(releases: Release[], revision: string) {
   if (["", "main", "latest"].includes(revision)) return releases.find(({ current }) => current) ?? releases[0];
-  const named = releases.find(({ id, name, tags = [], branches = [] }) => [id, name, ...tags, ...branches].includes(revision));
+  const named = releases.find(({ id, name, tags = [], branches = [] }) =>
+    [id, name, ...tags, ...branches].includes(revision),
+  );
   const begun = releases.filter((release) => commitOf(release).startsWith(revision));
   return named ?? (begun.length === 1 && revision.length >= 7 ? begun[0] : undefined);
 }
@@ -102,7 +104,12 @@ function Summary({ of, release, releases }: Props & { releases: Release[] }) {
     <Card
       title={`Release ${labelOf(release)}`}
       about={`${time(release.created_at)} · ${plural(release.files, "file")} · ${bytes(release.size_bytes)}`}
-      actions={<><Badge state={release.current ? "current" : "not_current"} /><RefActions tenant={of.tenant} release={release} releases={releases} /></>}
+      actions={
+        <>
+          <Badge state={release.current ? "current" : "not_current"} />
+          <RefActions tenant={of.tenant} release={release} releases={releases} />
+        </>
+      }
     >
       <Loaded of={usePoll(release.id, () => getInfo(of, release.id), 30_000)}>
         {(info) => (
