@@ -126,3 +126,13 @@ func TestBatchRead_RefusesWhatIsNoList(t *testing.T) {
 		400, "invalid_argument")
 	assert.Zero(t, w.server.env.Batches.Held.Load())
 }
+
+func TestBatchRead_DoesNotReportAThrottledReadAsDenied(t *testing.T) {
+	w := guarded(t, Config{
+		Audit:      func(Action) {},
+		Watched:    func(string, string, bool) model.Actions { return model.ActionRead },
+		AdmitAudit: func(Action) error { return model.Errorf(model.CodeOverloaded, "audit", "slow down") },
+	})
+	r := w.readBatch(`{"paths":["/a","/b"]}`, "Authorization: Bearer acme-rw")
+	assert.Equal(t, []entryOf{{"a", "", "overloaded"}, {"b", "", "overloaded"}}, readTar(t, r.body))
+}

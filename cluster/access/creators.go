@@ -35,11 +35,12 @@ func Person(who *model.Principal) string {
 	return who.Tenant + "/" + who.Name + ":" + who.Credential
 }
 
-// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders.
+// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders. Such a
+// name can itself contain colons.
 func Among(people []string, person string) bool {
 	return slices.ContainsFunc(people, func(name string) bool {
-		group, _, _ := strings.Cut(name, ":")
-		return name == person || group == person
+		rest, found := strings.CutPrefix(name, person)
+		return found && (rest == "" || rest[0] == ':')
 	})
 }
 

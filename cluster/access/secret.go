@@ -40,10 +40,10 @@ func NewSecret(random io.Reader) (string, error) {
 // secrets may be guessable. Both prefixes give the same hash.
 func HashOf(secret string) (Hash, error) {
 	digits, found := strings.CutPrefix(secret, SecretPrefix)
-	if !found {
+	if !found && !strings.ContainsAny(strings.TrimPrefix(secret, HubPrefix), "-_") { // ForLog would not mask those
 		digits, found = strings.CutPrefix(secret, HubPrefix)
 	}
-	if found && len(digits) == secretDigits && !strings.ContainsFunc(digits, notBase62) {
+	if found && len(digits) == secretDigits && !strings.ContainsFunc(digits, notInSecret) {
 		text := append(make([]byte, 0, 2*secretBytes), SecretPrefix...) // on the stack
 		return sha256.Sum256(append(text, digits...)), nil
 	}
@@ -52,8 +52,9 @@ func HashOf(secret string) (Hash, error) {
 		SecretPrefix, secretDigits)
 }
 
-func notBase62(r rune) bool {
-	return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+// notInSecret accepts all of base64url, because token files outlast formats, and have such tokens.
+func notInSecret(r rune) bool {
+	return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && r != '-' && r != '_'
 }
 
 // ParseHash reads what String wrote.

@@ -44,6 +44,16 @@ type Session struct {
 	Started   int64    `json:"t"` // Unix milliseconds; of the first of those sessions
 }
 
+// CreatorsOfOrigin returns the creators of the key or the sign-in that has started a session, given Session.CreatedBy.
+func CreatorsOfOrigin(createdBy []string) []string {
+	for i, name := range slices.Backward(createdBy) {
+		if strings.ContainsAny(name, "/:") { // a Person, unlike an access key
+			return createdBy[:i]
+		}
+	}
+	return nil
+}
+
 // KeyLookup returns the secret key and the principal of an access key.
 type KeyLookup = func(access string, now time.Time) (secret string, who *model.Principal, err error)
 

@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"strings"
 	"testing"
 	"time"
@@ -151,4 +152,19 @@ func TestEntry_WarnsOnlyOfAnAdminOfATenant(t *testing.T) {
 		assert.Equal(t, role == model.RoleAdmin, bound.Warning() != "", role)
 		assert.Empty(t, free.Warning(), role)
 	}
+}
+
+func TestSecret_OfAnOlderTokenFileKeepsItsHash(t *testing.T) {
+	digits := "a-b_" + strings.Repeat("A", 39)
+	hash, err := access.HashOf("tiercel_" + digits)
+	require.NoError(t, err)
+	assert.Equal(t, access.Hash(sha256.Sum256([]byte("tiercel_"+digits))), hash)
+	_, err = access.HashOf("hf_" + digits)
+	assert.Error(t, err, "logs do not mask this form")
+}
+
+func TestAmong_FindsTheCredentialsOfAPrincipalWithAColon(t *testing.T) {
+	people := []string{access.Person(&model.Principal{Tenant: "acme", Name: "team:mallory", Credential: "laptop"})}
+	assert.True(t, access.Among(people, "acme/team:mallory"))
+	assert.False(t, access.Among(people, "acme/team:mall"))
 }

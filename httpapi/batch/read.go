@@ -84,11 +84,22 @@ func Read(c *request.Call) error {
 // errDenied is the error of all entries that the caller may not read.
 var errDenied = access.Denied(model.ActionRead, "you may not read this file; 'tiercel whoami --can read PATH' says why")
 
-// deniedAmong decides each path in advance, because the response outlives the call.
-func deniedAmong(c *request.Call, paths []string) ([]bool, error) {
-	denied := make([]bool, len(paths))
+// deniedAmong decides each path in advance, because the response outlives the call. Once the audit log rejects a path,
+// the remaining ones get that error, so that the client repeats them.
+func deniedAmong(c *request.Call, paths []string) ([]error, error) {
+	denied := make([]error, len(paths))
+	var overloaded error
 	for i, path := range paths {
-		denied[i] = c.Authorize(access.Read, access.File, path) != nil
+		if overloaded != nil {
+			denied[i] = overloaded
+			continue
+		}
+		switch err := c.Authorize(access.Read, access.File, path); {
+		case model.CodeOf(err) == model.CodeOverloaded:
+			denied[i], overloaded = err, err
+		case err != nil:
+			denied[i] = errDenied
+		}
 	}
 	return denied, c.DecideEach()
 }
@@ -150,7 +161,7 @@ type tarStream struct {
 	s      *request.Env
 	tenant string
 	paths  []string         // not looked up yet
-	denied []bool           // for each of paths
+	denied []error          // for each of paths
 	ranges []api.BatchRange // of the entries to come; the last one holds for all that follow
 	ahead  []foundRow       // looked up
 	lost   error            // why the catalog does not answer any more
@@ -195,8 +206,8 @@ func (st *tarStream) lookAhead() error {
 	env.Each(st.s.Config.Env, n, n, func(i int) {
 		f := &st.ahead[i]
 		f.path, f.err = st.paths[i], st.lost
-		if st.denied[i] {
-			f.err = errDenied
+		if st.denied[i] != nil {
+			f.err = st.denied[i]
 		}
 		if f.err == nil {
 			f.stat, f.err = files.Stat(ctx, st.s.Gateway, st.tenant, f.path, false)

@@ -92,7 +92,10 @@ func findUpload(c *request.Call, op *access.Operation) (*multipart.Upload, error
 	if err := cmp.Or(c.DecideEach(), u.Find(c.Context())); err != nil {
 		return nil, err
 	}
-	if c.Authorize(op, access.File, u.Row.Path) != nil { // that error names the path
+	switch err := c.Authorize(op, access.File, u.Row.Path); {
+	case model.CodeOf(err) == model.CodeOverloaded:
+		return nil, err
+	case err != nil: // that error names the path
 		return nil, access.Denied(op.Actions, "%q may not %s the file of this upload", c.Who.Name, op.Actions)
 	}
 	return u, nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
@@ -27,7 +28,7 @@ const (
 //
 // All credentials that descend from one creator are a group, and groups nest as the delegations do. The outermost group
 // has 2 allowances, one in it 1 1/2, the next 1 1/3, and so on. So further credentials cannot multiply the allowance,
-// and nobody can exhaust the group above it. A principal gets only a share of what the others have left in its groups.
+// and no single account can exhaust a group. A principal gets only a share of what the others have left in its groups.
 type allowance struct {
 	bytes    float64
 	accounts map[string]float64
@@ -47,7 +48,11 @@ func accountOf(a *api.AuditRecord) (account string) {
 		return hex.EncodeToString(sum[:segmentBytes/2])
 	}
 	const maxDepth = 8 // keeps the names short; deeper delegates are members of the last group
-	for _, creator := range a.CreatedBy[:min(len(a.CreatedBy), maxDepth)] {
+	creators := a.CreatedBy
+	if a.Source == string(model.SourceSession) { // any key can start sessions, so they must not open further accounts
+		creators = access.CreatorsOfOrigin(creators)
+	}
+	for _, creator := range creators[:min(len(creators), maxDepth)] {
 		account += segment("creator", creator)
 	}
 	return account + segment("principal", cmp.Or(a.Principal, a.Name+"@"+a.Affected))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
 
@@ -154,4 +155,15 @@ func TestAllowance_IsNotMultipliedByCredentialsAndRefills(t *testing.T) {
 	assert.Equal(t, 4, flood(l, a), "a colleague of mallory")
 	l.Flush(time.Now().Add(decayPeriod))
 	assert.Empty(t, l.throttled())
+}
+
+func TestAllowance_OfAKeyIncludesItsSessions(t *testing.T) {
+	a := by("acme", "reader", "", 1)
+	a.CreatedBy = []string{"/ops"}
+	ofKey := accountOf(&a)
+	a.Source = string(model.SourceSession)
+	for _, next := range []string{"acme/reader:key", "FIRSTSESSION", "SECONDSESSION"} {
+		a.CreatedBy = append(a.CreatedBy, next)
+		assert.Equal(t, ofKey, accountOf(&a), next)
+	}
 }
