@@ -127,13 +127,33 @@ func TestEnsure_BindsACommitToOneTreeEvenAfterItsDeletion(t *testing.T) {
 func TestTransfer_DownloadsAFileThatItCannotReuse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.start()
+		load := func(content string) {
+			got, err := w.read(w.list(m, w.hub.Commit(repo.Name, "v", files{"w.bin": content})), "w.bin")
+			assert.NoError(t, err)
+			assert.Equal(t, content, got)
+		}
 		for _, content := range []string{"same", "else", "same"} {
-			assert.Equal(t, content, w.load(m, w.commit("v", content)))
+			load(content)
 		}
 		assert.Len(t, w.hub.Requests("/objects/"), 2)
 		w.failOnce("copy", errOffline)
-		assert.Equal(t, "same", w.load(m, w.commit("v", "same")))
+		load("same")
 		assert.Empty(t, w.areas())
+	})
+}
+
+func TestTransfer_DoesNotTrustTheSHA1OfAnotherRelease(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.start()
+		pinned, other := w.list(m, w.commit("v", "good")), w.list(m, w.commit("v", "evil"))
+		require.NoError(t, m.releases(tenant).StageAt(t.Context(), other.area()))
+		require.NoError(t, messages.PutError(w.Client.Put(t.Context(), &model.PutRequest{
+			Tenant: tenant, Path: other.area() + "f", Size: 4, Body: strings.NewReader("evil"),
+			Meta:    files{upstream.MetaID: pinned.Files[0].Sum}, // as the peer of a link can
+			Digests: model.Digests{SHA256: new(sha256.Sum256([]byte("evil")))[:]},
+		})))
+		require.NoError(t, other.publishStaged(t.Context()))
+		assert.Equal(t, "good", w.load(m, pinned.ID))
 	})
 }
 

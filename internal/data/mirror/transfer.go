@@ -131,6 +131,9 @@ func (c *Commit) checkRoom(ctx context.Context, d download) error {
 
 // reuse copies a file from the release of another commit, and reports whether that succeeded.
 func (c *Commit) reuse(ctx context.Context, file upstream.File) bool {
+	if file.Algorithm() != upstream.SHA256 { // a stored SHA-1 is metadata, which the peer of a link can forge
+		return false
+	}
 	all, _ := c.m.releases(c.req.Tenant).List(ctx, c.req.Repo.Directory()) // after an error, the file is downloaded
 	all = slices.DeleteFunc(all, func(r *messages.Release) bool { return !r.Mirrored() || r.Name == c.ID })
 	for _, r := range all[:min(len(all), maxBaselines)] {

@@ -18,7 +18,7 @@ const (
 )
 
 const (
-	// MetaID is the metadata entry with the File.Sum of a mirrored file. Only in a mirrored release is it verified.
+	// MetaID is the metadata entry with the File.Sum of a mirrored file. A link does not verify it.
 	MetaID = "hub-oid"
 	// ReasonMismatch is the reason of corrupt if content does not have its hash.
 	ReasonMismatch = "hash_mismatch"
