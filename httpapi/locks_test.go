@@ -26,7 +26,7 @@ func TestLock_OnlyAnAdminBypassesGovernanceAndIsAudited(t *testing.T) {
 	}
 }
 
-func TestLock_AnUnclearRequestAuditRoutine(t *testing.T) {
+func TestLock_AnUnclearRequestChangesNothing(t *testing.T) {
 	w := inMemory(t, Config{})
 	for _, fields := range []string{
 		`"version":1`, `"legal_hold":"on"`, `"retention_mode":"GOVERNANCE"`, `"retention_mode":"governance"`,

@@ -66,7 +66,7 @@ var (
 		api.LockChange{},
 		api.LinkChange{},
 		api.PublishRequest{}, api.ActivateRequest{}, api.KeepRequest{}, api.StagingRequest{}, api.LeaseRequest{},
-		api.TagRequest{},
+		api.TagRequest{}, api.BranchRequest{}, api.HashProgress{},
 		api.UploadCompletion{}, api.BatchRange{}, api.BatchStat{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}

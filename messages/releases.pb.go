@@ -554,7 +554,7 @@ type BindingRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`                                      // of an id or an upstream commit: the only content that it can mean
 	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`                                          // of an id: the stored releases that have it, oldest first
-	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`                                         // the ref is neither
+	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`                                         // the ref is not the id of a local release
 	UpstreamFiles uint64                 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // as in Release. A mirrored commit has no digest until it has been complete
 	Origin        Origin                 `protobuf:"varint,61,opt,name=origin,proto3,enum=tiercel.v1.Origin" json:"origin,omitempty"`             // of the ref "/"
 	unknownFields protoimpl.UnknownFields
@@ -964,7 +964,7 @@ type ChangeRelease struct {
 	UpstreamFiles uint64 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // of the mirror's PUBLISH: as in Release
 	ByMirror      bool   `protobuf:"varint,61,opt,name=by_mirror,json=byMirror,proto3" json:"by_mirror,omitempty"`                // the mirror is the sender
 	AllowListed   bool   `protobuf:"varint,62,opt,name=allow_listed,json=allowListed,proto3" json:"allow_listed,omitempty"`       // the sender's node may mirror the directory
-	Branch        string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                     // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: in place of `tag`
+	Branch        string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                     // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: replaces `tag`
 	ExpectDigest  string `protobuf:"bytes,42,opt,name=expect_digest,json=expectDigest,proto3" json:"expect_digest,omitempty"`     // of PUBLISH; empty: any
 	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
 	Undeletable   string      `protobuf:"bytes,43,opt,name=undeletable,proto3" json:"undeletable,omitempty"`

@@ -173,7 +173,7 @@ func TestCatalog_ASnapshotOfAnotherNodeIsTakenOverWholeOrNotAtAll(t *testing.T) 
 	}
 }
 
-func TestCatalog_ASnapshotThatCannotBeHadIsToldToTheLogAndAuditRoutine(t *testing.T) {
+func TestCatalog_ASnapshotThatCannotBeHadIsToldToTheLogAndChangesNothing(t *testing.T) {
 	r := newRig(t, 1, 1)
 	from, to := r.members[0], r.members[1]
 	r.sessions(30)

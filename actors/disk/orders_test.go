@@ -49,7 +49,7 @@ func TestWorker_ANewMasterIsObeyedWhenItsEpochIsDurableAndTheOldOneNoMore(t *tes
 	assert.Equal(t, "stale_epoch", before.GetError().GetCode())
 }
 
-func TestWorker_AnOrderToOpenThatComesTwiceAuditRoutine(t *testing.T) {
+func TestWorker_AnOrderToOpenThatComesTwiceChangesNothing(t *testing.T) {
 	r := newRig(t, 1)
 	require.Nil(t, r.open(1, 0).Error)
 	first := r.write(1)

@@ -85,7 +85,7 @@ func TestPut_AsksAgainForAVolumeWhenTheAnswerWasLost(t *testing.T) {
 	assert.NotEmpty(t, r.commits)
 }
 
-func TestGateway_TheLateWordOfAnEarlierTermAuditRoutine(t *testing.T) {
+func TestGateway_TheLateWordOfAnEarlierTermChangesNothing(t *testing.T) {
 	r := newWriteRig(t)
 	r.inject(masterOf(2))
 	r.world.Run(100 * time.Millisecond)
@@ -97,7 +97,7 @@ func TestGateway_TheLateWordOfAnEarlierTermAuditRoutine(t *testing.T) {
 	assert.Len(t, r.commits, 1)
 }
 
-func TestGateway_ASecondAnswerToItsSessionAuditRoutine(t *testing.T) {
+func TestGateway_ASecondAnswerToItsSessionChangesNothing(t *testing.T) {
 	r := newWriteRig(t)
 	r.put("/a")
 	r.outcome(&messages.Command{Proposal: r.opened}, &messages.CommandResult{Id: 70})

@@ -32,7 +32,7 @@ func TestWindow_LowWaterIsBelowEverySequenceUnderWay(t *testing.T) {
 	}
 }
 
-func TestWindow_AnAnswerThatComesTwiceOrTooLateAuditRoutine(t *testing.T) {
+func TestWindow_AnAnswerThatComesTwiceOrTooLateChangesNothing(t *testing.T) {
 	var w window
 	first, second := w.next(), w.next()
 	w.done(first)

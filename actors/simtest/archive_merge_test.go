@@ -150,7 +150,7 @@ func TestRecover_ADamagedMergeIsPassedOverForItsSegments(t *testing.T) {
 	p.requireRecovered()
 }
 
-func TestRecover_AnInterruptAuditRoutine(t *testing.T) {
+func TestRecover_AnInterruptChangesNothing(t *testing.T) {
 	p := newProbe(t, 3004)
 	want := p.mixed(2)
 	p.journaled()

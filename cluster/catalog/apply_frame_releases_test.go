@@ -2,6 +2,7 @@ package catalog_test
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,7 +16,14 @@ import (
 func (t tree) recordKey(dir, name string) string { return t.key("R/", release.NamePath(dir, name)) }
 func (t tree) idKey(dir, id string) string       { return t.key("L/", dir+"\x00"+id) }
 
-func (t tree) bindingKey(dir, ref string) string { return t.key("8/", ref+"\x00"+dir) }
+var likeAnID = regexp.MustCompile(`^[0-9a-f]{7}`)
+
+func (t tree) bindingKey(dir, ref string) string {
+	if likeAnID.MatchString(ref) && !model.IsReleaseID(ref) {
+		ref = "#" + ref
+	}
+	return t.key("8/", ref+"\x00"+dir)
+}
 
 func (t tree) idRow(dir, id string) *messages.ReleaseKeyRow {
 	return rowBefore[*messages.ReleaseKeyRow](t.frame, t.idKey(dir, id))

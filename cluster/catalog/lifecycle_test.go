@@ -290,7 +290,7 @@ func TestLifecycle_MovesAFileOnlyWhileARuleAsksForItAndKeepsItsAge(t *testing.T)
 	assert.Empty(t, r.versions())
 }
 
-func TestLifecycle_ADryRunCountsAndAuditRoutine(t *testing.T) {
+func TestLifecycle_ADryRunCountsAndChangesNothing(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(r.put("/c/old", 10))
 	r.mustDo(r.put("/other", 10))

@@ -108,3 +108,23 @@ func TestMirrored_ADirectoryBelongsToTheMirrorOrToClients(t *testing.T) {
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "ours"))
 	r.refusesFor("not_mirrored", r.fetched(1, model.MirrorListing))
 }
+
+func TestMirrored_AnOuterReleaseCannotTakeAnUpstreamTag(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.fetched(1, model.MirrorListing))
+	r.mustDo(publishFrom(r.areaWith("/m/", 1, "llm/w"), "/m/", "v1", onBranch("b")))
+	assert.Nil(t, r.c.Query(messages.NewQuery("default", &messages.ReleaseQuery{Prefix: llm + "w", Ref: "v1"})).Release)
+	tag := tagRelease(llm, mirroredCommit, "v1", false)
+	tag.GetChangeRelease().ByMirror = true
+	r.mustDo(tag)
+}
+
+func TestMirrored_APeerCannotAddAFileToACommitThatWasListedHere(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	a.mustDo(a.fetched(1, model.MirrorListing))
+	shipReleases(a, b)
+	b.mustDo(b.fetched(2, "planted"))
+	record := b.fresh(0).Entries[0]
+	sendFilesOf(record, b, a)
+	assert.Equal(t, messages.LinkVerdict_LINK_BOUND, a.verdictOn(record))
+}

@@ -187,7 +187,8 @@ func TestReleaseID_CannotBecomeANameEvenAfterItsReleaseIsGone(t *testing.T) {
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
 	shipReleases(a, b)
 	for _, r := range []*rig{a, b} {
-		for _, dir := range []string{llm, "/m/", llm + "n/"} {
+		r.refusesFor("name_is_id", publishFrom(r.areaWith(llm, 2, "w"), llm, id))
+		for _, dir := range []string{"/m/", llm + "n/"} {
 			r.refusesFor(model.ReasonIDBound, publishFrom(r.areaWith(dir, 2, "w"), dir, id))
 		}
 	}

@@ -26,7 +26,7 @@ func TestHubPush_FollowsTheProtocol(t *testing.T) {
 	node := "http://" + startNode(t, "--auth-tokens", tokens, "--license", license, "--keyring", ring, "--s3", "off")
 	environ := []string{"TIERCEL_SERVER=" + node, "TIERCEL_TOKEN=" + strings.TrimSpace(token)}
 	for name, test := range map[string]func(*testing.T, pusher){
-		"commits": commitsAreReleases, "failures": aFailedPushAuditRoutine, "hashes": aHashGivesNoContent,
+		"commits": commitsAreReleases, "failures": aFailedPushChangesNothing, "hashes": aHashGivesNoContent,
 		"hints": errorsReachTheUser, "stray": aStrayFileIsNamedToReaders, "commands": commandsShowPushes,
 		"tickets": aTicketServesOneObject, "parts": partsAreVerifiedInAnyOrder, "quota": aPushIsChargedOnce,
 		"plans": preuploadFindsUnchangedFiles, "repos": repositoriesDoNotOverlap, "xet": aRecordedXetUploadIsCommitted,
@@ -64,7 +64,7 @@ func commitsAreReleases(t *testing.T, p pusher) {
 	assert.Contains(t, p.admin.must("audit", "--output", "json"), second)
 }
 
-func aFailedPushAuditRoutine(t *testing.T, p pusher) {
+func aFailedPushChangesNothing(t *testing.T, p pusher) {
 	p.do(200, "PUT", p.urlFor("weights"), "weights")
 	good := largeLine("w", "weights") + smallLine("a", strings.Repeat("a", 3<<20))
 	for _, bad := range []string{

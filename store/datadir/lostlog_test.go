@@ -195,7 +195,7 @@ func TestOpenToStart_WhatIsNotLostStarts(t *testing.T) {
 	}
 }
 
-func TestOpenWAL_ReadOnlyReadsEverythingAndAuditRoutine(t *testing.T) {
+func TestOpenWAL_ReadOnlyReadsEverythingAndChangesNothing(t *testing.T) {
 	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
 		w, rec, err := wal.Open(fsys, wal.Options{ReadOnly: true})
 		require.NoError(t, err, "there is no log/ at all")

@@ -55,7 +55,7 @@ func testReplace(t *testing.T, s *sealedSource) {
 	}.Run(t)
 }
 
-func TestReplace_ThatIsNotWhatWasSealedAuditRoutine(t *testing.T) {
+func TestReplace_ThatIsNotWhatWasSealedChangesNothing(t *testing.T) {
 	s := newSource(t)
 	fsys := vfs.NewMemFS(3)
 	require.NoError(t, s.olderCopy(fsys, len(s.bytes), true))

@@ -118,7 +118,7 @@ func TestAccess_AClusterUnderTLSAndTokensLetsInWhoMayAndNobodyElse(t *testing.T)
 		{"nobody speaks to a node without a certificate", f.nobodySpeaksToANodeWithoutACertificate},
 		{"a node without a certificate of the cluster is kept out", f.aNodeWithoutACertificateOfTheClusterIsKeptOut},
 		{"certificates are replaced while it runs", f.certificatesAreReplacedWhileItRuns},
-		{"tokens are read again, and a bad file changes nothing", f.tokensAreReadAgainAndABadFileAuditRoutine},
+		{"tokens are read again, and a bad file changes nothing", f.tokensAreReadAgainAndABadFileChangesNothing},
 		{"management is in the audit log", f.managementIsInTheAuditLog},
 		{"who was refused is in the audit log", f.whoWasRefusedIsInTheAuditLog},
 	} {
@@ -264,7 +264,7 @@ func (f *fortress) certificatesAreReplacedWhileItRuns() {
 	assert.Equal(t, 3, f.workers(), "those that were kept out have not joined meanwhile")
 }
 
-func (f *fortress) tokensAreReadAgainAndABadFileAuditRoutine() {
+func (f *fortress) tokensAreReadAgainAndABadFileChangesNothing() {
 	t, first := f.t, f.Nodes[0]
 	lets := func(token string) bool { _, _, status := f.cli(f.as(token, first), "ls", "/"); return status == 0 }
 	warned := func() bool {

@@ -187,7 +187,7 @@ var refusals = map[Reason]refusal{
 	"tag_remains": {model.CodeOverloaded,
 		"a linked cluster has given the tag {release} to many releases, and some still have it; repeat the request"},
 	"name_is_id": {model.CodeConflict,
-		"{release} is the id of a release, so it cannot be a name; choose another one"},
+		"{release} is a release id of this cluster, so it cannot be a name; choose another one"},
 	"not_an_import": {model.CodePermissionDenied,
 		"{release} looks like an upstream commit, and importing one needs the right to delete; choose another name"},
 	model.ReasonIDBound: {model.CodeConflict,

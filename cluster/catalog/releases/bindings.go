@@ -15,7 +15,13 @@ import (
 // A binding remembers that a directory has had an id, a name or a tag, also after its release is gone (invariant 26).
 // A path can be read through the releases of any directory above it, so the rules cover inner and outer directories.
 
-func bindingName(tenant, dir, ref string) string { return tenant + "\x00" + ref + "\x00" + dir }
+// bindingName keeps names that look like short ids apart, so that the search for an id does not pass them.
+func bindingName(tenant, dir, ref string) string {
+	if len(ref) >= model.MinShortIDDigits && model.IsShortID(ref[:model.MinShortIDDigits]) && !model.IsReleaseID(ref) {
+		ref = "#" + ref
+	}
+	return tenant + "\x00" + ref + "\x00" + dir
+}
 
 // Binding returns the binding of a ref in exactly this directory, or nil.
 func (c *State) Binding(tenant, dir, ref string) *messages.BindingRow {
@@ -27,8 +33,8 @@ func (c *State) bind(tenant string, r *messages.Release) {
 	c.bindOrigin(tenant, r)
 	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
 		old := c.Binding(tenant, r.Directory, ref)
-		row := &messages.BindingRow{Name: !model.IsReleaseID(ref), Keys: old.GetKeys()}
-		if !row.Name {
+		row := &messages.BindingRow{Name: ref != r.Id && old == nil || old.GetName(), Keys: old.GetKeys()}
+		if model.IsReleaseID(ref) {
 			row.Digest, row.UpstreamFiles = boundDigest(r, ref), r.UpstreamFiles
 		}
 		if ref == r.Id && !slices.Contains(row.Keys, r.Key) {
@@ -78,10 +84,10 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		return refusal.New(model.ReasonIDBound, "release", r.Id)
 	}
 	// A publisher can choose the first digits of an id, and would make a name such as 20260101 ambiguous.
-	_, names := c.similarRefs(tenant, r.Directory, r.Id[:model.MinShortIDDigits])
-	i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(r.Id, name) })
-	if i >= 0 && c.Binding(tenant, r.Directory, r.Id) == nil {
-		return refusal.New(model.ReasonIDBound, "release", names[i])
+	for digits := model.MinShortIDDigits; digits < len(r.Id); digits++ {
+		if c.boundNear(tenant, r.Directory, r.Id[:digits]) && c.Binding(tenant, r.Directory, r.Id) == nil {
+			return refusal.New(model.ReasonIDBound, "release", r.Id[:digits])
+		}
 	}
 	for _, ref := range []string{r.Id, r.Name} {
 		if !model.IsReleaseID(ref) {
@@ -109,31 +115,29 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string) *messages.Comm
 	case own && model.IsReleaseID(ref):
 		return refusal.New("not_an_import", "release", ref)
 	case c.Binding(m.Tenant, dir, ref) != nil, c.boundAbove(m.Tenant, dir, ref),
-		own && c.boundBelow(m.Tenant, dir, ref):
+		own && c.boundBelow(m.Tenant, dir, ref),
+		model.IsShortID(ref) && c.completions(m.Tenant, m.Directory, ref) != nil:
 		return refusal.New(model.ReasonNameUsed, "release", ref)
-	case model.IsShortID(ref):
-		if ids, _ := c.similarRefs(m.Tenant, m.Directory, ref); len(ids) > 0 {
-			return refusal.New(model.ReasonNameUsed, "release", ref)
-		}
 	}
 	return nil
 }
 
-// similarRefs returns the ids and the short names of hex digits that begin with some digits, and that dir or an inner
-// or outer directory has had. If the budget ends the search, it adds an id that no release has.
-func (c *State) similarRefs(tenant, dir, digits string) (ids, names []string) {
-	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+digits, func(rest, _ string) bool {
-		switch ref, other, _ := strings.Cut(digits+rest, "\x00"); {
-		case c.Work().Rows > 2*table.BudgetRows:
+// completions returns up to two ids with a prefix that dir, or an inner or outer directory, has had. If the budget ends
+// the search, it adds an id that no release has.
+func (c *State) completions(tenant, dir, short string) (ids []string) {
+	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
+		if id, other, _ := strings.Cut(short+rest, "\x00"); c.Work().Rows > 2*table.BudgetRows {
 			ids = append(ids, "")
-			return false
-		case !release.Overlap(dir, other):
-		case model.IsReleaseID(ref):
-			ids = append(ids, ref)
-		case model.IsShortID(ref):
-			names = append(names, ref)
+		} else if release.Overlap(dir, other) {
+			ids = append(ids, id)
 		}
-		return true
+		return len(ids) < 2
 	})
-	return ids, names
+	return ids
+}
+
+// boundNear reports whether dir, or an inner or outer directory, has had a ref.
+func (c *State) boundNear(tenant, dir, ref string) bool {
+	return c.Has(table.Bindings.Prefix+bindingName(tenant, "", ref)) &&
+		(c.Has(table.Bindings.Prefix+bindingName(tenant, dir, ref)) || c.boundAbove(tenant, dir, ref))
 }

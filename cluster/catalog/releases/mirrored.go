@@ -68,22 +68,33 @@ func fileBindingName(a *activation, f *messages.ListedFile) string {
 }
 
 // checkFileBinding rejects a file of a mirrored commit that has had other content, or has been complete without it.
+// Only the mirror checks files against the listing, so a link cannot add one to a commit that this cluster has listed.
 func (c *State) checkFileBinding(a *activation, f *messages.ListedFile) *messages.CommandResult {
 	if !a.Release.Mirrored() {
 		return nil
 	}
 	switch row := table.Bindings.Get(c, fileBindingName(a, f)); {
 	case row != nil && row.Digest != hex.EncodeToString(f.Row.SHA256()),
+		row == nil && a.Kind == messages.ActivationRow_RECEIVED && c.listedHere(a),
 		row == nil && c.Binding(a.Request.Tenant, a.Request.Directory, a.Release.Name).GetDigest() != "":
 		return refusal.New(model.ReasonIDBound, "release", a.Release.Name)
 	}
 	return nil
 }
 
+func (c *State) listedHere(a *activation) bool {
+	listing := table.Bindings.Get(c, fileBindingName(a, &messages.ListedFile{Path: model.MirrorListing}))
+	return listing.GetOrigin() == messages.Origin_ORIGIN_MIRROR
+}
+
 // writeMirrored is the pass WRITE for a file of a mirrored release. It binds the file even if the release is inactive.
 func (c *State) writeMirrored(e core.Entry, a *activation, f *messages.ListedFile) {
 	if name := fileBindingName(a, f); table.Bindings.Get(c, name) == nil {
-		table.Bindings.Put(c, name, &messages.BindingRow{Digest: hex.EncodeToString(f.Row.SHA256())})
+		row := &messages.BindingRow{Digest: hex.EncodeToString(f.Row.SHA256())}
+		if a.Request.ByMirror {
+			row.Origin = messages.Origin_ORIGIN_MIRROR
+		}
+		table.Bindings.Put(c, name, row)
 	}
 	if !skipsPass(a) {
 		c.writeFile(e, a, f)

@@ -68,12 +68,12 @@ func (c *State) matches(tenant, dir, ref string) (found []*messages.Release) {
 	if !model.IsShortID(ref) {
 		return found
 	}
-	ids, names := c.similarRefs(tenant, dir, ref)
+	ids := c.completions(tenant, dir, ref)
 	meanings := len(ids)
-	if found != nil || slices.Contains(names, ref) {
+	if found != nil || ids != nil && c.boundNear(tenant, dir, ref) {
 		meanings++
 	}
-	for _, id := range ids[:min(len(ids), 2)] {
+	for _, id := range ids {
 		add(c.FindRelease(tenant, dir, id))
 	}
 	if len(found) == 1 && meanings > 1 { // the other release is gone, or in an inner or outer directory
@@ -136,19 +136,23 @@ func (c *State) deepestMatches(tenant, path, ref string) []*messages.Release {
 		if ref == model.LatestRelease && c.Exists(DirKey(tenant, dir)) || model.IsShortID(ref) && c.Exhausted() {
 			break
 		}
+		if !model.IsReleaseID(ref) && c.Origin(tenant, dir) == messages.Origin_ORIGIN_MIRROR {
+			break // it may be an upstream tag that is not resolved yet
+		}
 	}
 	return nil
 }
 
 // checkUnused rejects a new name, tag or branch that already means a release, unless yields accepts that release.
 func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Release) bool) *messages.CommandResult {
-	if len(c.Binding(tenant, dir, ref).GetKeys()) > 0 {
+	if row := c.Binding(tenant, dir, ref); row != nil && !row.Name && model.IsReleaseID(ref) {
 		return refusal.New("name_is_id", "release", ref)
 	}
 	if len(slices.DeleteFunc(c.matches(tenant, dir, ref), yields)) > 0 {
 		return refusal.New(model.ReasonTagExists, "release", ref)
 	}
-	if outer := c.directoryAbove(tenant, dir, ref); outer != "" {
+	outer := c.directoryAbove(tenant, dir, ref)
+	if outer != "" && c.Origin(tenant, dir) != messages.Origin_ORIGIN_MIRROR { // the upstream chooses those names
 		return refusal.New("name_taken_above", "release", ref, "outer", outer)
 	}
 	return c.checkAddress(tenant, release.Address{Directory: dir, Ref: ref})

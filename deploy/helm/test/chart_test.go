@@ -126,7 +126,7 @@ func TestChart_SelectorsAndPortsReachTheNodesAndNotTheJob(t *testing.T) {
 	}
 }
 
-func TestChart_AnUpgradeAuditRoutineImmutable(t *testing.T) {
+func TestChart_AnUpgradeChangesNothingImmutable(t *testing.T) {
 	before, after := render(t, ""), render(t, everything)
 	assert.NotEqual(t, before.job.Name, after.job.Name)
 	after.set.Spec.Replicas, after.set.Spec.Template = before.set.Spec.Replicas, before.set.Spec.Template

@@ -157,7 +157,7 @@ func TestLive_ABadFileLeavesTheTokensInForceAndWarns(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-func TestEdit_KeepsWhatPeopleWroteAndAuditRoutineThatIsWrong(t *testing.T) {
+func TestEdit_KeepsWhatPeopleWroteAndChangesNothingThatIsWrong(t *testing.T) {
 	path := write(t,
 		"# of the lab\ntokens:\n  - name: a # Ada\n    role: admin\n    cluster: true\n    sha256: "+hash+"\n")
 	require.NoError(t, os.Chmod(path, 0o640))
