@@ -56,6 +56,7 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/releases": "rwaRWA", "GET /api/v1/storage/releases/diff": "rwaRWA",
 	"POST /api/v1/storage/releases": "waWA", "DELETE /api/v1/storage/releases": "waWA",
 	"POST /api/v1/storage/releases/activate": "waWA", "POST /api/v1/storage/releases/keep": "waWA",
+	"POST /api/v1/storage/releases/branches": "waWA", "DELETE /api/v1/storage/releases/branches": "waWA",
 	"POST /api/v1/storage/releases/tags": "waWA", "DELETE /api/v1/storage/releases/tags": "waWA",
 	"GET /api/v1/storage/releases/staging":  "waWA",
 	"POST /api/v1/storage/releases/staging": "waWA", "DELETE /api/v1/storage/releases/staging": "waWA",

@@ -50,6 +50,7 @@ const affectedURL = clusterURL + "/replication/files"
 
 func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	w := inMemory(t, Config{})
+	w.gw.byRef = map[string]*messages.Release{"ab12": {Id: "cd34"}}
 	get := func(query string) (string, string) {
 		r := w.do("GET", affectedURL+query, nil)
 		require.Equal(t, 200, r.status, "%s", r.body)
@@ -65,7 +66,7 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	 {"tenant":"acme","path":"/a","version":7,"size_bytes":10,"tier":2,"state":"lost","volume_ids":[3,4]},
 	 {"tenant":"acme","path":"/b \"q\"","version":8,"size_bytes":11,"tier":2,"state":"stranded","volume_ids":[5]},
 	 {"tenant":"zeta","path":"/m/c","version":9,"size_bytes":0,"tier":2,"state":"damaged","volume_ids":[6],
-	  "release_id":"ab12","release_directory":"/m/"}],
+	  "release_id":"cd34","release_directory":"/m/"}],
 "next_cursor":""}`, all)
 	first, next := get("?state=damaged&limit=2")
 	assert.Contains(t, first, `"files":[]`, "a page that names none need not be the last")

@@ -255,7 +255,7 @@ func (g *fakeGateway) Query(ctx context.Context, q *messages.Query) (*messages.Q
 	case q.GetUploads() != nil || q.GetParts() != nil:
 		return g.Uploads.Query(ctx, q)
 	case q.GetRelease() != nil && g.byRef != nil:
-		return &messages.QueryReply{Release: g.byRef[q.GetRelease().Ref]}, nil
+		return &messages.QueryReply{Release: g.byRef[q.GetRelease().Ref+q.GetRelease().Key]}, nil
 	case q.GetRelease() != nil:
 		return nil, model.Errorf(model.CodeNotFound, "query", "none").With(model.DetailReason, model.ReasonNoRelease)
 	}

@@ -19,7 +19,7 @@ func TestKeyring_NoEditLosesAVersion(t *testing.T) {
 	assert.Contains(t, c.run("keyring", "create", file).stderr, "already has the key default")
 	assert.Contains(t, c.run("keyring", "rotate", file+"2").stderr, "there is no keyring")
 	assert.Contains(t, c.run("server", "--check", "--keyring", file, "--data-dir", filepath.Dir(file)).stderr,
-		"it is in the data directory")
+		" is in the data directory")
 	var edits sync.WaitGroup
 	for range 4 {
 		other := newShell(t)

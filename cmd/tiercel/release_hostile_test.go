@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -210,8 +209,12 @@ func newInsider(p pusher, s3Address string, rights []string) *insider {
 		owner: p.as("owner", "read,write,delete,publish,configure"), hostile: p,
 		content: map[string]string{}, mayDelete: slices.Contains(rights, "delete"),
 	}
+	grant := strings.Join(rights, ",") + ":/"
+	if len(rights) == 0 {
+		grant = "read:/elsewhere/"
+	}
 	w.hostile.token = strings.TrimSpace(p.admin.must("access", "token", "create", "hostile", "--tenant", p.name,
-		"--grant", cmp.Or(strings.Join(rights, ","), "monitor")+":/"))
+		"--grant", grant))
 	key := decoded[api.Credential](p.t,
 		p.admin.must("access", "key", "create", "s3", "--tenant", p.name, "--principal", "owner", "-o", "json"))
 	w.bucket = releaseBucket{&releaseShell{shell: *p.admin}, s3.New(s3.Options{
