@@ -164,6 +164,7 @@ func (s *randomSite) send(kind proto.Message) *messages.CommandResult {
 	elapsed := s.some(200)
 	s.nowMs, s.clock = s.nowMs+int64(elapsed), s.clock+elapsed
 	cmd := &messages.Command{ProposedUnixMs: s.nowMs, RunningMs: s.clock}
+	cmd.Author = &messages.AuditAuthor{Account: "someone", Caller: []byte("{}")}
 	for i, kinds := 0, cmd.ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields(); i < kinds.Len(); i++ {
 		if kinds.Get(i).Message() == kind.ProtoReflect().Descriptor() {
 			cmd.ProtoReflect().Set(kinds.Get(i), protoreflect.ValueOfMessage(proto.Clone(kind).ProtoReflect()))

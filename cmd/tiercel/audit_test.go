@@ -166,7 +166,7 @@ func TestAudit_AFloodIsRejectedAndItsAuthorCanBeRevoked(t *testing.T) {
 		return &shell{t: t, environ: []string{"TIERCEL_SERVER=" + node, "TIERCEL_TOKEN=" + strings.TrimSpace(token)}}
 	}
 	admin := as(root)
-	ci := admin.must("token", "create", "--name", "ci", "--role", "read-write", "--tenant", "default")
+	ci := admin.must("access", "token", "create", "ci", "--role", "read-write", "--tenant", "default")
 	as(ci).must("put", files+"/", "/m/", "--release", "v1")
 	flood := func(token, method, route, body string) int {
 		for n := range 30 {
@@ -188,5 +188,5 @@ func TestAudit_AFloodIsRejectedAndItsAuthorCanBeRevoked(t *testing.T) {
 	published := 1 + flood(ci, "POST", "/releases", `{"directory":"/m/","name":"r%d"}`)
 	assert.Equal(t, published, strings.Count(admin.must("audit", "--kind", "change"), " in /m/; "))
 	assert.Positive(t, flood(root, "PUT", "/lifecycle", `{"prefix":"/p%d/","keep_releases":1}`))
-	admin.must("token", "revoke", "ci")
+	admin.must("access", "token", "revoke", "ci")
 }
