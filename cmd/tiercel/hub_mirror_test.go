@@ -152,6 +152,7 @@ func (c *mirrorShell) streams() {
 	assert.Len(c.t, c.hub.Requests(id), 1)
 	assert.Contains(c.t, c.text("POST", "api/models/"+c.repo+"/commit/main"), "read-only")
 	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit", "--limit", "0")
+	c.awaitOutput(`"anybody"`, "audit", "--kind", "change", "--action", "mirror in "+c.dir+"/; publish "+commit)
 }
 
 func (c *mirrorShell) firstReads() {

@@ -20,6 +20,7 @@ import (
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
+	"tiercel/internal/trust/audit"
 	"tiercel/messages"
 )
 
@@ -39,8 +40,10 @@ func (c call) mirrorRequest() mirror.Request {
 	if revision == model.LatestRelease {
 		revision = mirroring.Main
 	}
+	by := *c.AuditAction()
+	by.Method, by.Route = "", "mirror"
 	return mirror.Request{
-		Tenant: c.Tenant(), Repo: c.upstreamRepo(), Revision: revision, By: *c.AuditAction(),
+		Tenant: c.Tenant(), Repo: c.upstreamRepo(), Revision: revision, By: by, Author: audit.Author(by),
 		Via: string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)), Owner: c.Owner(),
 	}
 }

@@ -126,9 +126,10 @@ type Request struct {
 	Tenant   string
 	Repo     mirroring.Repo
 	Revision string
-	Via      string          // upstream.HeaderVia
-	By       api.AuditRecord // the caller
-	Owner    string          // the caller as a credit.Owner; empty for the work of the node
+	Via      string                // upstream.HeaderVia
+	By       api.AuditRecord       // the caller
+	Author   *messages.AuditAuthor // the same, for the catalog
+	Owner    string                // the caller as a credit.Owner; empty for the work of the node
 }
 
 func (r Request) key(ref string) key { return key{r.Tenant, r.Repo, ref} }

@@ -70,7 +70,7 @@ func (m *Mirror) storeListing(
 	if err := messages.PutError(m.store.Put(ctx, put)); err != nil {
 		return nil, err
 	}
-	return service.Publish(ctx, releases.Publication{
+	return service.Publish(req.authored(ctx), releases.Publication{
 		Directory: dir, Name: commit, From: area, Inactive: true, UpstreamFiles: uint64(len(files)),
 		Author: model.MirrorAuthor, Message: "Mirror of " + m.settings.Upstream.URL.String() + "/" + req.Repo.String(),
 	})
@@ -107,7 +107,7 @@ func (c *Commit) publishStaged(ctx context.Context) error {
 		if len(staged.GetFiles()) == 0 {
 			return err
 		}
-		_, err = c.m.releases(c.req.Tenant).Publish(ctx, releases.Publication{
+		_, err = c.m.releases(c.req.Tenant).Publish(c.req.authored(ctx), releases.Publication{
 			Directory: r.Directory, Name: c.ID, From: c.area(), Replaces: r.Id, Inactive: !r.Current,
 			UpstreamFiles: r.UpstreamFiles, Author: r.Author, Message: r.Message,
 		})

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,6 +57,11 @@ func (m *Mirror) Warnings() []*messages.Warning {
 	}
 	slices.Sort(texts)
 	return warning.MirrorFailing.Each(texts...)
+}
+
+// authored returns a context whose changes of releases are audited in the name of the client that caused them.
+func (r Request) authored(ctx context.Context) context.Context {
+	return messages.WithAuthor(ctx, r.Author)
 }
 
 // record audits a step of a fetch in the name of the client that caused it.

@@ -77,10 +77,10 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit, current s
 	return m.retry(ctx, func() (err error) {
 		switch {
 		case mirroring.IsTag(req.Revision, commit):
-			_, err = service.Tag(ctx, dir, commit, req.Revision, false)
+			_, err = service.Tag(req.authored(ctx), dir, commit, req.Revision, false)
 			m.record(req, commit, "tag", err)
 		case req.Revision == mirroring.Main:
-			_, err = service.Activate(ctx, dir, commit, &current, mirroring.MainTag)
+			_, err = service.Activate(req.authored(ctx), dir, commit, &current, mirroring.MainTag)
 			m.record(req, commit, "activate", err)
 		}
 		if reason := model.ReasonOf(err); reason == model.ReasonIfCurrent || reason == model.ReasonTagExists {

@@ -32,8 +32,13 @@ type Outbox interface {
 
 // WithAuthor returns a context whose changes of the catalog are recorded in the name of a caller.
 func WithAuthor(ctx context.Context, caller api.AuditRecord) context.Context {
+	return messages.WithAuthor(ctx, Author(caller))
+}
+
+// Author returns a caller in the form that commands carry.
+func Author(caller api.AuditRecord) *messages.AuditAuthor {
 	clean(&caller)
-	return messages.WithAuthor(ctx, &messages.AuditAuthor{Account: accountOf(&caller), Caller: encode(&caller)})
+	return &messages.AuditAuthor{Account: accountOf(&caller), Caller: encode(&caller)}
 }
 
 // Collect empties the outbox whenever this node is the master, until ctx ends.
