@@ -199,14 +199,13 @@ func (c *mirrorShell) partlyMirrored() {
 	for _, args := range [][]string{{"release", "publish", c.dir, "v1"}, {"release", "tag", c.dir, commit, "v1"}} {
 		assert.Contains(c.t, c.run(args...).stderr, "read-only", args)
 	}
+	p, duplicate := pusher{t: c.t, node: "http://" + c.node, name: "own"}, "/hub/api/models/"+c.repo+"/duplicate"
+	assert.Contains(c.t, p.do(400, "POST", duplicate, `{"repository":"acme/own"}`), "partly mirrored")
 	assert.Equal(c.t, "2", c.load("main", "other"))
 	c.awaitOutput("other", "ls", address)
-	resp, err := http.Post("http://"+c.node+"/hub/api/models/"+c.repo+"/duplicate", "application/json",
-		strings.NewReader(`{"repository":"ours/copy"}`))
-	require.NoError(c.t, err)
-	defer resp.Body.Close()
-	assert.Contains(c.t, c.must("ls", "/models/ours/copy"), "other")
-	assert.NotContains(c.t, c.must("ls", "/models/ours/copy"), model.MirrorListing)
+	p.do(200, "POST", duplicate, `{"repository":"acme/own"}`)
+	assert.Equal(c.t, "2", p.read(200, "main", "other"))
+	p.read(404, "main", model.MirrorListing)
 	c.must("release", "rm", c.dir, commit)
 	assert.Equal(c.t, "1", c.load("main", "fetched"))
 }

@@ -75,6 +75,9 @@ func (c call) duplicateRepo() (err error) {
 		}
 	}
 	return to.create(req.audience, func(ctx context.Context, draft *commit.Draft) error {
+		if err := c.ensureMirrored(); err != nil {
+			return err
+		}
 		source, err := c.releaseAt(c.revision)
 		if err != nil {
 			return err
