@@ -171,7 +171,7 @@ func TestHub_ErrorsHaveTheCodeOfTheClientsException(t *testing.T) {
 		hubFiles + "main/%C3%A9":                     {"EntryNotFound", id, `\u00e9`},
 		hubAPI + "tree/main/di":                      {"EntryNotFound", id, `has no "di"`},
 		hubFiles + "v2/a":                            {"RevisionNotFound", "", "tiercel release ls /models/o/n"},
-		hubAPI + "revision/refs%2Fpr%2F1":            {"RevisionNotFound", "", `no release "refs/pr/1"`},
+		hubAPI + "revision/refs%2Fpr%2F1":            {"RevisionNotFound", "", `or branch "refs/pr/1"`},
 		"http://tiercel/hub/plain/resolve/main/a":    {"RevisionNotFound", "", "tiercel release publish /models/plain"},
 		"http://tiercel/hub/api/datasets/o/n":        {"RepoNotFound", "", "no directory /datasets/o/n"},
 		"http://tiercel/hub/api/models/o/other/refs": {"RepoNotFound", "", "no directory /models/o/other"},

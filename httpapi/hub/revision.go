@@ -62,8 +62,8 @@ func (c call) explainMissing(ref string) error {
 	}
 	dir := strings.TrimSuffix(c.directory(), "/")
 	if ref != model.LatestRelease {
-		return notFound(c.Call, revisionNotFound, "%s has no release %q; list them with: tiercel release ls %s",
-			dir, parse.Clip(ref), dir)
+		return notFound(c.Call, revisionNotFound,
+			"%s has no release, tag or branch %q; list them with: tiercel release ls %s", dir, parse.Clip(ref), dir)
 	}
 	return c.advise("%s has no current release; choose one with: tiercel release activate %s %s", dir, dir, all[0].Name)
 }

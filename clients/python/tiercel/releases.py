@@ -179,7 +179,8 @@ class Releases:
     def keep_releases(self, directory: str, count: int) -> None:
         """Makes the cluster delete all but the newest `count` releases of a directory, and of each directory below it.
 
-        The current release and those marked `keep` stay, too. Other actions of the directory's lifecycle rule remain.
+        The current release, the heads of branches, and releases that are tagged or marked `keep` stay, too.
+        Other actions of the directory's lifecycle rule remain.
         """
         if count < 1:
             raise InvalidArgument("count must be at least 1; use `tiercel lifecycle` to remove a rule")

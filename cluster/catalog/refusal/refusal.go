@@ -227,7 +227,8 @@ var refusals = map[Reason]refusal{
 			"metadata, versioning, lifecycle rules, a link, or files to replace. Nothing was changed; " +
 			"'tiercel mv -r' moves the files one by one"},
 	model.ReasonIfCurrent: {model.CodePreconditionFailed,
-		"the current release of {ref} is '{current}' (empty: there is none), which if_current excludes"},
+		"{ref} is at the release '{current}' (empty: none); to change it anyway, pass that name as if_current " +
+			"(--if-current)"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
 		"{directory} has more than {limit} files, or too much metadata for one change; split the directory. " +
 			"Renames have a lower limit than releases"},

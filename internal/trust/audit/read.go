@@ -22,8 +22,17 @@ func matches(f *Filter, a *api.AuditRecord) bool {
 	among := func(wanted string, values ...string) bool { return wanted == "" || slices.Contains(values, wanted) }
 	return (!a.At.Before(f.Since) || !a.Until.Before(f.Since)) &&
 		among(f.Outcome, a.Outcome) && among(f.Kind, a.Kind) && among(f.Tenant, a.Tenant, a.Affected) &&
-		(among(f.Principal, a.Principal, a.Name, a.Identity) || access.Among(a.CreatedBy, f.Principal)) &&
+		(among(f.Principal, a.Principal, a.Name, a.Identity) || goesBackTo(a, f.Principal)) &&
 		(f.Action == "" || strings.Contains(strings.ToLower(Summary(a)+" "+a.Body), strings.ToLower(f.Action)))
+}
+
+// goesBackTo reports whether a person is the caller of a record, or a creator of the caller's credential.
+func goesBackTo(a *api.AuditRecord, person string) bool {
+	caller := model.Principal{Tenant: a.Tenant, Name: a.Principal, Credential: a.Name, Subject: a.Identity}
+	if a.Source == string(model.SourceIssuer) {
+		caller.Source = model.SourceIssuer
+	}
+	return access.Among(a.CreatedBy, person) || access.Among([]string{access.Person(&caller)}, person)
 }
 
 // basePath begins every route of the API, and is of no interest.
@@ -37,7 +46,10 @@ func Summary(a *api.AuditRecord) string {
 		if i == 0 {
 			what += " in " + e.Directory
 		}
-		what += "; " + e.Kind + " " + e.Name
+		what += "; " + e.Kind
+		if e.Kind != "main" { // its name is also "main"
+			what += " " + e.Name
+		}
 		if e.Files > 0 {
 			what += fmt.Sprintf(" and %d more, %d bytes", e.Files-1, e.Bytes)
 		} else {

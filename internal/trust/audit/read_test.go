@@ -230,3 +230,14 @@ func TestReader_KeepsNothing(t *testing.T) {
 	}))
 	assert.Equal(t, wrote, seen)
 }
+
+func TestAFilterForAPersonMatchesTheirOwnRecords(t *testing.T) {
+	for person, record := range map[string]api.AuditRecord{
+		"acme/alice": {Tenant: "acme", Principal: "alice", Name: "laptop"},
+		"/ops":       {Principal: "ops", Name: "ops"},
+		"corp:alice": {Principal: "staff", Name: "corp", Identity: "alice", Source: string(model.SourceIssuer)},
+	} {
+		assert.True(t, matches(&Filter{Principal: person}, &record), person)
+		assert.False(t, matches(&Filter{Principal: "other/alice"}, &record), person)
+	}
+}

@@ -174,7 +174,7 @@ func (f *ruleFlags) addTo(cmd *cli.Command) {
 		"remove a delete marker as soon as it hides no version")
 	flags.StringVar(&f.abortAfter, "abort-uploads-after", "", "abort an upload that gets no part for this `TIME`")
 	flags.Uint64Var(&f.rule.KeepReleases, "keep-releases", 0,
-		"delete all but the newest `N` releases of each directory, the current one, and those marked keep")
+		"delete all but the newest `N` releases of each directory; current, tagged and kept ones and branch heads stay")
 	cli.CompleteFlag(cmd, "to-tier", "1", "2", "3")
 }
 
