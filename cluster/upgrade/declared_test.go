@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "25 66e2c98b4ba20b74"
+const recordedSchema = "26 88770148283cf7f4"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

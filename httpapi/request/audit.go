@@ -99,7 +99,7 @@ func (c *Call) AdmitChange() error {
 
 // withAuthor makes the caller of an audited route the author of all changes that are made with ctx.
 func (c *Call) withAuthor(ctx context.Context) context.Context {
-	if c.Route.Audit == "" || c.Who == nil {
+	if c.Who == nil || c.Route.Audit == "" {
 		return ctx
 	}
 	return audit.WithAuthor(ctx, *c.AuditAction())

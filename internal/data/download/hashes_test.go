@@ -10,7 +10,7 @@ import (
 
 func TestHashes_ContinueOnlyForTheSameVersions(t *testing.T) {
 	source := func(version uint64) *Source {
-		f := &Source{Gateway: &failingGateway{}, Row: rowIn(2, 4, 4, 4)}
+		f := &Source{Gateway: &failingGateway{}, Row: rowIn(2, 4, 4, 4), Stream: t.Context(), NoPin: true}
 		f.Row.Version = version
 		return f
 	}
