@@ -241,6 +241,9 @@ func (s *randomSite) releases() {
 		m.Hashes = []*messages.FileHash{{Path: "a", Version: version, Sha256: make([]byte, 32)}}
 	}
 	m.Tags = []string{m.Tag, "t3"}[:s.index%3]
+	if m.Action == messages.ChangeRelease_PUBLISH && s.index%7 == 0 {
+		m.Directory, m.Name, m.Author, m.ByMirror, m.UpstreamFiles = "/u/", mirroredCommit, model.MirrorAuthor, true, 9
+	}
 	for _, r := range s.c.Releases(s.tenant, m.Directory) {
 		if r.Name == m.Name && s.index%2 == 0 {
 			m.Replaces = r.Id

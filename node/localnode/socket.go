@@ -53,7 +53,7 @@ func (n *Node) fetchToken() error {
 		return ErrStopped
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(env.Live{}.Now().Add(fetchTimeout)) // it fails only after Close
+	_ = conn.SetDeadline(time.Now().Add(fetchTimeout)) // it fails only after Close
 	token, err := io.ReadAll(io.LimitReader(conn, maxFileBytes))
 	if err == nil && len(token) == 0 {
 		return os.ErrPermission

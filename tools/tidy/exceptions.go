@@ -16,6 +16,7 @@ type exception struct {
 var exceptions = []exception{
 	{"tools/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
 	{"tools/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
+	{"node/localnode/socket.go", []string{"clock"}, "the command line sets the deadline of a real socket"},
 	{"cmd/tiercel/internal/sweep", []string{"sleep"}, "its time is virtual"},
 	{
 		"actors/runtime/live", []string{"clock", "random", "lock", "file", "network", "goroutine", "future"},

@@ -152,7 +152,7 @@ func TestAllowance_IsNotMultipliedByCredentialsAndRefills(t *testing.T) {
 	assert.Equal(t, []int{16, 0, 6, 2, 0, 0}, admitted)
 	assert.Equal(t, []string{accountOf(&a)[:2*segmentBytes]}, l.throttled())
 	a.CreatedBy = []string{"root"}
-	assert.Equal(t, 4, flood(l, a), "a colleague of mallory")
+	assert.Equal(t, 5, flood(l, a), "a colleague of mallory, whose records are shorter")
 	l.Flush(time.Now().Add(decayPeriod))
 	assert.Empty(t, l.throttled())
 }

@@ -176,6 +176,9 @@ Also disable the person at their issuer, or remove them from the token file.`,
 		Example: "  tiercel access revoke corp:alice@example.com --dry-run\n  tiercel access revoke acme/owner",
 	}, func(c *cli.Call) error {
 		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
+		if !strings.ContainsAny(r.Person, ":/") && r.Person != strings.ToUpper(r.Person) { // not an access key
+			return cli.Usagef("name the person in full, such as default/%s or ISSUER:%[1]s", r.Person)
+		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
 		if err == nil && len(done.Revoked) == 0 {
 			c.Notef("warning: no stored credential goes back to %q; 'tiercel access token list' shows the names",
