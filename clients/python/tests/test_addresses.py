@@ -166,6 +166,12 @@ class Verification(WithLocal):
             read()
         self.assertEqual(sorted(self.installed()), [b""] * 3 + [self.GOOD] * 3)
 
+    def test_another_address_cannot_turn_off_the_verification_of_a_pin(self) -> None:
+        other = f"{self.d[:-3]}@v1/{self.pin}/log"  # the id is where the ref of self.d would be
+        lie = {"releases": [{"directory": self.d + "/", "id": self.pin}]}
+        with mock.patch.object(type(self.fs.client._calls), "json", return_value=lie):
+            self.assertRaises(tiercel.Corrupt, self.fs._addresses.view, other)
+
     def test_40_digits_that_are_not_the_id_need_trust(self) -> None:
         self.publish("a" * 40, {"d/a": self.EVIL})
         for read in self.reads("a" * 40, {}):

@@ -8,7 +8,7 @@ from typing import Dict, NamedTuple, Optional, Tuple
 
 from ._manifest import Resolved
 from .client import Client
-from .errors import Conflict, NotFound
+from .errors import Conflict, Corrupt, NotFound
 
 RENEW_SECONDS = 60  # each request for an address renews the node's lease on its release
 REMEMBERED = 10_000  # addresses
@@ -71,6 +71,8 @@ class Addresses:
         if (pin := PINNED.match(path)) and not self._client._calls.settings.trust_server:
             return View(pin[2], pin[0], pin[1])  # the server cannot change what an id means
         directory = found[0]["directory"][:-1]
+        if not path.startswith(directory + "@"):  # it would be remembered for another address, such as a pin
+            raise Corrupt(f"the server returned a release of {directory!r} for {path}")
         ref = path[len(directory) + 1 :].partition("/")[0]
         if ref == "latest":
             raise Conflict(
