@@ -128,3 +128,9 @@ func TestMirrored_APeerCannotAddAFileToACommitThatWasListedHere(t *testing.T) {
 	sendFilesOf(record, b, a)
 	assert.Equal(t, messages.LinkVerdict_LINK_BOUND, a.verdictOn(record))
 }
+
+func TestMirrored_AnUpstreamTagCannotHideAnOuterRelease(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(publishFrom(r.areaWith("/m/", 1, "llm/w"), "/m/", "v1", onBranch("b")))
+	r.refusesFor("not_mirrored", r.fetched(1, model.MirrorListing))
+}

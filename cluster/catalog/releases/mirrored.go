@@ -44,16 +44,26 @@ func (c *State) checkOrigin(m *messages.ChangeRelease) *messages.CommandResult {
 	switch origin := c.Origin(m.Tenant, m.Directory); {
 	case m.ByMirror && origin == messages.Origin_ORIGIN_LOCAL:
 		return refusal.New("not_mirrored", "directory", m.Directory)
+	// Upstream tags would hide the names of outer releases.
+	case m.ByMirror && origin != messages.Origin_ORIGIN_MIRROR && m.Continues == "":
+		return c.checkOutside(m, messages.Origin_ORIGIN_LOCAL, "not_mirrored")
 	case m.ByMirror || origin == messages.Origin_ORIGIN_LOCAL:
 		return nil
 	// Taking an unused name hides the upstream's repository, so it needs the right to delete.
 	case m.AllowListed && (origin == messages.Origin_ORIGIN_MIRROR || m.Undeletable == m.Directory):
 		return refusal.New("mirrored", "directory", m.Directory)
 	}
+	return c.checkOutside(m, messages.Origin_ORIGIN_MIRROR, "mirrored")
+}
+
+// checkOutside rejects a change at or below a directory that has releases of an origin.
+func (c *State) checkOutside(
+	m *messages.ChangeRelease, origin messages.Origin, reason refusal.Reason,
+) *messages.CommandResult {
 	for end := range len(m.Directory) {
-		if dir := m.Directory[:end+1]; dir[end] == '/' && c.Origin(m.Tenant, dir) == messages.Origin_ORIGIN_MIRROR &&
-			c.Exists(DirKey(m.Tenant, dir)) {
-			return refusal.New("mirrored", "directory", dir)
+		dir := m.Directory[:end+1]
+		if dir[end] == '/' && c.Origin(m.Tenant, dir) == origin && c.Exists(DirKey(m.Tenant, dir)) {
+			return refusal.New(reason, "directory", dir)
 		}
 	}
 	return nil
