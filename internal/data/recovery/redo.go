@@ -264,7 +264,9 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	case archive.Leave:
 		otherKey := (now.NeedsCustomerKey() || f.Row.NeedsCustomerKey()) &&
 			!proto.Equal(now.GetEncryption(), f.Row.Encryption)
-		if otherKey || !archive.Identical(now, f.Row) {
+		// The version keeps its SHA-256, so a peer's word that the content is equal is not enough.
+		unproven := f.Row.LinkStamp != nil && now.SHA256() != nil && string(now.SHA256()) != string(f.Row.SHA256())
+		if otherKey || unproven || !archive.Identical(now, f.Row) {
 			return nil
 		}
 		if there, err := r.readable(ctx, f, now); err != nil || there {
