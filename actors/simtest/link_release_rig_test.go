@@ -21,7 +21,7 @@ import (
 const modelDir = "/models/llm/"
 
 func (n *siteNode) releases() releases.Service {
-	return releases.Service{Store: n.edge, Tenant: clientTenant}
+	return releases.Service{Store: n.edge, Tenant: clientTenant, Env: n.coroutines}
 }
 
 // contentOf describes files in the order of their paths, which are taken relative to dir.

@@ -31,7 +31,7 @@ func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
 }
 
 func TestLinkRelease_PublishingFilesThatHaveArrivedSendsNoContent(t *testing.T) {
-	w := newLinkedSites(t, linkParams{seed: 21})
+	w := newLinkedSites(t, linkParams{seed: 21, largeReleases: true})
 	w.a.must(func(n *siteNode) error {
 		_, err := n.putBytes(model.PutRequest{Path: modelDir + "unhashed"}, make([]byte, largeBytes))
 		return err

@@ -57,7 +57,7 @@ func newReleaseSeed(t *testing.T, seed uint64, mix encodingMix) *releaseSeed {
 
 func (w *releaseSeed) as(f func(releaseClient) error) func(*siteNode) error {
 	return func(n *siteNode) error {
-		return f(releaseClient{w, n, releases.Service{Store: n.edge, Tenant: clientTenant}})
+		return f(releaseClient{w, n, n.releases()})
 	}
 }
 
