@@ -99,7 +99,7 @@ func (l commitLedger) check(t *testing.T, all []*messages.Release, files map[str
 // A third of the seeds commit to a branch.
 func playCommits(t *testing.T, seed uint64) map[string]int {
 	w, ledger := newSteppedSeed(t, seed), commitLedger{}
-	branch := []string{"", "", "dev"}[seed%3]
+	branch := []string{"dev", "", ""}[seed%3]
 	meta := map[string]string{"k": strings.Repeat("v", 4000)}
 	for i := range []int{steppedFiles / 2, 1}[seed%2] {
 		w.insist(func(c releaseClient) error {
