@@ -35,12 +35,14 @@ func Person(who *model.Principal) string {
 	return who.Tenant + "/" + who.Name + ":" + who.Credential
 }
 
-// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders. Such a
-// name can itself contain colons.
+// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders. A
+// principal can contain colons. So can a subject, which stands only for itself.
 func Among(people []string, person string) bool {
+	first, _, hasColon := strings.Cut(person, ":")
+	isGroup := !hasColon || strings.Contains(first, "/")
 	return slices.ContainsFunc(people, func(name string) bool {
 		rest, found := strings.CutPrefix(name, person)
-		return found && (rest == "" || rest[0] == ':')
+		return found && (rest == "" || isGroup && rest[0] == ':')
 	})
 }
 
