@@ -107,7 +107,7 @@ var layers = []layer{
 		dir: "internal/data/mirror", outside: anyModule, never: frameless, tests: order, // they start a node
 		may: []string{
 			"internal/data/multipart", "internal/data/releases", "internal/data/upstream", "internal/env",
-			"cluster", "messages",
+			"internal/data/credit", "cluster", "messages",
 		},
 	},
 	{dir: "internal", may: append([]string{"internal"}, belowActors...), outside: anyModule, never: actorless},
