@@ -48,7 +48,8 @@ func (w *spaceWorld) settle() {
 	w.countEffects(files)
 }
 
-// checkLinked checks that the other cluster gets the current files of the linked directory, and no others.
+// checkLinked checks that the other cluster gets the current files of the linked directory, and no others
+// except those that the source has evicted.
 func (w *spaceWorld) checkLinked() {
 	w.t.Helper()
 	w.a.reach(link.StateInSync)
@@ -58,6 +59,9 @@ func (w *spaceWorld) checkLinked() {
 			if err := s.try(func(n *siteNode) error {
 				files, err := n.list(linkedDir)
 				for _, f := range files {
+					if s == w.b && w.evictedAtSource(f) {
+						continue
+					}
 					have[i] = append(have[i], fmt.Sprintf("%s %08x", f.Path, payloadKey(f.Row)))
 				}
 				if err != nil {
@@ -74,6 +78,16 @@ func (w *spaceWorld) checkLinked() {
 		w.a.fired["linked file"] += len(have[1])
 		return ""
 	})
+}
+
+// evictedAtSource reports whether the source has evicted exactly this version. An eviction does not cross a link.
+func (w *spaceWorld) evictedAtSource(f *messages.ListedFile) bool {
+	source := w.a.newestCatalog()
+	links, _ := source.ReadLink(nil, &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, 0) // it cannot fail
+	page, err := source.ReadLink(&messages.LinkRef{Name: links.Names[0]},
+		&messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{f.Path}}, 0)
+	return err == nil && page.Entries[0].Evicted &&
+		link.Compare(page.Entries[0].Stamp, w.b.newestCatalog().Version(clientTenant, f.Path, 0).GetLinkStamp()) == 0
 }
 
 // countEffects counts what rules and compaction have done.
