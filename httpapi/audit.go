@@ -28,7 +28,8 @@ var auditKinds = map[string]string{
 	"POST /uploads": api.AuditData, "PUT /uploads/{id}": api.AuditData, "DELETE /uploads/{id}": api.AuditData,
 	"POST /uploads/{id}/complete": api.AuditData,
 	"POST /batch":                 api.AuditData, "POST /batch/stat": api.AuditData, "POST /batch/read": api.AuditData,
-	"POST /cluster/link-calls": api.AuditData, // links.Audit finds the changes in a call
+	"POST /cluster/link-calls":   api.AuditData, // links.Audit finds the changes in a call
+	"POST /cluster/backup-calls": api.AuditData, // likewise
 }
 
 // auditKind returns the kind of record that each call of a route gets, or "". A mutating route that is not classified

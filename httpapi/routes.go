@@ -136,6 +136,7 @@ func clusterRoutes() []declaration {
 		{"GET", "/cluster/backup", request.NeedExport, admin.Backup, nil}, // it holds everything
 		{"GET", "/cluster/backups", request.NeedWatch, admin.ListBackups, nil},
 		{"DELETE", "/cluster/backups/{id}", request.NeedManage, admin.ReleaseBackup, nil},
+		{"POST", "/cluster/backup-calls", request.NeedExport, links.ServeBackupCall, nil},
 		{"GET", "/cluster/links", request.NeedWatch, links.Handler(links.Request.List), nil},
 		{"POST", "/cluster/links?dry_run", request.NeedExport, links.Handler(links.Request.Add), json},
 		{"GET", "/cluster/links/{name}", request.NeedWatch, links.Handler(links.Request.Show), nil},

@@ -498,6 +498,8 @@ type ReleaseBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	AfterSeconds  uint32                 `protobuf:"varint,3,opt,name=after_seconds,json=afterSeconds,proto3" json:"after_seconds,omitempty"`
+	Saved         *SavedBackup           `protobuf:"bytes,4,opt,name=saved,proto3" json:"saved,omitempty"` // as in SetPin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,6 +546,20 @@ func (x *ReleaseBackup) GetId() uint64 {
 		return x.Id
 	}
 	return 0
+}
+
+func (x *ReleaseBackup) GetAfterSeconds() uint32 {
+	if x != nil {
+		return x.AfterSeconds
+	}
+	return 0
+}
+
+func (x *ReleaseBackup) GetSaved() *SavedBackup {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
 }
 
 type ReleaseBackupReply struct {
@@ -1076,10 +1092,12 @@ const file_messages_archive_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\x12\x18\n" +
 	"\apending\x18\a \x01(\x04R\apending\x12'\n" +
-	"\x03pin\x18\b \x01(\v2\x15.tiercel.v1.BackupPinR\x03pin\"y\n" +
+	"\x03pin\x18\b \x01(\v2\x15.tiercel.v1.BackupPinR\x03pin\"\xcd\x01\n" +
 	"\rReleaseBackup\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id:,\x92\xf4\x18(\b\x04\x12\x12ReleaseBackupReply\x1a\x10release a backup\"i\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
+	"\rafter_seconds\x18\x03 \x01(\rR\fafterSeconds\x12-\n" +
+	"\x05saved\x18\x04 \x01(\v2\x17.tiercel.v1.SavedBackupR\x05saved:,\x92\xf4\x18(\b\x04\x12\x12ReleaseBackupReply\x1a\x10release a backup\"i\n" +
 	"\x12ReleaseBackupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"s\n" +
@@ -1155,13 +1173,14 @@ var file_messages_archive_proto_goTypes = []any{
 	(*Header)(nil),               // 15: tiercel.v1.Header
 	(*Error)(nil),                // 16: tiercel.v1.Error
 	(*BackupPin)(nil),            // 17: tiercel.v1.BackupPin
-	(*ClusterRow)(nil),           // 18: tiercel.v1.ClusterRow
-	(*NamedBucket)(nil),          // 19: tiercel.v1.NamedBucket
-	(*ListedRelease)(nil),        // 20: tiercel.v1.ListedRelease
-	(*VolumeRow)(nil),            // 21: tiercel.v1.VolumeRow
-	(*NamedTenant)(nil),          // 22: tiercel.v1.NamedTenant
-	(*ListedUpload)(nil),         // 23: tiercel.v1.ListedUpload
-	(*FileRow)(nil),              // 24: tiercel.v1.FileRow
+	(*SavedBackup)(nil),          // 18: tiercel.v1.SavedBackup
+	(*ClusterRow)(nil),           // 19: tiercel.v1.ClusterRow
+	(*NamedBucket)(nil),          // 20: tiercel.v1.NamedBucket
+	(*ListedRelease)(nil),        // 21: tiercel.v1.ListedRelease
+	(*VolumeRow)(nil),            // 22: tiercel.v1.VolumeRow
+	(*NamedTenant)(nil),          // 23: tiercel.v1.NamedTenant
+	(*ListedUpload)(nil),         // 24: tiercel.v1.ListedUpload
+	(*FileRow)(nil),              // 25: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
 	14, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
@@ -1175,27 +1194,28 @@ var file_messages_archive_proto_depIdxs = []int32{
 	16, // 8: tiercel.v1.PrepareBackupReply.error:type_name -> tiercel.v1.Error
 	17, // 9: tiercel.v1.PrepareBackupReply.pin:type_name -> tiercel.v1.BackupPin
 	15, // 10: tiercel.v1.ReleaseBackup.header:type_name -> tiercel.v1.Header
-	15, // 11: tiercel.v1.ReleaseBackupReply.header:type_name -> tiercel.v1.Header
-	16, // 12: tiercel.v1.ReleaseBackupReply.error:type_name -> tiercel.v1.Error
-	15, // 13: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
-	15, // 14: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
-	16, // 15: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
-	18, // 16: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
-	13, // 17: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
-	13, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
-	12, // 19: tiercel.v1.LostPart.uploads:type_name -> tiercel.v1.LostUpload
-	19, // 20: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
-	20, // 21: tiercel.v1.LostPart.releases:type_name -> tiercel.v1.ListedRelease
-	21, // 22: tiercel.v1.LostPart.coded:type_name -> tiercel.v1.VolumeRow
-	22, // 23: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	23, // 24: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
-	13, // 25: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
-	24, // 26: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	18, // 11: tiercel.v1.ReleaseBackup.saved:type_name -> tiercel.v1.SavedBackup
+	15, // 12: tiercel.v1.ReleaseBackupReply.header:type_name -> tiercel.v1.Header
+	16, // 13: tiercel.v1.ReleaseBackupReply.error:type_name -> tiercel.v1.Error
+	15, // 14: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
+	15, // 15: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
+	16, // 16: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
+	19, // 17: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
+	13, // 18: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
+	13, // 19: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
+	12, // 20: tiercel.v1.LostPart.uploads:type_name -> tiercel.v1.LostUpload
+	20, // 21: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
+	21, // 22: tiercel.v1.LostPart.releases:type_name -> tiercel.v1.ListedRelease
+	22, // 23: tiercel.v1.LostPart.coded:type_name -> tiercel.v1.VolumeRow
+	23, // 24: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	24, // 25: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
+	13, // 26: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
+	25, // 27: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }

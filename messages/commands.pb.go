@@ -228,6 +228,7 @@ type Command struct {
 	//	*Command_SetEncoding
 	//	*Command_ChangeAccess
 	//	*Command_AckAudit
+	//	*Command_Restore
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -921,6 +922,15 @@ func (x *Command) GetAckAudit() *AckAudit {
 	return nil
 }
 
+func (x *Command) GetRestore() *Restore {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1177,6 +1187,10 @@ type Command_AckAudit struct {
 	AckAudit *AckAudit `protobuf:"bytes,294,opt,name=ack_audit,json=ackAudit,proto3,oneof"`
 }
 
+type Command_Restore struct {
+	Restore *Restore `protobuf:"bytes,300,opt,name=restore,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1302,6 +1316,8 @@ func (*Command_SetEncoding) isCommand_Kind() {}
 func (*Command_ChangeAccess) isCommand_Kind() {}
 
 func (*Command_AckAudit) isCommand_Kind() {}
+
+func (*Command_Restore) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -5830,7 +5846,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x90\"\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc2\"\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5918,7 +5934,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fchange_disks\x18[ \x01(\v2\x17.tiercel.v1.ChangeDisksH\x00R\vchangeDisks\x12=\n" +
 	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncoding\x12@\n" +
 	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccess\x124\n" +
-	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAuditB\x06\n" +
+	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAudit\x120\n" +
+	"\arestore\x18\xac\x02 \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestoreB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -6447,29 +6464,30 @@ var file_messages_commands_proto_goTypes = []any{
 	(*SetEncoding)(nil),         // 75: tiercel.v1.SetEncoding
 	(*ChangeAccess)(nil),        // 76: tiercel.v1.ChangeAccess
 	(*AckAudit)(nil),            // 77: tiercel.v1.AckAudit
-	(*TierRow)(nil),             // 78: tiercel.v1.TierRow
-	(*Settings)(nil),            // 79: tiercel.v1.Settings
-	(*Survival)(nil),            // 80: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 81: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 82: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 83: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 84: tiercel.v1.Digests
-	(*Encryption)(nil),          // 85: tiercel.v1.Encryption
-	(*Extent)(nil),              // 86: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 87: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 88: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 89: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 90: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 91: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 92: tiercel.v1.DiskRow
-	(*Election)(nil),            // 93: tiercel.v1.Election
-	(WorkerState)(0),            // 94: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 95: tiercel.v1.StormBrake
-	(JobKind)(0),                // 96: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 97: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 98: tiercel.v1.JobWalk
-	(JobState)(0),               // 99: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 100: tiercel.v1.LicenseRow
+	(*Restore)(nil),             // 78: tiercel.v1.Restore
+	(*TierRow)(nil),             // 79: tiercel.v1.TierRow
+	(*Settings)(nil),            // 80: tiercel.v1.Settings
+	(*Survival)(nil),            // 81: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 82: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 83: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 84: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 85: tiercel.v1.Digests
+	(*Encryption)(nil),          // 86: tiercel.v1.Encryption
+	(*Extent)(nil),              // 87: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 88: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 89: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 90: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 91: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 92: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 93: tiercel.v1.DiskRow
+	(*Election)(nil),            // 94: tiercel.v1.Election
+	(WorkerState)(0),            // 95: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 96: tiercel.v1.StormBrake
+	(JobKind)(0),                // 97: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 98: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 99: tiercel.v1.JobWalk
+	(JobState)(0),               // 100: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 101: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	67,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
@@ -6536,68 +6554,69 @@ var file_messages_commands_proto_depIdxs = []int32{
 	75,  // 61: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
 	76,  // 62: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
 	77,  // 63: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
-	78,  // 64: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	79,  // 65: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	55,  // 66: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	80,  // 67: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	81,  // 68: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	64,  // 69: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 70: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	82,  // 71: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	83,  // 72: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	84,  // 73: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	85,  // 74: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 75: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	86,  // 76: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 77: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	86,  // 78: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 79: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 80: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 81: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	81,  // 82: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 83: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	81,  // 84: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 85: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 86: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 87: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 88: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 89: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	87,  // 90: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 91: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	88,  // 92: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	89,  // 93: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	90,  // 94: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 95: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	65,  // 96: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	83,  // 97: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	66,  // 98: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	86,  // 99: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 100: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	91,  // 101: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	92,  // 102: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	93,  // 103: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	94,  // 104: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	94,  // 105: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	95,  // 106: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	40,  // 107: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	40,  // 108: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	86,  // 109: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	86,  // 110: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	86,  // 111: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	86,  // 112: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	96,  // 113: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	97,  // 114: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	98,  // 115: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	99,  // 116: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	79,  // 117: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	78,  // 118: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	100, // 119: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	40,  // 120: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	121, // [121:121] is the sub-list for method output_type
-	121, // [121:121] is the sub-list for method input_type
-	121, // [121:121] is the sub-list for extension type_name
-	121, // [121:121] is the sub-list for extension extendee
-	0,   // [0:121] is the sub-list for field type_name
+	78,  // 64: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
+	79,  // 65: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	80,  // 66: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	55,  // 67: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	81,  // 68: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	82,  // 69: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	64,  // 70: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 71: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	83,  // 72: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	84,  // 73: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	85,  // 74: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	86,  // 75: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 76: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	87,  // 77: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 78: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	87,  // 79: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 80: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 81: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 82: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	82,  // 83: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 84: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	82,  // 85: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 86: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 87: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 88: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 89: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 90: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	88,  // 91: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 92: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	89,  // 93: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	90,  // 94: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	91,  // 95: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 96: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	65,  // 97: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	84,  // 98: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	66,  // 99: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	87,  // 100: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 101: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	92,  // 102: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	93,  // 103: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	94,  // 104: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	95,  // 105: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	95,  // 106: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	96,  // 107: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	40,  // 108: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	40,  // 109: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	87,  // 110: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	87,  // 111: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	87,  // 112: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	87,  // 113: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	97,  // 114: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	98,  // 115: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	99,  // 116: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	100, // 117: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	80,  // 118: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	79,  // 119: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	101, // 120: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	40,  // 121: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	122, // [122:122] is the sub-list for method output_type
+	122, // [122:122] is the sub-list for method input_type
+	122, // [122:122] is the sub-list for extension type_name
+	122, // [122:122] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6613,6 +6632,7 @@ func file_messages_commands_proto_init() {
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
+	file_messages_restore_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
@@ -6680,6 +6700,7 @@ func file_messages_commands_proto_init() {
 		(*Command_SetEncoding)(nil),
 		(*Command_ChangeAccess)(nil),
 		(*Command_AckAudit)(nil),
+		(*Command_Restore)(nil),
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}

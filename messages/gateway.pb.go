@@ -1009,6 +1009,7 @@ type EditVersions struct {
 	//	*EditVersions_Release
 	//	*EditVersions_MoveDirectory
 	//	*EditVersions_Encoding
+	//	*EditVersions_Restore
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1148,6 +1149,15 @@ func (x *EditVersions) GetEncoding() *SetEncoding {
 	return nil
 }
 
+func (x *EditVersions) GetRestore() *Restore {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1192,6 +1202,10 @@ type EditVersions_Encoding struct {
 	Encoding *SetEncoding `protobuf:"bytes,230,opt,name=encoding,proto3,oneof"`
 }
 
+type EditVersions_Restore struct {
+	Restore *Restore `protobuf:"bytes,7,opt,name=restore,proto3,oneof"`
+}
+
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
@@ -1211,6 +1225,8 @@ func (*EditVersions_Release) isEditVersions_Kind() {}
 func (*EditVersions_MoveDirectory) isEditVersions_Kind() {}
 
 func (*EditVersions_Encoding) isEditVersions_Kind() {}
+
+func (*EditVersions_Restore) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -1841,7 +1857,7 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1923,7 +1939,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xf5\x04\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xa6\x05\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
@@ -1935,7 +1951,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
 	"\arelease\x18\x05 \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\arelease\x12B\n" +
 	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x126\n" +
-	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencodingB\x06\n" +
+	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencoding\x12/\n" +
+	"\arestore\x18\a \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestoreB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -2042,13 +2059,14 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*ChangeRelease)(nil),   // 42: tiercel.v1.ChangeRelease
 	(*MoveDirectory)(nil),   // 43: tiercel.v1.MoveDirectory
 	(*SetEncoding)(nil),     // 44: tiercel.v1.SetEncoding
-	(*ChangeLink)(nil),      // 45: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 46: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 47: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 48: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 49: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 50: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 51: tiercel.v1.Extent
+	(*Restore)(nil),         // 45: tiercel.v1.Restore
+	(*ChangeLink)(nil),      // 46: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 47: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 48: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 49: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 50: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 51: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 52: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2093,33 +2111,34 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	42, // 39: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
 	43, // 40: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
 	44, // 41: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	24, // 42: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	45, // 43: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 44: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 45: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 46: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 47: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	46, // 48: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 49: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 50: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 51: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	46, // 52: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 53: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 54: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	47, // 55: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 56: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	48, // 57: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	49, // 58: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	50, // 59: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 60: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	51, // 61: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 62: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 63: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	45, // 42: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
+	24, // 43: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	46, // 44: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 45: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 46: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 47: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 48: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	47, // 49: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 50: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 51: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 52: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	47, // 53: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 54: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 55: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	48, // 56: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 57: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	49, // 58: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	50, // 59: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	51, // 60: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 61: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	52, // 62: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 63: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 64: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2136,6 +2155,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_releases_proto_init()
+	file_messages_restore_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_gateway_proto_msgTypes[13].OneofWrappers = []any{
@@ -2149,6 +2169,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Release)(nil),
 		(*EditVersions_MoveDirectory)(nil),
 		(*EditVersions_Encoding)(nil),
+		(*EditVersions_Restore)(nil),
 	}
 	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),

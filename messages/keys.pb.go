@@ -30,6 +30,7 @@ type KeyVersion struct {
 	Version       uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`                               // model.KeyID
 	RetiredAt     uint64                 `protobuf:"varint,4,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index from which no content may use it; 0: it is not retired
+	SavedIn       string                 `protobuf:"bytes,5,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"`        // id and target of the newest backup with content that needs it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +91,13 @@ func (x *KeyVersion) GetRetiredAt() uint64 {
 		return x.RetiredAt
 	}
 	return 0
+}
+
+func (x *KeyVersion) GetSavedIn() string {
+	if x != nil {
+		return x.SavedIn
+	}
+	return ""
 }
 
 type ChangeKey struct {
@@ -210,14 +218,15 @@ var File_messages_keys_proto protoreflect.FileDescriptor
 const file_messages_keys_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/keys.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\"i\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\"\x84\x01\n" +
 	"\n" +
 	"KeyVersion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x06R\x02id\x12\x1d\n" +
 	"\n" +
-	"retired_at\x18\x04 \x01(\x04R\tretiredAt\"W\n" +
+	"retired_at\x18\x04 \x01(\x04R\tretiredAt\x12\x19\n" +
+	"\bsaved_in\x18\x05 \x01(\tR\asavedIn\"W\n" +
 	"\tChangeKey\x122\n" +
 	"\bactivate\x18\x01 \x01(\v2\x16.tiercel.v1.KeyVersionR\bactivate\x12\x16\n" +
 	"\x06retire\x18\x02 \x01(\x06R\x06retire\"s\n" +

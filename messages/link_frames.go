@@ -23,7 +23,7 @@ const (
 	LinkUnreachable = "link_unreachable"
 )
 
-// LinkMessage is a *LinkCall or a *LinkAnswer.
+// LinkMessage is a call of a link or a backup, or its answer.
 type LinkMessage interface {
 	proto.Message
 	carried() []*LinkPiece
@@ -31,6 +31,17 @@ type LinkMessage interface {
 
 func (c *LinkCall) carried() []*LinkPiece   { return c.GetStore().GetPieces() }
 func (a *LinkAnswer) carried() []*LinkPiece { return a.GetPieces() }
+
+func (a *BackupAnswer) carried() []*LinkPiece { return a.GetPieces() }
+
+func (c *BackupCall) carried() (pieces []*LinkPiece) {
+	for _, r := range c.GetStore().GetRecords() {
+		if r.Piece != nil {
+			pieces = append(pieces, r.Piece)
+		}
+	}
+	return pieces
+}
 
 // EncodeLink returns the frames of m and their total size. They share the bodies of its pieces. No other goroutine may
 // use the pieces during the call.

@@ -969,6 +969,7 @@ type ChangeRelease struct {
 	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
 	Undeletable   string      `protobuf:"bytes,43,opt,name=undeletable,proto3" json:"undeletable,omitempty"`
 	Hashes        []*FileHash `protobuf:"bytes,44,rep,name=hashes,proto3" json:"hashes,omitempty"`
+	Restored      *Release    `protobuf:"bytes,45,opt,name=restored,proto3" json:"restored,omitempty"` // of a PUBLISH within a Restore: the record in the backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1206,6 +1207,13 @@ func (x *ChangeRelease) GetHashes() []*FileHash {
 	return nil
 }
 
+func (x *ChangeRelease) GetRestored() *Release {
+	if x != nil {
+		return x.Restored
+	}
+	return nil
+}
+
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1392,7 +1400,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xab\b\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xdc\b\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -1425,7 +1433,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06branch\x18) \x01(\tR\x06branch\x12#\n" +
 	"\rexpect_digest\x18* \x01(\tR\fexpectDigest\x12 \n" +
 	"\vundeletable\x18+ \x01(\tR\vundeletable\x12,\n" +
-	"\x06hashes\x18, \x03(\v2\x14.tiercel.v1.FileHashR\x06hashes\"\xa5\x01\n" +
+	"\x06hashes\x18, \x03(\v2\x14.tiercel.v1.FileHashR\x06hashes\x12/\n" +
+	"\brestored\x18- \x01(\v2\x13.tiercel.v1.ReleaseR\brestored\"\xa5\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +
@@ -1492,11 +1501,12 @@ var file_messages_releases_proto_depIdxs = []int32{
 	2,  // 2: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
 	1,  // 3: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
 	8,  // 4: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	2,  // 5: tiercel.v1.ChangeRelease.restored:type_name -> tiercel.v1.Release
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }

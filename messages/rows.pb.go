@@ -416,7 +416,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{48, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{49, 0}
 }
 
 type ActivationRow_Pass int32
@@ -486,7 +486,7 @@ func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Pass.Descriptor instead.
 func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{49, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{50, 0}
 }
 
 type ActivationRow_Kind int32
@@ -538,7 +538,7 @@ func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Kind.Descriptor instead.
 func (ActivationRow_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{49, 1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{50, 1}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -1302,7 +1302,8 @@ func (x *Extent) GetEncoding() *Encoding {
 // file row: f/<tenant>\0<path>; of an old version or a delete marker: f/<tenant>\0~<path>\1<inverted version id 16 hex>
 type FileRow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Version         uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // log index that committed it
+	Version         uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                    // log index that committed it, plus ClusterRow.version_offset. A restore keeps it
+	LoggedAt        uint64                 `protobuf:"varint,25,opt,name=logged_at,json=loggedAt,proto3" json:"logged_at,omitempty"` // that log index, if it differs from the version
 	SizeBytes       uint64                 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	Crc32C          uint32                 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"` // of the whole content
 	Tier            uint32                 `protobuf:"varint,4,opt,name=tier,proto3" json:"tier,omitempty"`
@@ -1371,6 +1372,13 @@ func (*FileRow) Descriptor() ([]byte, []int) {
 func (x *FileRow) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *FileRow) GetLoggedAt() uint64 {
+	if x != nil {
+		return x.LoggedAt
 	}
 	return 0
 }
@@ -3838,6 +3846,10 @@ type ClusterRow struct {
 	Pins            []*BackupPin      `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
 	ExpiredSnapshot uint64            `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
 	Maintenance     []*MaintenanceRow `protobuf:"bytes,94,rep,name=maintenance,proto3" json:"maintenance,omitempty"`                                 // one for each host in maintenance
+	VersionOffset   uint64            `protobuf:"varint,95,opt,name=version_offset,json=versionOffset,proto3" json:"version_offset,omitempty"`       // keeps the versions of new files above those of restored ones
+	Restored        string            `protobuf:"bytes,96,opt,name=restored,proto3" json:"restored,omitempty"`                                       // Restore.name of the newest restore of a whole backup
+	Paused          []*PausedRules    `protobuf:"bytes,97,rep,name=paused,proto3" json:"paused,omitempty"`
+	LastBackup      *SavedBackup      `protobuf:"bytes,98,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest complete one, without its keys
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4061,6 +4073,87 @@ func (x *ClusterRow) GetMaintenance() []*MaintenanceRow {
 	return nil
 }
 
+func (x *ClusterRow) GetVersionOffset() uint64 {
+	if x != nil {
+		return x.VersionOffset
+	}
+	return 0
+}
+
+func (x *ClusterRow) GetRestored() string {
+	if x != nil {
+		return x.Restored
+	}
+	return ""
+}
+
+func (x *ClusterRow) GetPaused() []*PausedRules {
+	if x != nil {
+		return x.Paused
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetLastBackup() *SavedBackup {
+	if x != nil {
+		return x.LastBackup
+	}
+	return nil
+}
+
+// No lifecycle rule acts on these paths, because a restore has written there. An empty tenant stands for all.
+type PausedRules struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PausedRules) Reset() {
+	*x = PausedRules{}
+	mi := &file_messages_rows_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PausedRules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PausedRules) ProtoMessage() {}
+
+func (x *PausedRules) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PausedRules.ProtoReflect.Descriptor instead.
+func (*PausedRules) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *PausedRules) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PausedRules) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
 // A period in which a host may be down without being repaired.
 type MaintenanceRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4075,7 +4168,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4087,7 +4180,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4100,7 +4193,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{37}
+	return file_messages_rows_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -4148,7 +4241,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4253,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4266,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{38}
+	return file_messages_rows_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -4218,7 +4311,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4323,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4336,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{39}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -4368,7 +4461,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4473,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4486,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{40}
+	return file_messages_rows_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -4442,7 +4535,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4547,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[41]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4560,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{41}
+	return file_messages_rows_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -4663,7 +4756,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4768,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4781,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{42}
+	return file_messages_rows_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -4860,7 +4953,7 @@ type JobWalk struct {
 
 func (x *JobWalk) Reset() {
 	*x = JobWalk{}
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +4965,7 @@ func (x *JobWalk) String() string {
 func (*JobWalk) ProtoMessage() {}
 
 func (x *JobWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +4978,7 @@ func (x *JobWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobWalk.ProtoReflect.Descriptor instead.
 func (*JobWalk) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{43}
+	return file_messages_rows_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JobWalk) GetRestarts() uint64 {
@@ -4942,7 +5035,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5047,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5060,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{44}
+	return file_messages_rows_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -5004,7 +5097,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5016,7 +5109,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5122,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{45}
+	return file_messages_rows_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -5075,7 +5168,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5180,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5193,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{46}
+	return file_messages_rows_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -5167,16 +5260,18 @@ type CommandResult struct {
 	Tier           uint32                 `protobuf:"varint,10,opt,name=tier,proto3" json:"tier,omitempty"`
 	Versioned      bool                   `protobuf:"varint,11,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // as in the FileRow that was written or removed
 	DeleteMarker   bool                   `protobuf:"varint,12,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the same
-	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry
+	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry. Of a Restore: likewise
 	Release        *Release               `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
-	Unfinished     string                 `protobuf:"bytes,90,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // not empty: send the ChangeRelease again, with this as `continues`
+	VersionOffset  uint64                 `protobuf:"varint,15,opt,name=version_offset,json=versionOffset,proto3" json:"version_offset,omitempty"` // as in ClusterRow
+	Refusal        *CommandResult         `protobuf:"bytes,16,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // of a Restore: why its last entry was refused
+	Unfinished     string                 `protobuf:"bytes,90,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                             // not empty: send the ChangeRelease again, with this as `continues`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5188,7 +5283,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5201,7 +5296,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{47}
+	return file_messages_rows_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -5302,6 +5397,20 @@ func (x *CommandResult) GetRelease() *Release {
 	return nil
 }
 
+func (x *CommandResult) GetVersionOffset() uint64 {
+	if x != nil {
+		return x.VersionOffset
+	}
+	return 0
+}
+
+func (x *CommandResult) GetRefusal() *CommandResult {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
 func (x *CommandResult) GetUnfinished() string {
 	if x != nil {
 		return x.Unfinished
@@ -5322,7 +5431,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5334,7 +5443,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[48]
+	mi := &file_messages_rows_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5347,7 +5456,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{48}
+	return file_messages_rows_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -5378,7 +5487,7 @@ type ActivationRow struct {
 	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
 	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
 	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // key of the release that has the name already
-	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // log index
+	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // the version that its first entry gives to files
 	DueMs         uint64                 `protobuf:"varint,5,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // on the clock of ExpiryRow: from then on Expire continues it
 	Pass          ActivationRow_Pass     `protobuf:"varint,6,opt,name=pass,proto3,enum=tiercel.v1.ActivationRow_Pass" json:"pass,omitempty"`
 	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`                                  // relative path at which the pass continues
@@ -5399,7 +5508,7 @@ type ActivationRow struct {
 
 func (x *ActivationRow) Reset() {
 	*x = ActivationRow{}
-	mi := &file_messages_rows_proto_msgTypes[49]
+	mi := &file_messages_rows_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5520,7 @@ func (x *ActivationRow) String() string {
 func (*ActivationRow) ProtoMessage() {}
 
 func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[49]
+	mi := &file_messages_rows_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5533,7 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{49}
+	return file_messages_rows_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ActivationRow) GetAuthor() *AuditAuthor {
@@ -5573,7 +5682,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_messages_rows_proto_msgTypes[50]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5694,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[50]
+	mi := &file_messages_rows_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5707,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{50}
+	return file_messages_rows_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Survival) GetDisks() int32 {
@@ -5642,7 +5751,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5654,7 +5763,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[51]
+	mi := &file_messages_rows_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5667,7 +5776,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{51}
+	return file_messages_rows_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Faults) GetNodes() []string {
@@ -5712,7 +5821,7 @@ type HeldFile struct {
 
 func (x *HeldFile) Reset() {
 	*x = HeldFile{}
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5724,7 +5833,7 @@ func (x *HeldFile) String() string {
 func (*HeldFile) ProtoMessage() {}
 
 func (x *HeldFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[52]
+	mi := &file_messages_rows_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5737,7 +5846,7 @@ func (x *HeldFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFile.ProtoReflect.Descriptor instead.
 func (*HeldFile) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{52}
+	return file_messages_rows_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HeldFile) GetTenant() string {
@@ -5785,7 +5894,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[54]
+	mi := &file_messages_rows_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5797,7 +5906,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[54]
+	mi := &file_messages_rows_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5838,7 +5947,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[56]
+	mi := &file_messages_rows_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5850,7 +5959,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[56]
+	mi := &file_messages_rows_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5901,7 +6010,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[57]
+	mi := &file_messages_rows_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5913,7 +6022,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[57]
+	mi := &file_messages_rows_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6044,9 +6153,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
 	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\x120\n" +
-	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xc2\b\n" +
+	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xdf\b\n" +
 	"\aFileRow\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1b\n" +
+	"\tlogged_at\x18\x19 \x01(\x04R\bloggedAt\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x12\x12\n" +
@@ -6333,7 +6443,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xee\b\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\x9c\n" +
+	"\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -6371,7 +6482,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04keys\x18\xfa\x01 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12)\n" +
 	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\x12)\n" +
 	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\x12<\n" +
-	"\vmaintenance\x18^ \x03(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\"\x9c\x01\n" +
+	"\vmaintenance\x18^ \x03(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\x12%\n" +
+	"\x0eversion_offset\x18_ \x01(\x04R\rversionOffset\x12\x1a\n" +
+	"\brestored\x18` \x01(\tR\brestored\x12/\n" +
+	"\x06paused\x18a \x03(\v2\x17.tiercel.v1.PausedRulesR\x06paused\x128\n" +
+	"\vlast_backup\x18b \x01(\v2\x17.tiercel.v1.SavedBackupR\n" +
+	"lastBackup\"=\n" +
+	"\vPausedRules\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x9c\x01\n" +
 	"\x0eMaintenanceRow\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -6511,7 +6630,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xa3\x04\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xff\x04\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -6529,7 +6648,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tversioned\x18\v \x01(\bR\tversioned\x12#\n" +
 	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x12\x1a\n" +
 	"\bverdicts\x18\r \x01(\fR\bverdicts\x12-\n" +
-	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x1e\n" +
+	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12%\n" +
+	"\x0eversion_offset\x18\x0f \x01(\x04R\rversionOffset\x123\n" +
+	"\arefusal\x18\x10 \x01(\v2\x19.tiercel.v1.CommandResultR\arefusal\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18Z \x01(\tR\n" +
 	"unfinished\x1a:\n" +
@@ -6669,7 +6790,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -6717,38 +6838,40 @@ var file_messages_rows_proto_goTypes = []any{
 	(*DiskRow)(nil),              // 43: tiercel.v1.DiskRow
 	(*WorkerTransition)(nil),     // 44: tiercel.v1.WorkerTransition
 	(*ClusterRow)(nil),           // 45: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 46: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 47: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 48: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 49: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 50: tiercel.v1.Settings
-	(*JobRow)(nil),               // 51: tiercel.v1.JobRow
-	(*JobWalk)(nil),              // 52: tiercel.v1.JobWalk
-	(*JobQuarantine)(nil),        // 53: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 54: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 55: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 56: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 57: tiercel.v1.StagingRow
-	(*ActivationRow)(nil),        // 58: tiercel.v1.ActivationRow
-	(*Survival)(nil),             // 59: tiercel.v1.Survival
-	(*Faults)(nil),               // 60: tiercel.v1.Faults
-	(*HeldFile)(nil),             // 61: tiercel.v1.HeldFile
-	nil,                          // 62: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 63: tiercel.v1.LinkStamp.Seen
-	nil,                          // 64: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 65: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 66: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 67: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 68: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 69: tiercel.v1.Encryption
-	(*Release)(nil),              // 70: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 71: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 72: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 73: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 74: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 75: tiercel.v1.BackupPin
-	(*AuditAuthor)(nil),          // 76: tiercel.v1.AuditAuthor
-	(*ChangeRelease)(nil),        // 77: tiercel.v1.ChangeRelease
+	(*PausedRules)(nil),          // 46: tiercel.v1.PausedRules
+	(*MaintenanceRow)(nil),       // 47: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 48: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 49: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 50: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 51: tiercel.v1.Settings
+	(*JobRow)(nil),               // 52: tiercel.v1.JobRow
+	(*JobWalk)(nil),              // 53: tiercel.v1.JobWalk
+	(*JobQuarantine)(nil),        // 54: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 55: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 56: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 57: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 58: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),        // 59: tiercel.v1.ActivationRow
+	(*Survival)(nil),             // 60: tiercel.v1.Survival
+	(*Faults)(nil),               // 61: tiercel.v1.Faults
+	(*HeldFile)(nil),             // 62: tiercel.v1.HeldFile
+	nil,                          // 63: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 64: tiercel.v1.LinkStamp.Seen
+	nil,                          // 65: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 66: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 67: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 68: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 69: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 70: tiercel.v1.Encryption
+	(*Release)(nil),              // 71: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 72: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 73: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 74: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),           // 75: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),            // 76: tiercel.v1.BackupPin
+	(*SavedBackup)(nil),          // 77: tiercel.v1.SavedBackup
+	(*AuditAuthor)(nil),          // 78: tiercel.v1.AuditAuthor
+	(*ChangeRelease)(nil),        // 79: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -6756,78 +6879,81 @@ var file_messages_rows_proto_depIdxs = []int32{
 	12, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	13, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	11, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	68, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	69, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
 	18, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	62, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	63, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	21, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	24, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	22, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	69, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	70, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
 	19, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	63, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	64, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	24, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	70, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	71, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
 	24, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	25, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	71, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	72, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
 	18, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	28, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	29, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	72, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
-	49, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	49, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	64, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	73, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	50, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	50, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	65, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
 	33, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	32, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
 	34, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
 	23, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	65, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	66, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	34, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	73, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	73, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	74, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	74, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	39, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	56, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	66, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	57, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	67, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	3,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
 	44, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	43, // 41: tiercel.v1.WorkerRow.disks:type_name -> tiercel.v1.DiskRow
 	2,  // 42: tiercel.v1.DiskRow.state:type_name -> tiercel.v1.DiskState
 	3,  // 43: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
 	3,  // 44: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	55, // 45: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	54, // 46: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	50, // 47: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	48, // 48: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	49, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	47, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	49, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	74, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	75, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	46, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	4,  // 55: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	5,  // 56: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	53, // 57: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	52, // 58: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
-	67, // 59: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	70, // 60: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	6,  // 61: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	76, // 62: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
-	77, // 63: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	70, // 64: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	7,  // 65: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	8,  // 66: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	24, // 67: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	24, // 68: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	24, // 69: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	70, // 70: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	59, // 71: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	56, // 45: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	55, // 46: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	51, // 47: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	49, // 48: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	50, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	48, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	50, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	75, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	76, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	47, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	46, // 55: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
+	77, // 56: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
+	4,  // 57: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	5,  // 58: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	54, // 59: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	53, // 60: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
+	68, // 61: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	71, // 62: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	57, // 63: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult
+	6,  // 64: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	78, // 65: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
+	79, // 66: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	71, // 67: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	7,  // 68: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	8,  // 69: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	24, // 70: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 71: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	24, // 72: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	71, // 73: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	60, // 74: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6849,7 +6975,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   59,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -163,6 +163,8 @@ type SetPin struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Snapshot      uint64                 `protobuf:"varint,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Release       bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"`
+	AfterSeconds  uint32                 `protobuf:"varint,4,opt,name=after_seconds,json=afterSeconds,proto3" json:"after_seconds,omitempty"` // with release: the pin ends after this time instead, be that sooner or later than before
+	Saved         *SavedBackup           `protobuf:"bytes,5,opt,name=saved,proto3" json:"saved,omitempty"`                                    // with release; recorded even if the pin has expired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +220,105 @@ func (x *SetPin) GetRelease() bool {
 	return false
 }
 
+func (x *SetPin) GetAfterSeconds() uint32 {
+	if x != nil {
+		return x.AfterSeconds
+	}
+	return 0
+}
+
+func (x *SetPin) GetSaved() *SavedBackup {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+// A backup with content, as the program that made it has reported it.
+type SavedBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	AtUnixMs      int64                  `protobuf:"varint,3,opt,name=at_unix_ms,json=atUnixMs,proto3" json:"at_unix_ms,omitempty"`
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"` // every file was readable
+	Whole         bool                   `protobuf:"varint,5,opt,name=whole,proto3" json:"whole,omitempty"`       // it is not limited to a tenant or a prefix
+	Keys          []uint64               `protobuf:"fixed64,6,rep,packed,name=keys,proto3" json:"keys,omitempty"` // that its content needs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SavedBackup) Reset() {
+	*x = SavedBackup{}
+	mi := &file_messages_space_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SavedBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SavedBackup) ProtoMessage() {}
+
+func (x *SavedBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_space_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SavedBackup.ProtoReflect.Descriptor instead.
+func (*SavedBackup) Descriptor() ([]byte, []int) {
+	return file_messages_space_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SavedBackup) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SavedBackup) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *SavedBackup) GetAtUnixMs() int64 {
+	if x != nil {
+		return x.AtUnixMs
+	}
+	return 0
+}
+
+func (x *SavedBackup) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *SavedBackup) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+func (x *SavedBackup) GetKeys() []uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 // ReaderPin keeps volumes for one reader. It is in the memory of the reader's node only.
 type ReaderPin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -234,7 +335,7 @@ type ReaderPin struct {
 
 func (x *ReaderPin) Reset() {
 	*x = ReaderPin{}
-	mi := &file_messages_space_proto_msgTypes[2]
+	mi := &file_messages_space_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +347,7 @@ func (x *ReaderPin) String() string {
 func (*ReaderPin) ProtoMessage() {}
 
 func (x *ReaderPin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_space_proto_msgTypes[2]
+	mi := &file_messages_space_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +360,7 @@ func (x *ReaderPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderPin.ProtoReflect.Descriptor instead.
 func (*ReaderPin) Descriptor() ([]byte, []int) {
-	return file_messages_space_proto_rawDescGZIP(), []int{2}
+	return file_messages_space_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReaderPin) GetId() uint64 {
@@ -330,7 +431,7 @@ type SpaceReport struct {
 
 func (x *SpaceReport) Reset() {
 	*x = SpaceReport{}
-	mi := &file_messages_space_proto_msgTypes[3]
+	mi := &file_messages_space_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +443,7 @@ func (x *SpaceReport) String() string {
 func (*SpaceReport) ProtoMessage() {}
 
 func (x *SpaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_space_proto_msgTypes[3]
+	mi := &file_messages_space_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +456,7 @@ func (x *SpaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceReport.ProtoReflect.Descriptor instead.
 func (*SpaceReport) Descriptor() ([]byte, []int) {
-	return file_messages_space_proto_rawDescGZIP(), []int{3}
+	return file_messages_space_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SpaceReport) GetDeadBytes() uint64 {
@@ -443,7 +544,7 @@ type SpaceReport_Pin struct {
 
 func (x *SpaceReport_Pin) Reset() {
 	*x = SpaceReport_Pin{}
-	mi := &file_messages_space_proto_msgTypes[4]
+	mi := &file_messages_space_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +556,7 @@ func (x *SpaceReport_Pin) String() string {
 func (*SpaceReport_Pin) ProtoMessage() {}
 
 func (x *SpaceReport_Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_space_proto_msgTypes[4]
+	mi := &file_messages_space_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +569,7 @@ func (x *SpaceReport_Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceReport_Pin.ProtoReflect.Descriptor instead.
 func (*SpaceReport_Pin) Descriptor() ([]byte, []int) {
-	return file_messages_space_proto_rawDescGZIP(), []int{3, 0}
+	return file_messages_space_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *SpaceReport_Pin) GetKind() PinKind {
@@ -531,11 +632,21 @@ const file_messages_space_proto_rawDesc = "" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\"\n" +
 	"\rexpires_at_ms\x18\x03 \x01(\x04R\vexpiresAtMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12#\n" +
-	"\rvolumes_below\x18\x05 \x01(\x04R\fvolumesBelow\"N\n" +
+	"\rvolumes_below\x18\x05 \x01(\x04R\fvolumesBelow\"\xa2\x01\n" +
 	"\x06SetPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\"\xbb\x01\n" +
+	"\arelease\x18\x03 \x01(\bR\arelease\x12#\n" +
+	"\rafter_seconds\x18\x04 \x01(\rR\fafterSeconds\x12-\n" +
+	"\x05saved\x18\x05 \x01(\v2\x17.tiercel.v1.SavedBackupR\x05saved\"\x99\x01\n" +
+	"\vSavedBackup\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1c\n" +
+	"\n" +
+	"at_unix_ms\x18\x03 \x01(\x03R\batUnixMs\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05whole\x18\x05 \x01(\bR\x05whole\x12\x12\n" +
+	"\x04keys\x18\x06 \x03(\x06R\x04keys\"\xbb\x01\n" +
 	"\tReaderPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x16\n" +
@@ -590,25 +701,27 @@ func file_messages_space_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_space_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_space_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_messages_space_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_messages_space_proto_goTypes = []any{
 	(PinKind)(0),            // 0: tiercel.v1.PinKind
 	(*BackupPin)(nil),       // 1: tiercel.v1.BackupPin
 	(*SetPin)(nil),          // 2: tiercel.v1.SetPin
-	(*ReaderPin)(nil),       // 3: tiercel.v1.ReaderPin
-	(*SpaceReport)(nil),     // 4: tiercel.v1.SpaceReport
-	(*SpaceReport_Pin)(nil), // 5: tiercel.v1.SpaceReport.Pin
+	(*SavedBackup)(nil),     // 3: tiercel.v1.SavedBackup
+	(*ReaderPin)(nil),       // 4: tiercel.v1.ReaderPin
+	(*SpaceReport)(nil),     // 5: tiercel.v1.SpaceReport
+	(*SpaceReport_Pin)(nil), // 6: tiercel.v1.SpaceReport.Pin
 }
 var file_messages_space_proto_depIdxs = []int32{
-	0, // 0: tiercel.v1.ReaderPin.kind:type_name -> tiercel.v1.PinKind
-	5, // 1: tiercel.v1.SpaceReport.by_kind:type_name -> tiercel.v1.SpaceReport.Pin
-	5, // 2: tiercel.v1.SpaceReport.pins:type_name -> tiercel.v1.SpaceReport.Pin
-	0, // 3: tiercel.v1.SpaceReport.Pin.kind:type_name -> tiercel.v1.PinKind
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 0: tiercel.v1.SetPin.saved:type_name -> tiercel.v1.SavedBackup
+	0, // 1: tiercel.v1.ReaderPin.kind:type_name -> tiercel.v1.PinKind
+	6, // 2: tiercel.v1.SpaceReport.by_kind:type_name -> tiercel.v1.SpaceReport.Pin
+	6, // 3: tiercel.v1.SpaceReport.pins:type_name -> tiercel.v1.SpaceReport.Pin
+	0, // 4: tiercel.v1.SpaceReport.Pin.kind:type_name -> tiercel.v1.PinKind
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_messages_space_proto_init() }
@@ -616,14 +729,14 @@ func file_messages_space_proto_init() {
 	if File_messages_space_proto != nil {
 		return
 	}
-	file_messages_space_proto_msgTypes[3].OneofWrappers = []any{}
+	file_messages_space_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_space_proto_rawDesc), len(file_messages_space_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -45,3 +45,20 @@ func (x *FileRow) Old() bool { return x.GetReplacedStamp() != 0 || x.GetDeleteMa
 func (x *FileRow) MatchesAny(versions []uint64) bool {
 	return x != nil && (slices.Contains(versions, x.Version) || slices.Contains(versions, x.VersionID()))
 }
+
+// LogIndex returns the index of the entry that gave a row its version, or that restored it from a backup.
+func (x *FileRow) LogIndex() uint64 { return cmp.Or(x.GetLoggedAt(), x.GetVersion()) }
+
+// RestoreTenant holds the content of a running restore, so that it counts against no quota twice.
+const RestoreTenant = "tiercel-restore"
+
+// Saved returns the fields of a row that a backup keeps. Rows with the same SharedCharge are charged once.
+func (x *FileRow) Saved() *FileRow {
+	return &FileRow{
+		Version: x.Version, FirstVersion: x.FirstVersion, RestoredFrom: x.RestoredFrom, Versioned: x.Versioned,
+		DeleteMarker: x.DeleteMarker, StoredStamp: x.StoredStamp, ReplacedStamp: x.ReplacedStamp,
+		SizeBytes: x.SizeBytes, Crc32C: x.Crc32C, Digests: x.Digests, Tier: x.Tier, TierAsked: x.TierAsked,
+		ModifiedUnixMs: x.ModifiedUnixMs, ContentType: x.ContentType, Meta: x.Meta, Public: x.Public, Lock: x.Lock,
+		Encryption: x.Encryption, SharedCharge: x.SharedCharge,
+	}
+}

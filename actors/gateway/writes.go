@@ -89,7 +89,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 			r.Volumes, r.ErasureWanted = o.upload.volumes, o.upload.missedScheme
 			r.Row.Extents = o.upload.extents
 		}
-		r.Earlier, r.Faults = result.Version != o.index, g.faults()
+		r.Earlier, r.Faults = result.Version != o.index+result.VersionOffset, g.faults()
 		r.EpochGeneration, r.EpochTerm = g.master.EpochGeneration, g.master.EpochTerm
 		cluster := g.master.Cluster
 		r.ReplicationFactor = cluster.GetReplicationFactor()
@@ -192,6 +192,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	if set := m.GetXetEntry(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetXetEntry{SetXetEntry: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant), checkFits("index", set))
+		return
+	}
+	if step := m.GetRestore(); step != nil {
+		cmd := &messages.Command{Kind: &messages.Command_Restore{Restore: step}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, messages.RestoreTenant), checkFits("restore", step))
 		return
 	}
 	if ack := m.GetAckAudit(); ack != nil {

@@ -3,7 +3,9 @@ package tiercel
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -99,4 +101,36 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 			return c.transportError(ctx, k, err)
 		}
 	}
+}
+
+// BackupCall sends one encoded call of `tiercel backup`, and returns the encoded answer. That protocol changes with the
+// version of the server. If the call moves many bytes, it may go to any node.
+func (c *Client) BackupCall(
+	ctx context.Context, op, contentType string, chunks [][]byte, moves int64,
+) (answer []byte, err error) {
+	const maxBytes = 16 << 20
+	k := call{op: op, method: http.MethodPost, path: "/cluster/backup-calls"}
+	k.header = http.Header{"Content-Type": {contentType}}
+	for _, chunk := range chunks {
+		k.length += int64(len(chunk))
+	}
+	c.spreadBody(ctx, &k, moves)
+	err = c.repeat(ctx, op, true, func(time.Duration) (bool, error) {
+		ctx, w := newWatch(ctx, c.timeout, errStalled)
+		defer w.stop()
+		k := k
+		k.watch = w
+		k.body = func() (io.Reader, error) {
+			return &watched{Reader: new(net.Buffers(slices.Clone(chunks))), watch: w}, nil
+		}
+		resp, err := c.send(ctx, &k)
+		if err != nil {
+			return false, err
+		}
+		defer resp.Body.Close()
+		answer = make([]byte, min(max(resp.ContentLength, 0), maxBytes))
+		_, err = io.ReadFull(&watched{Reader: resp.Body, watch: w}, answer)
+		return false, c.explained(ctx, &k, err)
+	})
+	return answer, err
 }

@@ -33,14 +33,14 @@ const (
 // Store decides how to restore kept, a file from the lost part. now is the current file at its path, or nil. If sure is
 // false, the file may never have been acknowledged, so it replaces nothing.
 func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
-	switch untouched := now != nil && now.Version < g.Common; {
-	case kept.Version < min(g.Common, g.From) && !g.lostEarly(kept, now): // Common may be greater than From
+	switch untouched := now != nil && now.LogIndex() < g.Common; {
+	case kept.LogIndex() < min(g.Common, g.From) && !g.lostEarly(kept, now): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
 	case Identical(now, kept) && (!sure || !untouched || sameAttributes(now, kept)):
 		return Leave
 	case untouched && sure:
 		return Replace
-	case now == nil && g.RemovedAt < min(g.From, kept.Version):
+	case now == nil && g.RemovedAt < min(g.From, kept.LogIndex()):
 		return Create
 	}
 	return Aside
@@ -53,15 +53,15 @@ const Margin = 8
 // lostEarly reports whether a version within the Margin may be missing from the cluster's log. If a client
 // may have deleted it instead, Store sets it aside.
 func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
-	return kept.Version+Margin >= g.From && now.GetVersion() < kept.Version
+	return kept.LogIndex()+Margin >= g.From && now.LogIndex() < kept.LogIndex()
 }
 
 // Missing returns the action for a current file that did not exist at the end of the lost part.
 func (g Gap) Missing(now *messages.FileRow) Again {
 	switch {
-	case now.Version < g.Common:
+	case now.LogIndex() < g.Common:
 		return Remove
-	case now.Version < g.From:
+	case now.LogIndex() < g.From:
 		return Name
 	}
 	return Leave

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/restore"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -44,6 +45,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetSetEncoding, s.SetEncoding),
 		on((*command).GetChangeLink, s.ChangeLink),
 		on((*command).GetAckAudit, anyEntry(s.AckAudit)),
+		on((*command).GetRestore, restore.State{State: s, SetSettings: c.setSettings, SetTier: c.setTier}.Apply),
 	)
 	all.add(masterOnly,
 		on((*command).GetBootstrap, c.bootstrap),
@@ -153,7 +155,11 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 		return refusal.New("no_room")
 	}
 	c.noteClock(e)
-	return r.apply(e)
+	res := r.apply(e)
+	if res != nil {
+		res.VersionOffset = c.state.ClusterRow.GetVersionOffset()
+	}
+	return res
 }
 
 // knownRules is never applied. It only says which commands exist, and who may propose them.

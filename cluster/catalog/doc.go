@@ -40,6 +40,7 @@
 //	releases   releases, leases, staging, renames of directories
 //	links      changes that are sent to a linked cluster, or accepted from it
 //	expiry     deadlines, expiry, eviction
+//	restore    entries of a backup
 //
 // Package principals, the access table, needs only core, and imports cluster/access.
 //

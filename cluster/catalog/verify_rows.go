@@ -198,7 +198,7 @@ func (a *audit) fileRow(key, rest, value string) {
 
 // content checks the version and the extents of a file or a part.
 func (a *audit) content(key string, row *messages.FileRow) {
-	if row.Version == 0 || row.Version > a.c.state.AppliedIndex {
+	if row.Version == 0 || row.Version > a.c.state.VersionAt(a.c.state.AppliedIndex) {
 		a.problem("file %q has version %d, and %d is applied", key, row.Version, a.c.state.AppliedIndex)
 	}
 	if !core.ValidTier(row.Tier) {

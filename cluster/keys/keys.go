@@ -84,6 +84,9 @@ func AccountOf(status *messages.ClusterStatusReply) Account {
 		case v.RetiredAt == 0 || u.ContentBytes > 0: // a recovery can bring content of a retired version back
 			u.State = StateReplaced
 		default:
+			if v.SavedIn != "" {
+				u.State = StateInBackups
+			}
 			for _, pin := range cluster.Pins {
 				if pin.Id < v.RetiredAt {
 					u.State, u.Backups = StateInBackups, append(u.Backups, pin)

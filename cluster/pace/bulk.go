@@ -46,6 +46,8 @@ func Classify(cmd *messages.Command) (tenant string, bulk bool) {
 		return k.ChangeMultipart.GetTenant(), k.ChangeMultipart.GetAction() == messages.ChangeMultipart_ASSEMBLE
 	case *messages.Command_ChangeVersion:
 		return k.ChangeVersion.GetTenant(), k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK
+	case *messages.Command_Restore:
+		return messages.RestoreTenant, true
 	case *messages.Command_ChangeRelease:
 		switch k.ChangeRelease.GetAction() {
 		case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE:

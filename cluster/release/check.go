@@ -194,7 +194,7 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces
 		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
 		next.Branch, next.ExpectDigest = m.Branch, m.ExpectDigest
-		next.UpstreamFiles = m.UpstreamFiles
+		next.UpstreamFiles, next.Restored = m.UpstreamFiles, m.Restored
 	}
 	return next
 }

@@ -24,6 +24,7 @@ var (
 	DisksShareDevice    = declare("disks_share_device", Warning, "findmnt")
 	FullSoon            = declare("full_soon", Warning, "tiercel server --join ADDRESS")
 	ArchiveFailing      = declare("archive_failing", Warning, "tiercel backup --help")
+	LifecyclePaused     = declare("lifecycle_paused", Warning, "tiercel lifecycle resume --help")
 	UpgradeUnderWay     = declare("upgrade_under_way", Info, "tiercel workers --output json")
 	UpgradeHeld         = declare("upgrade_held", Info, "tiercel config set upgrade.hold=false")
 	ClockWrong          = declare("clock_wrong", Warning, "timedatectl")

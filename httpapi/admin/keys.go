@@ -19,7 +19,7 @@ func KeysOf(r *messages.ClusterStatusReply) *api.KeyAccount {
 	for _, u := range account.Versions {
 		v := api.KeyVersion{
 			Name: u.Name, Version: int64(u.Version), Fingerprint: model.KeyID(u.Id).String(), State: string(u.State),
-			ContentBytes: u.ContentBytes,
+			ContentBytes: u.ContentBytes, SavedIn: u.SavedIn,
 		}
 		for _, pin := range u.Backups {
 			v.BackupIDs = append(v.BackupIDs, pin.Id)

@@ -2,9 +2,12 @@ package admin
 
 import (
 	"strconv"
+	"time"
 
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
@@ -67,4 +70,18 @@ func ReleaseBackup(c *request.Call) error {
 	}
 	_, err = request.Operate[*messages.ReleaseBackupReply](c, &messages.ReleaseBackup{Id: id})
 	return c.AnswerEmpty(err)
+}
+
+// addBackups adds the last backup to a status, and warns of the lifecycle rules that a restore has paused.
+func addBackups(a *api.ClusterStatus, cluster *messages.ClusterRow) {
+	if b := cluster.LastBackup; timeOf(b.GetAtUnixMs()) != nil {
+		a.LastBackup = &api.LastBackup{
+			ID: b.Id, Target: b.Target, At: *timeOf(b.AtUnixMs), Whole: b.Whole,
+			AgeSeconds: max(0, time.Since(time.UnixMilli(b.AtUnixMs)).Round(time.Second).Seconds()),
+		}
+	}
+	if len(cluster.Paused) > 0 {
+		render.AddWarnings(a, warning.LifecyclePaused.Newf("lifecycle rules are paused where a restore "+
+			"has written (%d prefixes); review the rules, then run 'tiercel lifecycle resume'", len(cluster.Paused)))
+	}
 }

@@ -57,6 +57,7 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	if cluster != nil {
 		a.Epoch = model.Epoch{Generation: cluster.Generation, Term: max(cluster.Term, r.RaftTerm)}.String()
 		a.ClusterVersion = int(cluster.ClusterVersion)
+		addBackups(a, cluster)
 	}
 	if a.State == "" {
 		a.State = "no_master"

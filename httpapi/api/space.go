@@ -58,6 +58,7 @@ type KeyVersion struct {
 	State        string   `json:"state"` // active, replaced, in_backups, retired, unknown
 	ContentBytes int64    `json:"content_bytes"`
 	BackupIDs    []uint64 `json:"backup_ids,omitempty"` // with in_backups
+	SavedIn      string   `json:"saved_in,omitempty"`   // id and target of the newest backup that needs it
 }
 
 // SealingRotation is the result of a rotation of the sealing key.

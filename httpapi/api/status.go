@@ -15,8 +15,10 @@ type ClusterStatus struct {
 	StormBrake     *StormBrake        `json:"storm_brake"` // null: not known
 	// absent: there is none, or the master did not answer soon
 	Archive *StatusArchive `json:"archive,omitempty"`
-	Space   *StatusSpace   `json:"space,omitempty"` // absent: the master has not reported it
-	License *License       `json:"license"`         // null: not known; without its features
+	// LastBackup is absent until a backup with content was complete.
+	LastBackup *LastBackup  `json:"last_backup,omitempty"`
+	Space      *StatusSpace `json:"space,omitempty"` // absent: the master has not reported it
+	License    *License     `json:"license"`         // null: not known; without its features
 	// absent: there is no content, or no master
 	Encoding *StatusEncoding `json:"encoding,omitempty"`
 	// Unchecked is true if no quorum confirmed the answer, so it may be stale.
@@ -93,6 +95,15 @@ type StormBrake struct {
 	Engaged        bool    `json:"engaged"`
 	Reason         *string `json:"reason"` // null: it is not engaged
 	WouldMoveBytes int64   `json:"would_move_bytes"`
+}
+
+// LastBackup is the newest complete backup with content. One of the whole cluster outranks newer ones of a part.
+type LastBackup struct {
+	ID         string    `json:"id"`
+	Target     string    `json:"target"`
+	At         Timestamp `json:"at"` // the point in time that it has saved
+	AgeSeconds float64   `json:"age_seconds"`
+	Whole      bool      `json:"whole"` // it is not limited to a tenant or a prefix
 }
 
 // StatusArchive is the state of the catalog's archive. If all voters were lost now, a recovery would miss at most the

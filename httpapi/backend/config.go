@@ -66,6 +66,8 @@ type Config struct {
 	Warnings func() []*messages.Warning
 	// Links serves the links with other clusters; nil: their routes answer not_found.
 	Links Links
+	// Backups serves the calls of backups and restores; nil: their routes answer not_found.
+	Backups func(context.Context, *messages.BackupCall) (*messages.BackupAnswer, error)
 	// Mirror fetches the repositories that the hub lacks; nil: off.
 	Mirror *mirror.Mirror
 	// SpreadHubUploads lets the upload URLs of the hub name other nodes.

@@ -37,7 +37,17 @@ func ServeCall(c *request.Call) error {
 	if c.Env.Config.Links == nil {
 		return request.NoRoute(c)
 	}
-	if err := messages.CheckLinkFormat("the calling cluster", string(c.HTTP.Request.Header.ContentType())); err != nil {
+	asked := &messages.LinkCall{}
+	return exchange(c, "the calling cluster", asked, func(x *linkExchange) (messages.LinkMessage, error) {
+		return x.serveLink(c, asked)
+	})
+}
+
+// exchange reads a call in frames, and sends the answer that serve returns.
+func exchange(
+	c *request.Call, sender string, asked messages.LinkMessage, serve func(*linkExchange) (messages.LinkMessage, error),
+) error {
+	if err := messages.CheckLinkFormat(sender, string(c.HTTP.Request.Header.ContentType())); err != nil {
 		return err
 	}
 	x, answered := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}, false
@@ -46,34 +56,10 @@ func ServeCall(c *request.Call) error {
 			_ = x.Close() // it never fails
 		}
 	}()
-	asked, err := x.read(c)
-	if err != nil {
+	if err := x.read(c, asked); err != nil {
 		return err
 	}
-	// A call without a tenant concerns all of them.
-	r := &access.Request{Who: c.Who, Tenant: cmp.Or(asked.Ref.GetTenant(), "*"), Actions: model.ActionLink, Path: "/"}
-	if err := access.Decide(r).Err(r); err != nil {
-		return c.Refuse(err, "permission_denied")
-	}
-	if err := x.reserveAnswer(asked); err != nil {
-		return err
-	}
-	switch asked.GetChange().GetKind().(type) {
-	case *messages.ChangeLink_Create, *messages.ChangeLink_Remove, *messages.ChangeLink_Merge:
-		if err := c.AdmitChange(); err != nil {
-			return err
-		}
-	}
-	ctx := links.WithCaller(c.Context(), c.Who.Name)
-	if asked.GetChange() != nil {
-		by := c.AuditAction()
-		by.Detail = "link " + parse.Clip(asked.Ref.GetName())
-		ctx = audit.WithAuthor(ctx, *by)
-	}
-	answer, err := c.Env.Config.Links.Serve(ctx, asked)
-	if cfg := &c.Env.Config; cfg.Audit != nil {
-		Audit{By: *c.AuditAction(), Write: cfg.Audit, Watched: cfg.Watched}.Call(asked, answer, err)
-	}
+	answer, err := serve(x)
 	if err != nil {
 		return err
 	}
@@ -87,7 +73,35 @@ func ServeCall(c *request.Call) error {
 	return nil
 }
 
-func (x *linkExchange) read(c *request.Call) (*messages.LinkCall, error) {
+func (x *linkExchange) serveLink(c *request.Call, asked *messages.LinkCall) (*messages.LinkAnswer, error) {
+	// A call without a tenant concerns all of them.
+	r := &access.Request{Who: c.Who, Tenant: cmp.Or(asked.Ref.GetTenant(), "*"), Actions: model.ActionLink, Path: "/"}
+	if err := access.Decide(r).Err(r); err != nil {
+		return nil, c.Refuse(err, "permission_denied")
+	}
+	if err := x.reserveAnswer(asked); err != nil {
+		return nil, err
+	}
+	switch asked.GetChange().GetKind().(type) {
+	case *messages.ChangeLink_Create, *messages.ChangeLink_Remove, *messages.ChangeLink_Merge:
+		if err := c.AdmitChange(); err != nil {
+			return nil, err
+		}
+	}
+	ctx := links.WithCaller(c.Context(), c.Who.Name)
+	if asked.GetChange() != nil {
+		by := c.AuditAction()
+		by.Detail = "link " + parse.Clip(asked.Ref.GetName())
+		ctx = audit.WithAuthor(ctx, *by)
+	}
+	answer, err := c.Env.Config.Links.Serve(ctx, asked)
+	if cfg := &c.Env.Config; cfg.Audit != nil {
+		Audit{By: *c.AuditAction(), Write: cfg.Audit, Watched: cfg.Watched}.Call(asked, answer, err)
+	}
+	return answer, err
+}
+
+func (x *linkExchange) read(c *request.Call, asked messages.LinkMessage) error {
 	size, err := c.BodySize()
 	switch x.memory.Part = credit.For(size); {
 	case err != nil:
@@ -101,16 +115,15 @@ func (x *linkExchange) read(c *request.Call) (*messages.LinkCall, error) {
 		err = x.memory.Take(size)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	data, b := make([]byte, size), c.OpenBody(size)
 	_, err = io.ReadFull(b, data)
 	b.Close()
 	if err := cmp.Or(b.Failure(), err); err != nil {
-		return nil, err
+		return err
 	}
-	asked := &messages.LinkCall{}
-	return asked, messages.DecodeLink(data, asked, x.memory.Take)
+	return messages.DecodeLink(data, asked, x.memory.Take)
 }
 
 // reserveAnswer takes the memory for the data that a call reads in this cluster.

@@ -161,6 +161,12 @@ var clusterFamilies = []metrics.Family[*figures]{
 				emit(float64(f.archive.LagMs) / 1000)
 			}
 		}),
+	metrics.Many("tiercel_cluster_backup_age_seconds", "",
+		"Age of the last complete backup with content, or of the cluster if it has none.",
+		func(f *figures, emit metrics.Emit) {
+			at := cmp.Or(f.reply.Cluster.GetLastBackup().GetAtUnixMs(), f.reply.Cluster.GetCreatedUnixMs())
+			emit(max(0, time.Since(time.UnixMilli(at)).Seconds()))
+		}),
 	metrics.Many("tiercel_cluster_license_remaining_seconds", "", "Time until the licence expires, if there is one.",
 		func(f *figures, emit metrics.Emit) {
 			if end := f.reply.License.GetLicense().GetExpiresUnixMs(); end != 0 {

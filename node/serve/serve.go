@@ -26,6 +26,7 @@ import (
 	"tiercel/httpapi"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/s3"
+	"tiercel/internal/data/backups"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/recovery"
@@ -261,7 +262,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
 		Waits:      waits,
 		Overloaded: s.client.Overloaded, Policies: s.policies, Mirror: s.mirror, Env: s.env,
-		SpreadHubUploads: s.cfg.HubSpread,
+		SpreadHubUploads: s.cfg.HubSpread, Backups: (&backups.Service{Cluster: s.client, Env: s.env}).Serve,
 	}), s.client)
 	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())

@@ -94,7 +94,8 @@ func (a *Archive) onPinCompleted(ctx *runtime.Context, b *backupWait, o *message
 
 func (a *Archive) onReleaseBackup(ctx *runtime.Context, m *messages.ReleaseBackup) {
 	to := ctx.Sender()
-	a.setPin(ctx, &messages.SetPin{Id: m.Id, Release: true}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+	set := &messages.SetPin{Id: m.Id, Release: true, AfterSeconds: m.AfterSeconds, Saved: m.Saved}
+	a.setPin(ctx, set, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		ctx.Send(to, &messages.ReleaseBackupReply{
 			Header: messages.ReplyHeader(m.Header), Error: messages.FromError(propose.Failure("release a backup", o)),
 		})

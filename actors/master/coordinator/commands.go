@@ -105,7 +105,8 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 		*messages.Command_MoveFile, *messages.Command_MoveDirectory, *messages.Command_ChangeRelease,
 		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
 		*messages.Command_Evict, *messages.Command_ChangeBucket, *messages.Command_ChangeMultipart,
-		*messages.Command_ReplaceRecord, *messages.Command_MarkEncrypted, *messages.Command_SetXetEntry:
+		*messages.Command_ReplaceRecord, *messages.Command_MarkEncrypted, *messages.Command_SetXetEntry,
+		*messages.Command_Restore:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
 	return false

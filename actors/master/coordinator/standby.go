@@ -31,7 +31,7 @@ func waitsFor(cmd *messages.Command) waits {
 		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart, *messages.Command_ChangeKey,
 		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
 		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding,
-		*messages.Command_ChangeAccess:
+		*messages.Command_ChangeAccess, *messages.Command_Restore:
 		return waitsIfHere
 	}
 	if model.Tier(file.GetTier()) == model.TierCritical {

@@ -48,3 +48,14 @@ func (c *State) Unlicensed(d *license.Denial) *messages.CommandResult {
 	maps.Copy(res.Details, d.Facts())
 	return refusal.Explain(res)
 }
+
+// VersionAt returns the version that the entry with a log index gives to files.
+func (c *State) VersionAt(index uint64) uint64 { return index + c.ClusterRow.GetVersionOffset() }
+
+// SetVersion gives a row the version of the entry with a log index.
+func (c *State) SetVersion(row *messages.FileRow, index uint64) {
+	row.Version, row.LoggedAt = c.VersionAt(index), 0
+	if row.Version != index {
+		row.LoggedAt = index
+	}
+}

@@ -42,7 +42,7 @@ func (c *State) planBy(rules lifecycle.Rules, tenant, path string, row *messages
 
 // Plan returns what will be done with a row, which may be nil, as the catalog is now.
 func (c *State) Plan(tenant, path string, row *messages.FileRow) lifecycle.Plan {
-	if row == nil {
+	if row == nil || c.Paused(tenant, path) {
 		return lifecycle.Plan{}
 	}
 	p := c.planBy(c.Lifecycle[tenant], tenant, path, row)

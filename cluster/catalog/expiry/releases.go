@@ -33,7 +33,7 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	if l := c.LinkOver(tenant, dir); limit == 0 || l != nil && !link.Writable(l.Row) { // the source decides
 		return nil
 	}
-	if c.Activation(tenant, dir) != nil {
+	if c.Activation(tenant, dir) != nil || c.Paused(tenant, dir) {
 		return nil
 	}
 	for i, r := range c.Surplus(tenant, dir, limit, 2) {

@@ -190,7 +190,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	if !link.Replaces(in.Stamp, local) {
 		return messages.LinkVerdict_LINK_DONE
 	}
-	if c.Newest(tenant, in.Path).GetVersion() == e.Index { // an entry gives a path one version
+	if c.Newest(tenant, in.Path).LogIndex() == e.Index { // an entry gives a path one version
 		return messages.LinkVerdict_LINK_SEND
 	}
 	source := local

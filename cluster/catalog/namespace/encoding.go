@@ -27,7 +27,7 @@ func (c *State) RulesVersion(tenant string) uint64 { return c.Encodings[tenant].
 
 // SetEncoding sets or removes an encoding rule.
 func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.CommandResult {
-	next, refused := c.encodingsAfter(set)
+	next, refused := c.encodingsAfter(set, e.Cmd.GetRestore() != nil)
 	if refused != nil {
 		return refused
 	}
@@ -60,16 +60,19 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 
 // PreviewEncoding answers an EncodingPreviewQuery.
 func (c *State) PreviewEncoding(m *messages.EncodingPreviewQuery) (*messages.EncodingRules, error) {
-	next, refused := c.encodingsAfter(m.Change)
+	next, refused := c.encodingsAfter(m.Change, false)
 	return next, refused.Err("set encoding rule")
 }
 
-// encodingsAfter returns a tenant's rules as they would be after a command, or the refusal of that command.
-func (c *State) encodingsAfter(set *messages.SetEncoding) (*messages.EncodingRules, *messages.CommandResult) {
+// encodingsAfter returns a tenant's rules as they would be after a command, or the refusal of that command. A
+// restored rule keeps its scheme in a cluster of any shape, where writes fall back to replicas.
+func (c *State) encodingsAfter(
+	set *messages.SetEncoding, restored bool,
+) (*messages.EncodingRules, *messages.CommandResult) {
 	if encoding.Check(set) != nil || set.Tenant == model.SystemTenant {
 		return nil, refusal.BadField("rule")
 	}
-	if scheme := model.Scheme(set.Rule.Erasure); scheme.Coded() && !set.Remove && !set.OnlyEncryption {
+	if scheme := model.Scheme(set.Rule.Erasure); scheme.Coded() && !set.Remove && !set.OnlyEncryption && !restored {
 		if refused := c.checkRuleScheme(set.Rule.Prefix, scheme); refused != nil {
 			return nil, refused
 		}

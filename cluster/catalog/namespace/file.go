@@ -126,7 +126,7 @@ func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.Com
 	c.NoteRemoval(e, del.Tenant)
 	c.ReleaseFile(old)
 	c.Charge(del.Tenant, nil, old)
-	return &messages.CommandResult{Version: e.Index, Tier: old.Tier}
+	return &messages.CommandResult{Version: c.VersionAt(e.Index), Tier: old.Tier}
 }
 
 // NoteRemoval records that a file was deleted or renamed.
@@ -219,7 +219,8 @@ func (c *State) CheckReplace(
 func (c *State) NewRow(e core.Entry, file *messages.FileAttributes) *messages.FileRow {
 	row := c.file
 	row.Reset()
-	row.Version, row.AgesFromMs = e.Index, c.Clock.RunningMs
+	c.SetVersion(row, e.Index)
+	row.AgesFromMs = c.Clock.RunningMs
 	row.SetAttributes(file)
 	if charge := quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)

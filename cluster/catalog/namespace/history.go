@@ -160,15 +160,18 @@ func (c *State) DropRow(tenant, path string, row *messages.FileRow) {
 // MarkDeleted deletes the current file of a versioned path, which may be nil, by adding a delete marker.
 func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages.FileRow) *messages.CommandResult {
 	c.NoteRemoval(e, tenant)
-	return c.AddVersion(e, tenant, path, current, &messages.FileRow{
-		Version: e.Index, DeleteMarker: true, ModifiedUnixMs: e.Cmd.ProposedUnixMs,
+	marker := &messages.FileRow{
+		DeleteMarker: true, ModifiedUnixMs: e.Cmd.ProposedUnixMs,
 		Tier: cmp.Or(current.GetTier(), uint32(model.TierCritical)),
-	})
+	}
+	c.SetVersion(marker, e.Index)
+	return c.AddVersion(e, tenant, path, current, marker)
 }
 
-// Renew gives a row a new version and removes its place in a history, its lock and its ACL.
-func (c *State) Renew(row *messages.FileRow, version uint64) {
-	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
+// Renew gives a row the version of a log index, and removes its place in a history, its lock and its ACL.
+func (c *State) Renew(row *messages.FileRow, index uint64) {
+	c.SetVersion(row, index)
+	row.FirstVersion, row.Versioned, row.Lock = 0, false, nil
 	row.Public, row.ReplayOf, row.Origin = false, 0, nil
 	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.Clock.RunningMs, 0
 }

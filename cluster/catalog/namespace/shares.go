@@ -102,3 +102,21 @@ func (c *State) Charged(row *messages.FileRow) quota.Usage {
 	}
 	return charge
 }
+
+// JoinCharge makes a new row share the charge with an id, which it creates if the row is the first. It returns a
+// refusal if the row does not fit the quota. Otherwise the caller must store and Charge the row.
+func (c *State) JoinCharge(tenant string, row *messages.FileRow, id uint64, freed quota.Usage) *messages.CommandResult {
+	s, own := c.chargeOf(id), quota.Charged(row)
+	first := s == nil || s.Gone
+	row.SharedCharge, row.ChargedBytes, row.ChargedMetaBytes = id, 0, 0
+	if !first {
+		row.ChargedMetaBytes = uint64(quota.ChargeSharedMeta(row.Meta))
+		own = quota.Charged(row)
+	}
+	refused := c.CheckQuota(tenant, own.Minus(freed))
+	if refused == nil && first {
+		c.changeCharge(id, &SharedCharge{name: table.IDKey(table.PrefixCharge, id) + tenant}).Bytes = own.Bytes
+		c.TenantOf(tenant).Row.UsedBytes += own.Bytes
+	}
+	return refused
+}

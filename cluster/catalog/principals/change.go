@@ -152,6 +152,9 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 	key, row := access.RowKey(given), proto.CloneOf(given)
 	old := p.kept(key)
 	row.Version, row.CreatedUnixMs, row.RemoveAtMs = 1, e.Cmd.ProposedUnixMs, 0 // commit sets the version
+	if e.Cmd.GetRestore() != nil {
+		row.CreatedUnixMs = given.CreatedUnixMs
+	}
 	switch {
 	case p.added[key] != nil, given.Version == 0 && old != nil:
 		return refuse("access_exists", row)

@@ -80,6 +80,12 @@ var refusals = map[Reason]refusal{
 	"not_due":        {model.CodeConflict, "no lifecycle rule asks for this change of tier any more"},
 	"no_pin":         {model.CodeNotFound, "no space is kept for a backup {id}; 'tiercel backup ls' lists the backups"},
 	"volume_pinned":  {model.CodeConflict, "a backup refers to volume {volume}"},
+	"not_empty": {model.CodeConflict,
+		"the cluster has files already, and a whole backup needs an empty one; " +
+			"choose a part with --prefix or --tenant, or add --overwrite"},
+	"restore_ended":    {model.CodeConflict, "another process has ended this restore, or it has expired; run it again"},
+	"restored_content": {model.CodeConflict, "its content is missing, or is not what the backup describes"},
+	"restore_linked":   {model.CodeConflict, "it is in the target of a link; restore it in the source"},
 	"has_versions": {model.CodeConflict,
 		"{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},
 	"admin_guard": {model.CodePermissionDenied,

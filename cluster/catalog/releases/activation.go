@@ -128,7 +128,7 @@ func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandRe
 	if refused := c.checkCanStart(a); refused != nil {
 		return refused
 	}
-	a.Began, a.DueMs, a.Author = e.Index, c.Clock.RunningMs+abandonedAfterMs, e.Author
+	a.Began, a.DueMs, a.Author = c.VersionAt(e.Index), c.Clock.RunningMs+abandonedAfterMs, e.Author
 	return c.save(e, a, c.run(e, a, c.deletionsOf(a), c.Exhausted))
 }
 

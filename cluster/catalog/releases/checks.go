@@ -37,7 +37,7 @@ func (c *State) checkFile(
 		return refusal.New("bad_path")
 	case f.Row.NeedsCustomerKey():
 		return refusal.New("customer_key", "path", path)
-	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0:
+	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 && m.Restored == nil:
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
 	}
@@ -189,7 +189,7 @@ func (c *State) endCount(e core.Entry, a *activation) *messages.CommandResult {
 func (c *State) mayPause(e core.Entry, a *activation) bool {
 	const changesPerCheck = 20 // a generous ratio of their work
 	w := c.Work()
-	return e.Index != a.Began || changesPerCheck*w.Rows > table.BudgetRows ||
+	return c.VersionAt(e.Index) != a.Began || changesPerCheck*w.Rows > table.BudgetRows ||
 		changesPerCheck*w.Bytes > table.BudgetBytes
 }
 

@@ -26,6 +26,8 @@ func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult 
 // checkName returns a refusal unless a PUBLISH can use its name. replaced is the release that has it, or nil.
 func (c *State) checkName(m *messages.ChangeRelease, replaced *messages.Release) *messages.CommandResult {
 	switch {
+	case m.Restored != nil && c.hadName(m):
+		return nil
 	case m.Replaces == "":
 		return c.checkNewName(m)
 	case replaced == nil:

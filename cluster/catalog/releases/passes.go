@@ -142,6 +142,9 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		UpstreamFiles: m.UpstreamFiles,
 		Parent:        cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
 	}
+	if r := m.Restored; r != nil {
+		a.Release.Parent, a.Release.PushedTo = r.Parent, r.PushedTo
+	}
 	if m.From != "" {
 		a.Release.Staged = release.Hash(m.From)
 	}
@@ -243,6 +246,10 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	}
 	stored := c.SharedCopy(e, row)
 	stored.Digests = stored.Digests.WithSHA256(f.Row.Digests.GetSha256()) // the plain file may lack it
+	if m.Restored != nil {                                                // so its ETags stay
+		stored.Version, stored.FirstVersion, stored.LoggedAt = f.Row.Version, f.Row.FirstVersion, e.Index
+		stored.ModifiedUnixMs, stored.Digests = f.Row.ModifiedUnixMs, f.Row.Digests
+	}
 	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, stored)
 	AddNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
 	return nil
@@ -298,7 +305,9 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		if grows(a) {
 			r.CreatedUnixMs, r.Order = known.CreatedUnixMs, known.Order
 		}
-		if r.PushedTo != "" {
+		if saved := a.Request.Restored; saved != nil {
+			r.CreatedUnixMs, r.Order = saved.CreatedUnixMs, saved.Order
+		} else if r.PushedTo != "" {
 			r.Branches = []string{r.PushedTo}
 		}
 	} else {

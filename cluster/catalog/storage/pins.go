@@ -3,6 +3,8 @@ package storage
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/compaction"
@@ -22,8 +24,14 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	cluster := c.NextCluster()
 	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
 	i := slices.IndexFunc(cluster.Pins, func(p *messages.BackupPin) bool { return p.Id == set.GetId() })
+	if saved := set.GetSaved(); saved != nil && !noteSaved(cluster, saved, e.Cmd.ProposedUnixMs) {
+		return refusal.BadField("saved")
+	}
 	switch {
 	case i >= 0:
+	case set.GetSaved() != nil:
+		c.SetCluster(cluster)
+		return &messages.CommandResult{}
 	case set.GetId() != 0 || set.GetRelease():
 		return refusal.New("no_pin", "id", refusal.Decimal(set.GetId()))
 	case keep == 0 || len(cluster.Pins) >= core.MaxBackupPins:
@@ -32,7 +40,9 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 		i, cluster.Pins = len(cluster.Pins), append(cluster.Pins, &messages.BackupPin{Id: e.Index})
 	}
 	pin := cluster.Pins[i]
-	switch {
+	switch afterMs := uint64(set.GetAfterSeconds()) * 1000; {
+	case afterMs > 0:
+		pin.ExpiresAtMs, pin.UntilUnixMs = c.Clock.RunningMs+afterMs, e.Cmd.ProposedUnixMs+int64(afterMs)
 	case set.GetRelease():
 		cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
 		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
@@ -47,6 +57,24 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	}
 	c.SetCluster(cluster)
 	return &messages.CommandResult{Id: pin.Id, ModifiedUnixMs: pin.UntilUnixMs}
+}
+
+// noteSaved records a backup with content, and reports whether it is well-formed. The backup of a tenant or a prefix
+// does not replace that of the whole cluster, because it would hide that those have stopped.
+func noteSaved(cluster *messages.ClusterRow, saved *messages.SavedBackup, nowUnixMs int64) bool {
+	if !core.ValidName(saved.Id) || !core.ValidText(saved.Target, core.MaxNameBytes) {
+		return false
+	}
+	for _, v := range cluster.Keys {
+		if slices.Contains(saved.Keys, v.Id) {
+			v.SavedIn = saved.Id + " in " + saved.Target
+		}
+	}
+	if saved.Complete && (saved.Whole || !cluster.LastBackup.GetWhole()) {
+		cluster.LastBackup = proto.CloneOf(saved)
+		cluster.LastBackup.Keys, cluster.LastBackup.AtUnixMs = nil, min(saved.AtUnixMs, nowUnixMs)
+	}
+	return true
 }
 
 // InheritPins shortens the unfinished pins in the cluster row of a new master. They hold all volumes, and the previous

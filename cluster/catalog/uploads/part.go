@@ -145,3 +145,44 @@ func (c *State) PartsPage(tenant string, m *messages.PartsQuery) (*messages.Part
 	})
 	return page, nil
 }
+
+// maxAppended limits the records that one AppendParts adds.
+const maxAppended = 1024
+
+// AppendParts adds the records of parts, which must have one each, to a part that has `first` so far. The sources stay.
+// It changes nothing if the part has more records already.
+func (c *State) AppendParts(
+	e core.Entry, tenant string, to *messages.MultipartRef, first uint64, sources []string,
+) *messages.CommandResult {
+	u, refused := c.findMultipart(tenant, to)
+	if refused != nil {
+		return refused
+	}
+	old := table.Parts.Get(c, u.partName(to.Part))
+	switch have := old.GetManifestExtents() + uint64(len(old.GetExtents())); {
+	case have > first:
+		return &messages.CommandResult{}
+	case have < first, len(sources) == 0, len(sources) > maxAppended, !validName(to.Part),
+		first+uint64(len(sources)) > core.MaxUploadExtents,
+		old != nil && (old.Manifest == 0 || c.Sharers(old.Manifest) > 0): // a file's manifest must not grow
+		return refusal.BadField("parts")
+	}
+	file := &messages.FileAttributes{Tier: old.GetTier(), SizeBytes: old.GetSizeBytes()}
+	var extents []*messages.Extent
+	for _, name := range sources {
+		source := table.Parts.Get(c, u.partName(name))
+		if len(source.GetExtents()) != 1 || source.Tier != cmp.Or(file.Tier, source.Tier) {
+			return refusal.New("restored_content")
+		}
+		file.Tier, file.Encryption, file.SizeBytes = source.Tier, source.Encryption, file.SizeBytes+source.SizeBytes
+		extents = append(extents, source.Extents[0])
+	}
+	if old == nil {
+		return c.storePart(u, to.Part, c.RowWith(e, file, extents))
+	}
+	c.WriteManifest(old.Manifest, first, extents)
+	row := c.NewRow(e, file)
+	row.Manifest, row.ManifestExtents = old.Manifest, first+uint64(len(extents))
+	c.Share(row) // storePart releases the old row
+	return c.storePart(u, to.Part, row)
+}

@@ -58,12 +58,13 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 	c.NoteEdit(e, tenant)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.RemoveVersion(tenant, path, next)
-		next.FirstVersion, next.Version = next.VersionID(), e.Index
+		next.FirstVersion = next.VersionID()
+		c.SetVersion(next, e.Index)
 		next.ReplacedStamp, next.AgesFromMs = 0, c.Clock.RunningMs
 		c.StoreVersion(tenant, path, next)
 	}
 	return &messages.CommandResult{
-		Version: e.Index, Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
+		Version: c.VersionAt(e.Index), Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
 	}
 }
 

@@ -1,10 +1,17 @@
 package edge
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"hash/crc32"
+	"io"
+	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/reads"
 	"tiercel/messages"
+	"tiercel/store/codec"
 )
 
 // ChangeBucket creates, changes or deletes an S3 bucket.
@@ -44,5 +51,86 @@ func (c *Client) PartExtents(
 // CheckKey returns an error unless a tenant can encrypt with a key of the keyring. "" is the default key.
 func (c *Client) CheckKey(ctx context.Context, tenant, name string) error {
 	_, err := c.keyFor(ctx, tenant, model.Encryption{Mode: model.WithNamedKey, KeyName: name})
+	return err
+}
+
+// Restore logs one step of a restore.
+func (c *Client) Restore(ctx context.Context, step *messages.Restore) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "restore", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Restore{Restore: step},
+	})
+}
+
+// ReadBody returns the verified body of a record as it is stored, so encrypted content stays encrypted.
+func (c *Client) ReadBody(ctx context.Context, e *messages.Extent) ([]byte, error) {
+	if c.holders.of(e.Volume) == nil { // otherwise nothing is read ahead
+		described, _ := c.describeVolume(ctx, e.Volume) // the read meets the error again
+		c.holders.learn(described)
+	}
+	r := &rangeReader{ctx: ctx, client: c, extents: []*messages.Extent{e}, end: e.BodyBytes}
+	defer r.Close()
+	r.seek(0)
+	body := make([]byte, e.BodyBytes)
+	for piece := range slices.Chunk(body, reads.BlockBytes) {
+		if _, err := io.ReadFull(r, piece); err != nil {
+			return nil, err
+		}
+	}
+	return body, nil
+}
+
+// HoldsKey returns an error unless this node has a version of a key.
+func (c *Client) HoldsKey(ctx context.Context, id uint64) error {
+	_, err := c.secretOf(ctx, &messages.Extent{Encoding: &messages.Encoding{Key: id}})
+	return err
+}
+
+// PutRecords stores records of a backup as parts of a restore's upload, unless these exist. It takes over their bodies.
+func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) error {
+	batch := &messages.PutBatch{Header: &messages.Header{}}
+	for _, r := range m.Records {
+		ref := &messages.MultipartRef{Name: m.Name, Part: r.Part}
+		put := &messages.Put{Body: r.Piece.GetBody(), Encoding: r.Encoding, File: &messages.FileAttributes{
+			Tenant: messages.RestoreTenant, Path: ref.Label(), Part: ref, Tier: r.File.GetTier(),
+			SizeBytes: uint64(r.Encoding.GetContentBytes()), Crc32C: r.Encoding.GetCrc32C(),
+			Erasure: r.Rule.GetErasure(), Encryption: r.File.GetEncryption(),
+			Conditions: &messages.Conditions{MustNotExist: true},
+		}}
+		if r.Encoding.Model().Key != model.CustomerKeyID || !r.File.NeedsCustomerKey() {
+			if err := c.recode(ctx, r, put); err != nil {
+				return err
+			}
+		}
+		batch.Items = append(batch.Items, put)
+	}
+	replies, err := c.sendBatch(ctx, batch)
+	for _, reply := range replies {
+		if failed := reply.Error.Err("restore"); model.CodeOf(failed) != model.CodePreconditionFailed {
+			err = cmp.Or(err, failed)
+		}
+	}
+	return err
+}
+
+// recode gives a saved record the active version of its key. The saved version may be retired, or unknown here.
+func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, put *messages.Put) error {
+	content := put.Body
+	secret, err := c.secretOf(ctx, &messages.Extent{Encoding: r.Encoding})
+	if err == nil && r.Encoding != nil {
+		content, err = codec.Decode(nil, content, r.Encoding.Model(), secret)
+	}
+	if err != nil {
+		return err
+	}
+	put.File.SizeBytes, put.File.Crc32C = uint64(len(content)), crc32.Checksum(content, castagnoli)
+	if put.File.SizeBytes == r.File.GetSizeBytes() {
+		sum := sha256.Sum256(content)
+		put.File.Digests = &messages.Digests{Sha256: sum[:]}
+	}
+	o := codec.Options{Compress: r.Rule.GetCompress()}
+	if o.Key, err = c.keyFor(ctx, r.Tenant, put.File.Encryption.Request()); err != nil {
+		return err
+	}
+	put.Body, put.Encoding, err = c.encode(content, o)
 	return err
 }

@@ -244,7 +244,7 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 			if !k.unsure {
 				k.part.Paths = append(k.part.Paths, pathHash(name, f.Path))
 			}
-			if f.Row.Version < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.moved) {
+			if f.Row.LogIndex() < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.moved) {
 				continue
 			}
 			tooLong := f.Row.ManifestExtents > maxKeptExtents && verbatim(f.Row, k.cat.Extents(f.Row))

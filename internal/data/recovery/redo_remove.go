@@ -36,7 +36,7 @@ func (r *redoing) remove(ctx context.Context) error {
 	r.named = slices.Clone(r.bucketNotes)
 	away := make(map[content][]*messages.LostFile)
 	for _, f := range r.part.Away {
-		if f.Row.Version >= r.gap.Common { // older files are here only because their content was moved
+		if f.Row.LogIndex() >= r.gap.Common { // older files are here only because their content was moved
 			key := contentOf(f.Tenant, f.Row)
 			away[key] = append(away[key], f)
 		}
@@ -127,7 +127,7 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 }
 
 // isCommitted reports whether a file of the lost part is known to have been committed.
-func (r *redoing) isCommitted(f *messages.LostFile) bool { return f.Row.Version <= r.part.Committed }
+func (r *redoing) isCommitted(f *messages.LostFile) bool { return f.Row.LogIndex() <= r.part.Committed }
 
 func (r *redoing) addNamed(f *messages.LostFile, why string) {
 	if r.copying {

@@ -25,7 +25,7 @@ func (k *fileSaver) uploads(tenant string, from uint64) error {
 		k.part.Uploads = append(k.part.Uploads, kept)
 		for _, p := range readAll(k, tenant, &messages.PartsQuery{Upload: u.Ref}).GetParts() {
 			p.Row.Extents = k.cat.Extents(p.Row)
-			if p.Row.Version < from && !slices.ContainsFunc(p.Row.Extents, k.moved) {
+			if p.Row.LogIndex() < from && !slices.ContainsFunc(p.Row.Extents, k.moved) {
 				continue
 			}
 			kept.Parts = append(kept.Parts, &messages.LostFile{Path: p.Path, Row: p.Row})

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -29,6 +30,26 @@ func (c *Call) WatchProgress(action string) (p transfer.Progress, stop func()) {
 	}
 	b := newBar(c.Stderr, action)
 	return b, b.finish
+}
+
+// WatchLongProgress is WatchProgress for commands that run unattended. Without a terminal, it prints a line now and
+// then.
+func (c *Call) WatchLongProgress(action string) (p transfer.Progress, stop func()) {
+	if c.Quiet || c.JSON || IsTerminal(c.Stderr) {
+		return c.WatchProgress(action)
+	}
+	b := &bar{}
+	ctx, cancel := context.WithCancel(c.Context())
+	b.drawn.Go(func() {
+		for pause := 10 * time.Second; Sleep(ctx, pause) == nil; pause = min(2*pause, 5*time.Minute) {
+			c.Notef("%s: %d of %d files, %s of %s", action, b.done.Load(), b.files.Load(), Bytes(b.moved.Load()),
+				Bytes(b.bytes.Load()))
+		}
+	})
+	return b, func() {
+		cancel()
+		b.drawn.Wait()
+	}
 }
 
 // bar draws the state of a transfer a few times a second. Workers only count.
@@ -105,13 +126,13 @@ func (a *App) retryNotes() func(error, time.Duration) {
 			if wait == 0 {
 				next = "trying another node"
 			}
-			a.noteOverBar("%s; %s", tiercel.Message(err), next)
+			a.NoteOverBar("%s; %s", tiercel.Message(err), next)
 		}
 	}
 }
 
-// noteOverBar is Notef, but first erases a progress bar. The bar is redrawn below the note.
-func (a *App) noteOverBar(format string, args ...any) {
+// NoteOverBar is Notef, but first erases a progress bar. The bar is redrawn below the note.
+func (a *App) NoteOverBar(format string, args ...any) {
 	if IsTerminal(a.Stderr) {
 		fmt.Fprint(Unescaped(a.Stderr), "\r\x1b[K")
 	}
@@ -127,7 +148,7 @@ func (c *Call) SlowSteps() func(doing string) {
 	stop := func() bool { return false }
 	return func(doing string) {
 		if stop(); doing != "" && !c.Quiet && !c.JSON {
-			stop = time.AfterFunc(slowStep, func() { c.noteOverBar("%s", doing) }).Stop
+			stop = time.AfterFunc(slowStep, func() { c.NoteOverBar("%s", doing) }).Stop
 		}
 	}
 }

@@ -40,14 +40,14 @@ func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 	return o
 }
 
-// storedMode returns the permissions in a file's metadata. It never returns setuid, setgid or sticky bits.
-func storedMode(meta map[string]string) (fs.FileMode, bool) {
+// StoredMode returns the permissions in a file's metadata. It never returns setuid, setgid or sticky bits.
+func StoredMode(meta map[string]string) (fs.FileMode, bool) {
 	bits, err := strconv.ParseUint(meta[metaMode], 8, 12)
 	return fs.FileMode(bits).Perm(), err == nil
 }
 
-// storedTime returns the modification time in a file's metadata. Other programs write fewer digits, or no fraction.
-func storedTime(meta map[string]string) (time.Time, bool) {
+// StoredTime returns the modification time in a file's metadata. Other programs write fewer digits, or no fraction.
+func StoredTime(meta map[string]string) (time.Time, bool) {
 	whole, fraction, _ := strings.Cut(meta[tiercel.MetaModified], ".")
 	seconds, err := strconv.ParseInt(whole, 10, 34)
 	nanoseconds, malformed := strconv.ParseUint((fraction + "000000000")[:9], 10, 32)
@@ -56,7 +56,7 @@ func storedTime(meta map[string]string) (time.Time, bool) {
 
 // restoreMode gives a new file its stored permissions, before it gets its name. It obeys the umask, as cp does.
 func (p *part) restoreMode(meta map[string]string) error {
-	mode, ok := storedMode(meta)
+	mode, ok := StoredMode(meta)
 	if !ok || p.old != nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (p *part) restoreMode(meta map[string]string) error {
 
 // restoreTime gives the file its stored modification time.
 func (t *target) restoreTime(meta map[string]string) error {
-	if at, ok := storedTime(meta); ok {
+	if at, ok := StoredTime(meta); ok {
 		return t.below.Chtimes(t.path, time.Time{}, at)
 	}
 	return nil

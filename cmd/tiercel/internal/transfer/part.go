@@ -70,7 +70,7 @@ func (g *getter) storedReadOnly(ctx context.Context, file api.File, old fs.FileI
 		return false
 	}
 	info, err := g.c.Head(ctx, file.Path)
-	mode, ok := storedMode(info.Meta)
+	mode, ok := StoredMode(info.Meta)
 	return err == nil && ok && mode&0o200 == 0
 }
 

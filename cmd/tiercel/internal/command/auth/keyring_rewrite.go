@@ -87,7 +87,12 @@ func printKeyAccount(c *cli.Call, a *api.KeyAccount) {
 		case keys.StateReplaced, keys.StateUnknown:
 			v.State += ": keep it, and run 'tiercel keyring rewrite'"
 		case keys.StateInBackups:
-			v.State += fmt.Sprintf(": keep it until the backups %v have ended", v.BackupIDs)
+			if len(v.BackupIDs) > 0 {
+				v.State += fmt.Sprintf(": keep it until the backups %v have ended", v.BackupIDs)
+			}
+			if v.SavedIn != "" {
+				v.State += ": keep a copy until the backup " + v.SavedIn + " and all older ones are pruned"
+			}
 		case keys.StateRetired:
 			v.State += ": safe to remove from the keyring"
 		}

@@ -13,6 +13,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/repository"
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/data/recovery"
 	"tiercel/node/config"
@@ -23,8 +24,10 @@ import (
 func backupCommand() *cli.Command {
 	return cli.Client(&cli.Command{
 		Use:   "backup FILE",
-		Short: "Back up the catalog to a file",
-		Long: `Writes the whole catalog at one point in time to FILE, without blocking writes: names,
+		Short: "Back up and restore the cluster, or save only its catalog to a file",
+		Long: `'tiercel backup create' makes a complete backup, which survives the loss of the cluster.
+
+'tiercel backup FILE' writes only the catalog to FILE, without blocking writes: names,
 versions, settings, and the location of each file's content. The content itself is not
 included; it stays in the volumes of the workers. The file is verified before it gets its
 name, and FILE is replaced only then.
@@ -35,11 +38,12 @@ even if its files are deleted. After that, a restore may find content missing.
 'tiercel restore' creates a new cluster from the backup, which the workers of the old one
 join with their volumes; 'tiercel recover --catalog FILE' does that in a node's own
 directory. Only 'tiercel recover' also finds later changes, by reading the commit journal.`,
-		Example: `  tiercel backup /backups/catalog-2026-12-31
+		Example: `  tiercel backup create --to s3://backups/tiercel
+  tiercel backup /backups/catalog-2026-12-31
   tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
 	}, func(c *cli.Call) error {
-		if near := config.Nearest(c.Args[0], []string{"ls", "list", "release"}); near != "" &&
-			!strings.ContainsAny(c.Args[0], "./") {
+		subcommands := []string{"create", "ls", "list", "verify", "prune", "restore", "extract", "release"}
+		if near := config.Nearest(c.Args[0], subcommands); near != "" && !strings.ContainsAny(c.Args[0], "./") {
 			return cli.Usagef("did you mean 'tiercel backup %s'? To write a backup to this file, give ./%s",
 				near, c.Args[0])
 		}
@@ -55,24 +59,32 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
 				made.RestorableUntil, made.ID)
 		}
+		pin += "\nIt has no content, and is useless without the disks; 'tiercel backup create' saves everything."
 		if needsKeys {
 			pin += "\nIt lacks the key that decrypts S3 keys. Also copy sealing.keys from a node's\n" +
 				"data directory, and store it separately, as a secret."
 		}
 		return c.Result(result, err, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
 			c.Args[0], made.ClusterID, made.Index, made.Generation, cli.Bytes(made.Bytes), pin)
-	}, listBackupsCommand(), releaseBackupCommand())
+	}, createCommand(), listBackupsCommand(), verifyCommand(), pruneCommand(), restoreContentCommand(),
+		extractCommand(), releaseBackupCommand())
 }
 
 func listBackupsCommand() *cli.Command {
-	return cli.Client(&cli.Command{
+	var f targetFlags
+	cmd := cli.Client(&cli.Command{
 		Use:     "ls",
 		Aliases: []string{"list"}, // which would otherwise be taken for a FILE
-		Short:   "List the backups that are still restorable",
-		Long: `Lists the backups whose content the workers still keep. 'tiercel status' shows how much space
-they pin. To write a backup to a file named ls, give ./ls.`,
-		Example: "  tiercel backup ls",
+		Short:   "List the backups in a target, or those that the cluster pins",
+		Long: `With --from, lists the backups in TARGET, oldest first. That needs no cluster and no key.
+
+Otherwise it lists the backups whose content the workers still keep. 'tiercel status' shows
+how much space they pin. To write a backup to a file named ls, give ./ls.`,
+		Example: "  tiercel backup ls --from s3://backups/tiercel\n  tiercel backup ls",
 	}, func(c *cli.Call) error {
+		if c.Changed("from") {
+			return listTarget(c, &f)
+		}
 		list, err := c.Conn.Backups(c.Context())
 		if err != nil || c.JSON || len(list.Backups) == 0 {
 			return c.Result(list, err, "No backup is pinned; 'tiercel backup FILE' makes one.\n")
@@ -86,6 +98,7 @@ they pin. To write a backup to a file named ls, give ./ls.`,
 		}
 		return nil
 	})
+	return f.addTo(cmd, "from", "identity")
 }
 
 func releaseBackupCommand() *cli.Command {
@@ -109,7 +122,7 @@ files unreadable, even files that have not changed. 'tiercel backup ls' shows th
 // backup downloads the catalog and reads it back. Only then does the file get its name.
 func backup(c *cli.Call, target string) (made tiercel.Backup, needsKeys bool, err error) {
 	err = atomicfile.Write(target, func(f *os.File) (err error) {
-		if made, err = c.Conn.Backup(c.Context(), partial{f}, func(int64) {}); err != nil {
+		if made, err = c.Conn.Backup(c.Context(), repository.FileSink{File: f}, func(int64) {}); err != nil {
 			return err
 		}
 		file, err := fileOf(f.Name())
@@ -127,16 +140,4 @@ func backup(c *cli.Call, target string) (made tiercel.Backup, needsKeys bool, er
 		return err
 	})
 	return made, needsKeys, err
-}
-
-// partial is a file that serves as a tiercel.Sink.
-type partial struct{ *os.File }
-
-// Restart implements tiercel.Sink.
-func (p partial) Restart() error {
-	if err := p.Truncate(0); err != nil {
-		return err
-	}
-	_, err := p.Seek(0, 0)
-	return err
 }

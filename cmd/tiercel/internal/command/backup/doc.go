@@ -1,3 +1,3 @@
-// Package backup holds the commands that back up the catalog, and that check or recover the data
+// Package backup holds the commands that make and restore backups, and that check or recover the data
 // directories of stopped nodes.
 package backup

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/repository"
 	"tiercel/httpapi/api"
 )
 
@@ -24,7 +25,7 @@ moves them to another tier, or lets the cluster evict them when disks are short 
 For each action, the rule with the longest prefix that sets it applies.`,
 		Example: `  tiercel lifecycle set /cache --expire-after 24h --evict
   tiercel lifecycle`,
-	}, listLifecycle, setLifecycleCommand(), removeLifecycleCommand(), cli.Tenant(&cli.Command{
+	}, listLifecycle, setLifecycleCommand(), removeLifecycleCommand(), resumeCommand(), cli.Tenant(&cli.Command{
 		Use:     "ls [PREFIX]",
 		Short:   "List the lifecycle rules",
 		Long:    "Lists all rules of the tenant, or those at and below PREFIX.\n\n" + prefixHelp,
@@ -261,4 +262,18 @@ func effectTable(e api.LifecycleEffect) string {
 	row("evictable", "file", e.Evictable)
 	row("remove now", "old version", e.Versions)
 	return b.String() + "Dry run: nothing was changed.\n"
+}
+
+func resumeCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "resume",
+		Short: "Let the rules act on restored data",
+		Long: `'tiercel backup restore' pauses the lifecycle rules wherever it writes, and 'tiercel status' warns
+of that. This ends the pauses of all tenants. Review the rules first: the ages of restored files
+count from the restore, but --keep-releases and --evict act immediately.`,
+		Example: "  tiercel lifecycle resume",
+	}, func(c *cli.Call) error {
+		ended, err := repository.ResumeRules(c.Context(), c.Conn)
+		return c.Result(map[string]uint64{"resumed": ended}, err, "ended %s\n", cli.Count(ended, "pause"))
+	})
 }

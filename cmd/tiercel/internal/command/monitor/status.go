@@ -122,6 +122,12 @@ func (s clusterStatus) table(disks []disk) string {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
 			cli.Seconds(r.LagSeconds))
 	}
+	if b := s.LastBackup; b != nil {
+		row("backup", "%s ago: %s in %s%s", cli.Seconds(b.AgeSeconds), b.ID, b.Target,
+			map[bool]string{false: ", of a part of the cluster"}[b.Whole])
+	} else if s.Archive != nil {
+		row("backup", "none; see 'tiercel backup create --help'")
+	}
 	row("license", "%s", licenseLine(s.License))
 	return b.String()
 }

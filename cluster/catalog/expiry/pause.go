@@ -1,0 +1,59 @@
+package expiry
+
+import (
+	"slices"
+	"strings"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
+	"tiercel/messages"
+)
+
+// maxPauses limits the pauses in the cluster row. Beyond it, one pause covers everything.
+const maxPauses = 32
+
+// Paused reports whether lifecycle rules must leave a path alone.
+func (c *State) Paused(tenant, path string) bool {
+	return slices.ContainsFunc(c.ClusterRow.GetPaused(), func(p *messages.PausedRules) bool {
+		return (p.Tenant == "" || p.Tenant == tenant) && strings.HasPrefix(path, p.Prefix)
+	})
+}
+
+// PauseRules stops the lifecycle rules for a prefix, if any can act there.
+func (c *State) PauseRules(tenant, prefix string) {
+	if c.Paused(tenant, prefix) || !slices.ContainsFunc(c.Lifecycle[tenant], func(r *messages.LifecycleRule) bool {
+		return strings.HasPrefix(r.Prefix, prefix) || strings.HasPrefix(prefix, r.Prefix)
+	}) {
+		return
+	}
+	row, pause := c.NextCluster(), &messages.PausedRules{Tenant: tenant, Prefix: prefix}
+	if len(row.Paused) == maxPauses {
+		row.Paused, pause = nil, &messages.PausedRules{}
+	}
+	row.Paused = append(row.Paused, pause)
+	c.SetCluster(row)
+	c.replan(pause)
+}
+
+// ResumeRules ends all pauses, and returns their number.
+func (c *State) ResumeRules() int {
+	row, ended := c.NextCluster(), c.ClusterRow.Paused
+	row.Paused = nil
+	c.SetCluster(row)
+	for _, pause := range ended {
+		c.replan(pause)
+	}
+	return len(ended)
+}
+
+func (c *State) replan(p *messages.PausedRules) {
+	if p.Tenant == "" {
+		c.Reschedule(table.PrefixFile)
+		c.Reschedule(table.ReleaseDirs.Prefix)
+		return
+	}
+	c.Reschedule(namespace.FileKey(p.Tenant, p.Prefix))
+	c.Reschedule(namespace.FileKey(p.Tenant, namespace.OldBegin+p.Prefix))
+	c.Reschedule(releases.DirKey(p.Tenant, p.Prefix))
+}

@@ -1,0 +1,220 @@
+package restore
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/link"
+	"tiercel/cluster/lock"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// The versions of a path arrive newest first. A path that the cluster does not know gets all of them with their ids.
+// Otherwise the saved current file becomes a new version, and old ones only fill gaps in the history.
+
+// pathOf returns where a file is stored. That of a release goes to a staging area.
+func (s step) pathOf(in *messages.BackupEntry) string {
+	r := in.GetFile().GetRelease()
+	if r == nil {
+		return in.Path
+	}
+	return releases.RestoreArea(s.m.Name, r.Directory, r.Name) + strings.TrimPrefix(in.Path, r.Directory)
+}
+
+// checkFile rejects an entry that no cluster can have saved.
+func (s step) checkFile(in *messages.BackupEntry) *result {
+	row, r := in.GetFile().GetAttributes(), in.GetFile().GetRelease()
+	switch {
+	case row == nil, row.Version == 0, row.FirstVersion > row.Version, row.Version >= s.VersionAt(s.e.Index),
+		!lock.Valid(row.Lock), row.DeleteMarker && (row.SizeBytes > 0 || row.Lock != nil):
+		return refusal.BadField("attributes")
+	case namespace.SpaceOf(in.Path) != "",
+		r != nil && (row.Old() || model.CheckReleaseDirectory(r.Directory) != nil),
+		!strings.HasPrefix(in.Path, r.GetDirectory()), model.CheckStoredPath(s.pathOf(in)) != nil:
+		return refusal.New("bad_path")
+	}
+	return s.CheckAttributes(s.e, attributesOf(in))
+}
+
+func attributesOf(in *messages.BackupEntry) *messages.FileAttributes {
+	row := in.GetFile().Attributes
+	return &messages.FileAttributes{
+		Tenant: in.Tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType,
+		Meta: row.Meta, SizeBytes: row.SizeBytes, Digests: row.Digests, Encryption: row.Encryption,
+	}
+}
+
+// isSaved reports whether a row, which may be nil, is a saved version or was restored from it. The ids of different
+// clusters can be equal by chance, so the time must match, too.
+func isSaved(row, saved *messages.FileRow) bool {
+	return !messages.Differ(row, saved) && row.ModifiedUnixMs == saved.ModifiedUnixMs &&
+		row.DeleteMarker == saved.DeleteMarker &&
+		(row.VersionID() == saved.VersionID() || row.RestoredFrom == saved.VersionID())
+}
+
+// compare decides whether a file must be installed.
+func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
+	if refused := s.checkFile(in); refused != nil {
+		return 0, refused
+	}
+	tenant, path, saved, r := in.Tenant, s.pathOf(in), in.GetFile().Attributes, in.GetFile().Release
+	current := s.FileAt(namespace.FileKey(tenant, path))
+	switch {
+	case r != nil && s.NamedRelease(tenant, r.Directory, r.Name) != nil,
+		r != nil && s.Activation(tenant, r.Directory).GetRequest().GetFrom() == model.StagingOf(path):
+		return unchanged, nil // the entry of the release has the verdict
+	case saved.Old() && s.RuleFor(tenant, path) == nil:
+		return unversioned, nil
+	case saved.Old() && isSaved(s.Version(tenant, path, saved.VersionID()), saved),
+		!saved.Old() && isSaved(current, saved) && !s.lost(current):
+		return unchanged, nil
+	case !saved.Old() && current != nil && !s.m.Overwrite:
+		return exists, nil
+	case s.readOnly(tenant, in.Path):
+		return 0, refusal.New("restore_linked")
+	}
+	return needed, nil
+}
+
+func (s step) lost(row *messages.FileRow) bool { return s.AnyVolumeFaulty() && s.Unreadable(row) }
+
+func (s step) readOnly(tenant, path string) bool {
+	l := s.LinkOver(tenant, path)
+	return l != nil && !link.Writable(l.Row)
+}
+
+// file installs a file whose content has arrived.
+func (s step) file(in *messages.BackupEntry) (verdict, *result) {
+	if v, refused := s.compare(in); v != needed {
+		return v, refused
+	}
+	tenant, path, saved := in.Tenant, s.pathOf(in), in.GetFile().Attributes
+	part, v, refused := s.contentOf(in)
+	if part == nil {
+		return v, refused
+	}
+	newest, current := s.Newest(tenant, path), s.FileAt(namespace.FileKey(tenant, path))
+	var freed quota.Usage
+	switch {
+	case saved.Old() && !s.fitsHistory(tenant, path, saved, newest):
+		return exists, nil
+	case saved.Old():
+	case newest.LogIndex() == s.e.Index: // an entry gives a path only one new version
+		return later, nil
+	case !s.m.Overwrite && s.Displaced(tenant, path, current).GetSizeBytes() > 0: // the old null version
+		return exists, nil
+	default:
+		freed = s.FreedBy(tenant, path, current)
+	}
+	if r := in.GetFile().Release; r != nil {
+		if res := s.ChangeRelease(s.e, &messages.ChangeRelease{
+			Tenant: tenant, Directory: r.Directory, Action: messages.ChangeRelease_STAGE, From: model.StagingOf(path),
+		}); res.Code != "" {
+			return 0, res
+		}
+	}
+	row := s.rowOf(in, part)
+	if refused := s.charge(in, row, part, freed); refused != nil {
+		return 0, refused
+	}
+	if saved.Lock != nil && row.Lock == nil {
+		v = adapted
+	}
+	s.Share(row)
+	s.ChangePath(s.e, tenant, path, func() { s.store(tenant, path, row, current, newest) })
+	return v, nil
+}
+
+// contentOf returns the part that has the content of a file, or else why it cannot be used.
+func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *result) {
+	saved := in.GetFile().Attributes
+	if saved.SizeBytes == 0 {
+		return &messages.FileRow{}, done, nil
+	}
+	part, stated := table.Parts.Get(s, s.parts+in.GetFile().Part), saved.SHA256()
+	switch {
+	case part.GetSizeBytes() != saved.SizeBytes, part.Tier != saved.Tier, s.lost(part),
+		!part.Encryption.Satisfies(saved.Encryption), part.NeedsCustomerKey() != saved.NeedsCustomerKey():
+		return nil, 0, refusal.New("restored_content")
+	case len(stated) > 0 && len(part.SHA256()) == 0:
+		return nil, unhashed, nil
+	case len(stated) > 0 && !bytes.Equal(stated, part.SHA256()):
+		return nil, 0, refusal.New("restored_content")
+	}
+	extents := part.Extents
+	if part.Manifest != 0 {
+		extents = s.Chunk(part.Manifest, 0)
+	}
+	if refused := s.CheckEncryptionRule(attributesOf(in), extents); refused != nil {
+		return nil, 0, refused
+	}
+	return part, done, nil
+}
+
+// fitsHistory reports whether an old version can be added without changing another one, or what is current.
+func (s step) fitsHistory(tenant, path string, saved, newest *messages.FileRow) bool {
+	id := saved.VersionID()
+	return newest == nil || newest.VersionID() > saved.Version &&
+		s.VersionBefore(tenant, path, id+1).GetVersion() < id &&
+		(saved.Versioned || s.Version(tenant, path, model.NullVersion) == nil)
+}
+
+// rowOf returns the row of a saved file in this cluster.
+func (s step) rowOf(in *messages.BackupEntry, part *messages.FileRow) *messages.FileRow {
+	tenant, path, row := in.Tenant, s.pathOf(in), in.GetFile().Attributes.Saved()
+	fresh, saved := s.NewRow(s.e, attributesOf(in)), row.Lock
+	row.ChargedBytes, row.ChargedMetaBytes, row.SharedCharge = fresh.ChargedBytes, fresh.ChargedMetaBytes, 0
+	row.LoggedAt, row.AgesFromMs, row.Lock = s.e.Index, s.Clock.RunningMs, nil
+	row.Extents, row.Manifest, row.ManifestExtents = part.Extents, part.Manifest, part.ManifestExtents
+	if s.LockRuleFor(tenant, path) != nil {
+		row.Lock = lock.Hold(lock.Retain(nil, saved, s.Now(s.e)), saved)
+	}
+	if s.RuleFor(tenant, path) == nil {
+		row.Versioned, row.StoredStamp = false, 0
+		return row
+	}
+	now := s.NextStamp(s.e, tenant)
+	row.StoredStamp, row.ReplacedStamp = min(row.StoredStamp, now), min(row.ReplacedStamp, now)
+	return row
+}
+
+// charge checks the quota. Rows that have shared a charge share one again, if they have the same part.
+func (s step) charge(in *messages.BackupEntry, row, part *messages.FileRow, freed quota.Usage) *result {
+	group := in.GetFile().Attributes.SharedCharge
+	if group == 0 {
+		return s.CheckQuota(in.Tenant, quota.Charged(row).Minus(freed))
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, s.parts, in.Tenant, group, part.Version))
+	return s.JoinCharge(in.Tenant, row, binary.BigEndian.Uint64(sum[:])|1<<63, freed)
+}
+
+// store adds a checked row to the versions of its path.
+func (s step) store(tenant, path string, row, current, newest *messages.FileRow) {
+	if newest != nil && !row.Old() {
+		id, requested, public := row.VersionID(), row.Lock, row.Public
+		s.Renew(row, s.e.Index)
+		row.RestoredFrom, row.Lock, row.Public = id, requested, public
+		s.AddVersion(s.e, tenant, path, current, row)
+		return
+	}
+	if newest == nil && row.Old() && !row.DeleteMarker { // its successor is unreadable, or was left out
+		marker := &messages.FileRow{
+			DeleteMarker: true, Versioned: true, Tier: row.Tier, ModifiedUnixMs: s.e.Cmd.ProposedUnixMs,
+			StoredStamp: row.ReplacedStamp,
+		}
+		s.SetVersion(marker, s.e.Index)
+		s.Charge(tenant, marker, nil)
+		s.StoreVersion(tenant, path, marker)
+	}
+	s.Charge(tenant, row, nil)
+	s.StoreVersion(tenant, path, row)
+}

@@ -1,0 +1,79 @@
+package restore
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// binding restores the memory of an id, a name or a tag. One that the cluster has never changes (invariant 26).
+func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
+	ref, row := in.GetBinding().Ref, proto.CloneOf(in.GetBinding().Row)
+	if !core.ValidName(ref) || strings.Contains(ref+in.Path, "\x00") || proto.Size(row) == 0 ||
+		proto.Size(row) > core.MaxNameBytes {
+		return 0, refusal.BadField("binding")
+	}
+	name := in.Tenant + "\x00" + ref + "\x00" + in.Path
+	if table.Bindings.Get(s, name) != nil {
+		return unchanged, nil
+	}
+	row.Keys = nil
+	table.Bindings.Put(s, name, row)
+	return done, nil
+}
+
+// release publishes a release whose files are staged, and restores its refs. It never replaces another release.
+func (s step) release(in *messages.BackupEntry) (verdict, *result) {
+	tenant, dir, saved, v := in.Tenant, in.Path, in.GetRelease(), unchanged
+	if model.CheckReleaseDirectory(dir) != nil || model.CheckReleaseName(saved.Name) != nil ||
+		!release.ValidRecord(saved) || !model.IsReleaseDigest(saved.Digest) {
+		return 0, refusal.BadField("release")
+	}
+	area := releases.RestoreArea(s.m.Name, dir, saved.Name)
+	switch {
+	case s.readOnly(tenant, dir):
+		return 0, refusal.New("restore_linked")
+	case s.CheckIdle(tenant, dir) != nil && s.Activation(tenant, dir).GetRequest().GetFrom() != area:
+		return later, nil
+	case s.NamedRelease(tenant, dir, saved.Name) == nil:
+		res := s.PublishRestored(s.e, tenant, dir, area, saved)
+		if res.Unfinished != "" || res.Details[model.DetailReason] == "directory_busy" {
+			return later, nil
+		}
+		if res.Code != "" {
+			s.EndStaging(s.e, tenant, area)
+			return 0, res
+		}
+		v = done
+	}
+	r := s.NamedRelease(tenant, dir, saved.Name)
+	if r.Digest != saved.Digest {
+		return exists, nil
+	}
+	changed, all := s.RestoreRefs(s.e, tenant, r, saved, s.m.Overwrite)
+	if changed {
+		v = done
+	}
+	switch {
+	case !saved.Current || r.Current:
+	case s.CurrentName(tenant, dir) != "" && !s.m.Overwrite:
+		all = false
+	case s.LinkOver(tenant, dir) != nil: // only an activation crosses a link, and it would delete newer plain files
+		v = adapted
+	default:
+		s.SetCurrent(s.e, tenant, dir, r.Name)
+		v = done
+	}
+	if !all {
+		return exists, nil
+	}
+	return v, nil
+}

@@ -1,0 +1,207 @@
+package restore
+
+import (
+	"crypto/sha256"
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/expiry"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+type (
+	result  = messages.CommandResult
+	verdict = messages.RestoreVerdict
+)
+
+const (
+	unchanged   = messages.RestoreVerdict_RESTORE_UNCHANGED
+	needed      = messages.RestoreVerdict_RESTORE_NEEDED
+	done        = messages.RestoreVerdict_RESTORE_DONE
+	exists      = messages.RestoreVerdict_RESTORE_EXISTS
+	unversioned = messages.RestoreVerdict_RESTORE_UNVERSIONED
+	adapted     = messages.RestoreVerdict_RESTORE_ADAPTED
+	unhashed    = messages.RestoreVerdict_RESTORE_UNHASHED
+	// later is no verdict: the entry must be sent again.
+	later verdict = -1
+)
+
+const (
+	maxItems = 1024 // entries or parts of one command
+	// maxVersion keeps versions exact in JSON, whose numbers have 53 bits.
+	maxVersion = 1 << 52
+)
+
+// State adds restores to all other layers.
+type State struct {
+	*expiry.State
+	SetSettings func(core.Entry, *messages.SetSettings) *result
+	SetTier     func(core.Entry, *messages.SetTier) *result
+}
+
+// step is one command.
+type step struct {
+	State
+	e     core.Entry
+	m     *messages.Restore
+	parts string // the prefix of the names of the upload's part rows
+}
+
+// Apply carries out one step of a restore.
+func (c State) Apply(e core.Entry, m *messages.Restore) *result {
+	c.Principal = "" // restored rows count against no principal
+	ref := &messages.MultipartRef{Name: m.GetName(), Part: m.GetPart()}
+	upload := c.Multipart(messages.RestoreTenant, ref)
+	name := namespace.MultipartName(messages.RestoreTenant, ref)
+	s := step{c, e, m, namespace.PartsOf(name, upload.GetFile().GetVersion())}
+	switch action := m.GetAction(); {
+	case action == messages.Restore_RESUME_RULES:
+		return &result{Id: uint64(c.ResumeRules())}
+	case action == messages.Restore_END:
+		c.EndMultipart(messages.RestoreTenant, ref)
+		return &result{}
+	case action == messages.Restore_BEGIN:
+		return s.begin(upload != nil)
+	case upload == nil:
+		return refusal.New("restore_ended")
+	case len(m.Entries)+len(m.Parts) > maxItems || model.CheckPrefix(m.Prefix) != nil:
+		return refusal.BadField("restore")
+	case action == messages.Restore_FIND:
+		return s.find()
+	case action == messages.Restore_APPEND:
+		return c.AppendParts(e, messages.RestoreTenant, ref, m.First, m.Parts)
+	case action == messages.Restore_HASH:
+		return s.recordHash()
+	case action == messages.Restore_COMPARE:
+		return s.each(s.compare)
+	case action == messages.Restore_INSTALL:
+		return s.each(s.install)
+	}
+	return refusal.BadField("action")
+}
+
+// begin opens the upload unless an interrupted restore has left it. It raises the versions of new files beyond those of
+// the backup, and beyond those that the lost cluster may have assigned after it.
+func (s step) begin(open bool) *result {
+	m, row := s.m, s.NextCluster()
+	var files int64
+	for _, use := range s.ByTier {
+		files += use.Files
+	}
+	switch {
+	case m.NewestVersion > maxVersion:
+		return refusal.TooLarge("newest_version", maxVersion)
+	case m.Whole && !m.Overwrite && row.Restored != m.Name && files > 0:
+		return refusal.New("not_empty")
+	case !open:
+		res := s.ChangeMultipart(s.e, &messages.ChangeMultipart{
+			Tenant: messages.RestoreTenant, Upload: &messages.MultipartRef{Name: m.Name},
+			Action: messages.ChangeMultipart_BEGIN, File: &messages.FileAttributes{Tier: uint32(model.TierCritical)},
+		})
+		if res.Code != "" {
+			return res
+		}
+	}
+	if m.NewestVersion >= s.VersionAt(s.e.Index) || m.Whole && row.VersionOffset == 0 {
+		row.VersionOffset = m.NewestVersion + storage.RecoveryGap
+	}
+	if m.Whole {
+		row.Restored = m.Name
+	}
+	s.SetCluster(row)
+	return &result{}
+}
+
+func (s step) find() *result {
+	res := &result{Verdicts: make([]byte, len(s.m.Parts))}
+	for i, name := range s.m.Parts {
+		if !s.Exists(table.Parts.Prefix + s.parts + name) {
+			res.Verdicts[i] = byte(needed)
+		}
+	}
+	return res
+}
+
+func (s step) recordHash() *result {
+	name := s.parts + s.m.Hash.GetPath()
+	part := table.Parts.Get(s, name)
+	if part == nil || part.Version != s.m.Hash.GetVersion() || len(s.m.Hash.Sha256) != sha256.Size {
+		return refusal.New("restored_content")
+	}
+	part.Digests = part.Digests.WithSHA256(s.m.Hash.Sha256)
+	table.Parts.Put(s, name, part)
+	return &result{}
+}
+
+// each returns the verdicts on as many entries as the budget allows. Later entries may depend on earlier ones, so it
+// stops at one that must be sent again. The result's id is the number of pauses of lifecycle rules.
+func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *result {
+	res := &result{}
+	for _, in := range s.m.Entries {
+		v, refused := later, s.check(in)
+		if refused == nil {
+			v, refused = decide(in)
+		}
+		if refused.GetCode() != "" {
+			v, res.Refusal = messages.RestoreVerdict_RESTORE_REFUSED, refused
+			refused.Message = "" // a session stores the result, and sentences are not part of the state
+		}
+		if v != later {
+			res.Verdicts = append(res.Verdicts, byte(v))
+		}
+		if v == later || v == unhashed || res.Refusal != nil || s.Exhausted() {
+			break
+		}
+	}
+	res.Id = uint64(len(s.ClusterRow.Paused))
+	return res
+}
+
+// check rejects an entry without a valid tenant, or outside of the command's prefix.
+func (s step) check(in *messages.BackupEntry) *result {
+	switch {
+	case in.GetSettings() != nil, in.GetAccess() != nil:
+	case model.CheckTenant(in.GetTenant()) != nil:
+		return refusal.New("bad_tenant")
+	case !strings.HasPrefix(in.Path, s.m.Prefix) || len(in.Path) > model.MaxStoredPathBytes:
+		return refusal.New("bad_path")
+	}
+	return nil
+}
+
+// install applies one entry. A result without a code is no refusal.
+func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
+	switch k := in.Kind.(type) {
+	case *messages.BackupEntry_Settings:
+		return s.settings(k.Settings), nil
+	case *messages.BackupEntry_Access:
+		return s.access(k.Access)
+	case *messages.BackupEntry_History:
+		return s.history(in.Tenant, k.History)
+	case *messages.BackupEntry_Bucket:
+		return s.bucket(in)
+	case *messages.BackupEntry_Versioning:
+		return s.versioning(in)
+	case *messages.BackupEntry_Encoding:
+		return s.encoding(in)
+	case *messages.BackupEntry_Binding:
+		return s.binding(in)
+	case *messages.BackupEntry_Lifecycle:
+		v, refused = s.lifecycle(in)
+	case *messages.BackupEntry_File:
+		v, refused = s.file(in)
+	case *messages.BackupEntry_Release:
+		v, refused = s.release(in)
+	default:
+		return 0, refusal.BadField("entry")
+	}
+	if v != unchanged {
+		s.PauseRules(in.Tenant, s.m.Prefix)
+	}
+	return v, refused
+}

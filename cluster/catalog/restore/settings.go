@@ -1,0 +1,171 @@
+package restore
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/model"
+	"tiercel/cluster/settings"
+	"tiercel/messages"
+)
+
+// Rules and settings pass through the commands that set them, with all their checks.
+
+// keeps returns the verdict on a row that the cluster has and keeps, or else needed. have may be a nil pointer.
+func (s step) keeps(have, saved proto.Message) verdict {
+	switch {
+	case proto.Equal(have, saved):
+		return unchanged
+	case have.ProtoReflect().IsValid() && !s.m.Overwrite:
+		return exists
+	}
+	return needed
+}
+
+func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
+	name, saved := strings.Trim(in.Path, "/"), proto.CloneOf(in.GetBucket())
+	have := table.Buckets.Get(s, in.Tenant+"\x00"+name)
+	saved.Version = have.GetVersion()
+	if v := s.keeps(have, saved); v != needed {
+		return v, nil
+	}
+	return done, s.ChangeBucket(s.e, &messages.ChangeBucket{Tenant: in.Tenant, Name: name, Row: saved})
+}
+
+func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
+	have, saved := s.Versioning[in.Tenant][in.Path], proto.CloneOf(in.GetVersioning())
+	complete := saved.CompleteStamp
+	saved.CompleteStamp = have.GetCompleteStamp()
+	if v := s.keeps(have, saved); v != needed {
+		return v, nil
+	}
+	empty := !s.Has(namespace.FileKey(in.Tenant, in.Path))
+	res := s.SetVersioning(s.e, &messages.SetVersioning{
+		Tenant: in.Tenant, Prefix: in.Path, State: saved.State, Lock: saved.Lock, ByAdmin: saved.ByAdmin,
+	})
+	if rule := proto.CloneOf(s.Versioning[in.Tenant][in.Path]); rule != nil && have == nil && empty && s.m.Whole {
+		rule.CompleteStamp = min(complete, s.NextStamp(s.e, in.Tenant)) // its history is the saved one
+		s.CacheRule(in.Tenant, rule)
+		table.VersioningRules.Put(s, in.Tenant+"\x00"+in.Path, rule)
+	}
+	return done, res
+}
+
+func (s step) encoding(in *messages.BackupEntry) (verdict, *result) {
+	saved := proto.CloneOf(in.GetEncoding())
+	saved.Prefix = in.Path
+	if v := s.keeps(encoding.At(s.Encodings[in.Tenant].GetRules(), in.Path), saved); v != needed {
+		return v, nil
+	}
+	return done, s.SetEncoding(s.e, &messages.SetEncoding{
+		Tenant: in.Tenant, Rule: saved, OnlyEncryption: saved.Inherits, ByAdmin: saved.ByAdmin,
+	})
+}
+
+func (s step) lifecycle(in *messages.BackupEntry) (verdict, *result) {
+	have, saved := s.Lifecycle[in.Tenant].At(in.Path), proto.CloneOf(in.GetLifecycle())
+	saved.Author = have.GetAuthor()
+	if v := s.keeps(have, saved); v != needed {
+		return v, nil
+	}
+	saved.Author = nil
+	return done, s.SetLifecycle(s.e, &messages.SetLifecycle{
+		Tenant: in.Tenant, Prefix: in.Path, Rules: []*messages.LifecycleRule{saved},
+	})
+}
+
+// history gives a tenant that never had versioning the saved clock, to which the stamps of its versions refer.
+func (s step) history(tenant string, saved *messages.BackupHistory) (verdict, *result) {
+	if row, _ := s.Tenant(tenant); row.GetVersionClock() != nil {
+		return unchanged, nil
+	}
+	clock := proto.CloneOf(saved.Clock)
+	eras := len(clock.GetEraStarts())
+	unknownEra := func(span *messages.ClockSpan) bool { return namespace.EraOf(max(span.First, span.Last)) > eras }
+	if clock.GetSpan() == nil || eras > namespace.MaxEras || namespace.EraOf(clock.NewestStamp) > eras ||
+		unknownEra(clock.Span) || slices.ContainsFunc(saved.Expired.GetSpans(), unknownEra) {
+		return 0, refusal.BadField("history")
+	}
+	clock.EditedAt = s.e.Index
+	s.TenantOf(tenant).Row.VersionClock = clock
+	if proto.Size(saved.Expired) > 0 {
+		table.ExpiredVersions.Put(s, tenant, saved.Expired)
+	}
+	return done, nil
+}
+
+// access adds a row of the access table, and suspends it if it admits anybody: it may have been revoked since. It never
+// replaces a row, because that could lock the operator out.
+func (s step) access(saved *messages.AccessRow) (verdict, *result) {
+	row := proto.CloneOf(saved)
+	switch access.KindOf(row) {
+	case messages.AccessKind_ACCESS_NONE, messages.AccessKind_ACCESS_AUTHORITY, messages.AccessKind_ACCESS_JOIN_TOKEN:
+		return 0, refusal.BadField("access")
+	case messages.AccessKind_ACCESS_SEALING_KEY: // without a number it only opens secrets, until they are resealed
+		row.Name = "restored-" + table.Hex(row.Id, 16)
+	}
+	if have := table.Access.Get(s, access.RowKey(row)); have != nil && have.Id != row.Id {
+		return exists, nil
+	} else if have != nil {
+		return unchanged, nil
+	}
+	row.Version, row.RemoveAtMs, row.Suspended = 0, 0, access.Suspendable(access.KindOf(row))
+	res := s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
+	if row.GetSealingKey() != nil && res.Details[model.DetailReason] == "access_not_unique" {
+		return unchanged, nil
+	}
+	return done, res
+}
+
+// settings restores the settings and tiers that the operator of this cluster has not changed.
+func (s step) settings(saved *messages.BackupSettings) verdict {
+	v, now := done, s.ClusterRow.Settings
+	if now == nil || saved.Settings == nil || len(saved.Tiers) > len(model.Tiers) {
+		return adapted
+	}
+	next, defaults := proto.CloneOf(now), settings.Defaults().ProtoReflect()
+	for i := range defaults.Descriptor().Fields().Len() {
+		field := defaults.Descriptor().Fields().Get(i)
+		if s.m.Overwrite || now.ProtoReflect().Get(field).Equal(defaults.Get(field)) {
+			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
+		}
+	}
+	next.Version, next.Purge, next.HoldVersion = now.Version, now.Purge, now.HoldVersion // they belong to an operation
+	if !proto.Equal(next, now) && s.SetSettings(s.e, &messages.SetSettings{Settings: next}).Code != "" {
+		v = adapted
+	}
+	hosts := map[string]bool{}
+	for node, w := range s.WorkerByNode { // a set: the order does not matter
+		if w.State != messages.WorkerState_LEFT {
+			hosts[w.HostID(node)] = true
+		}
+	}
+	left := proto.CloneOf(saved).Tiers
+	for _, row := range left {
+		if int(row.MinCopies) > len(hosts) { // it would reject all writes, including those of the restore
+			row.MinCopies, v = 0, adapted
+		}
+	}
+	for range model.Tiers { // a pattern is free only after its former tier was restored
+		left = slices.DeleteFunc(left, s.tier)
+	}
+	if len(left) > 0 {
+		return adapted
+	}
+	return v
+}
+
+// tier restores the row of a tier, unless that is not wanted. It reports false if the row was refused.
+func (s step) tier(saved *messages.TierRow) bool {
+	kept := slices.ContainsFunc(s.ClusterRow.Tiers, func(have *messages.TierRow) bool {
+		return have.Tier == saved.Tier && (have.ChangedUnixMs != 0 && !s.m.Overwrite || proto.Equal(have, saved))
+	})
+	return kept || s.SetTier(s.e, &messages.SetTier{Tier: saved}).Code == ""
+}

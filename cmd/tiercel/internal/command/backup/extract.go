@@ -1,0 +1,133 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/repository"
+	"tiercel/internal/trust/keyring"
+)
+
+func restoreContentCommand() *cli.Command {
+	var f targetFlags
+	var o repository.RestoreOptions
+	cmd := cli.Writes(cli.Tenant(&cli.Command{
+		Use:   "restore --from TARGET",
+		Short: "Restore a backup into a running cluster",
+		Long: `Restores everything into an empty cluster of any shape, or one tenant or prefix into a cluster in
+use. Files keep their versions, ETags, metadata and locks, and releases their ids. A new cluster
+needs the licence and the keyring of the old one. Run the command again after an interruption.
+
+It deletes nothing. Files and rules that differ are named and kept, unless you give --overwrite.
+Restored credentials are suspended until 'tiercel access resume', and lifecycle rules are paused
+until 'tiercel lifecycle resume'.
+
+` + targetHelp,
+		Example: `  tiercel backup restore --from s3://backups/tiercel
+  tiercel backup restore --from /mnt/backups/tiercel --prefix /models/llm --into /restored/llm`,
+	}, func(c *cli.Call) (err error) {
+		if o.Scope, err = f.scope(c); err != nil {
+			return err
+		}
+		if c.Changed("into") && !c.Changed("prefix") {
+			return cli.Usagef("--into needs --prefix, which it replaces")
+		}
+		if o.Into, err = cleanPath(c, "into", o.Into); err != nil {
+			return err
+		}
+		if o.Into == o.Prefix {
+			o.Into = ""
+		} else if c.Changed("into") {
+			o.Into = cmp.Or(o.Into, "/")
+		}
+		done, err := use(c, &f, "restoring", func(r *repository.Repository) (repository.Restored, error) {
+			b, err := f.open(c, r, &o.Scope, c.Changed("prefix"))
+			if err != nil {
+				return repository.Restored{}, err
+			}
+			return b.Restore(c.Context(), c.Conn, o)
+		})
+		return cmp.Or(c.Show(done, err, func() { printRestored(c, done) }), incomplete(done.Tally))
+	}))
+	cmd.Flags().Lookup("tenant").Usage = "only this `TENANT` (default: all, or with --prefix the default tenant)"
+	cmd.Flags().StringVar(&o.Into, "into", "", "put the files of --prefix at this `PATH`, without its rules")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace files, refs, rules and settings that differ")
+	return f.addTo(cmd, "from", "limit", "identity", "at", "prefix")
+}
+
+func printTally(c *cli.Call, action string, t repository.Tally) {
+	fmt.Fprintf(c, "%s %s with %s from the backup %s; %d were there already\n", action, cli.Count(t.Files, "file"),
+		cli.Bytes(t.Bytes), t.Backup, t.Unchanged)
+}
+
+func printRestored(c *cli.Call, r repository.Restored) {
+	printTally(c, "restored", r.Tally)
+	line := func(n int64, noun, format string) {
+		if n > 0 {
+			fmt.Fprintf(c, format+"\n", cli.Count(n, noun))
+		}
+	}
+	line(r.Releases, "release", "restored %s")
+	line(r.Credentials, "credential", "suspended %s; review them, and see 'tiercel access resume --help'")
+	line(r.Unversioned, "old version", "skipped %s; to get them, enable versioning in the destination first")
+	line(r.Unlocked, "lock", "dropped %s, because the destination has no object lock")
+	if r.Paused {
+		fmt.Fprintln(c, "lifecycle rules are paused for restored data until you run 'tiercel lifecycle resume'")
+	}
+}
+
+// incomplete returns an error unless the destination has all that was asked for.
+func incomplete(t repository.Tally) error {
+	switch {
+	case t.Failed > 0:
+		return model.Errorf(model.CodeCorrupt, "", "%s failed; see above", cli.Count(t.Failed, "item"))
+	case t.Kept > 0:
+		return model.Errorf(model.CodeConflict, "", "kept %s in place of the saved ones; --overwrite replaces "+
+			"files and moves refs", cli.Count(t.Kept, "existing item"))
+	}
+	return nil
+}
+
+func extractCommand() *cli.Command {
+	var f targetFlags
+	var o repository.ExtractOptions
+	var ring string
+	cmd := cli.Local(&cli.Command{
+		Use:   "extract --from TARGET DIR",
+		Short: "Write the files of a backup into a local directory, without a cluster",
+		Long: `Writes the plain files below --prefix into DIR: the current version of each, and so the current
+release of a model. Encrypted files need the cluster's keyring. Files that are in DIR already are
+skipped, so the command continues after an interruption.
+
+` + targetHelp,
+		Example: "  tiercel backup extract --from s3://backups/tiercel --prefix /models/llm ./llm",
+	}, func(c *cli.Call) (err error) {
+		if o.Scope, err = f.scope(c); err != nil {
+			return err
+		}
+		if ring != "" {
+			text, err := os.ReadFile(ring)
+			if err == nil {
+				o.Keyring, err = keyring.Parse(text)
+			}
+			if err != nil {
+				return cli.Usagef("--keyring: %s", cli.Reason(err))
+			}
+		}
+		done, err := use(c, &f, "extracting", func(r *repository.Repository) (repository.Tally, error) {
+			b, err := f.open(c, r, &o.Scope, true)
+			if err != nil {
+				return repository.Tally{}, err
+			}
+			return b.Extract(c.Context(), c.Arg(), o)
+		})
+		return cmp.Or(c.Show(done, err, func() { printTally(c, "extracted", done) }), incomplete(done))
+	})
+	cmd.Flags().String("tenant", "", "`TENANT` whose files to extract (default: the default tenant, or the only one)")
+	cmd.Flags().StringVar(&ring, "keyring", "", "`FILE` with the cluster's keys, for encrypted files")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace files that differ")
+	return f.addTo(cmd, "from", "limit", "identity", "at", "prefix")
+}

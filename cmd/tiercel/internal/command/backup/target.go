@@ -1,0 +1,190 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"time"
+
+	"filippo.io/age"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/repository"
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/messages"
+	"tiercel/node/config"
+)
+
+const targetHelp = `TARGET is a directory, or s3://BUCKET/PREFIX. S3 uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+AWS_REGION and AWS_ENDPOINT_URL, or the AWS credentials file, or the role of the machine.`
+
+// targetFlags are the flags of the commands that use a target.
+type targetFlags struct {
+	flag                                            string // "to" or "from"
+	location, endpoint, limit, identity, at, prefix string
+}
+
+// addTo adds the flag of the target and its endpoint, and the other named ones.
+func (f *targetFlags) addTo(cmd *cli.Command, flag string, others ...string) *cli.Command {
+	f.flag = flag
+	flags := cmd.Flags()
+	flags.StringVar(&f.location, flag, "", "`TARGET`: a directory, or s3://BUCKET/PREFIX")
+	flags.StringVar(&f.endpoint, "s3-endpoint", "", "`URL` of the target's S3 service; also AWS_ENDPOINT_URL")
+	if flags.Lookup("quiet") == nil {
+		flags.BoolP("quiet", "q", false, "suppress progress")
+	}
+	for _, name := range others {
+		switch name {
+		case "limit":
+			flags.StringVar(&f.limit, name, "", "highest `RATE` of the traffic with the target, such as 100MB/s")
+		case "identity":
+			flags.StringVar(&f.identity, name, "", "`FILE` with the private age key of an encrypted target")
+		case "at":
+			flags.StringVar(&f.at, name, "", "`ID` of a backup, as 'tiercel backup ls --from' shows it")
+		case "prefix":
+			flags.StringVar(&f.prefix, name, "", "only the directory or the file at this `PATH`")
+		}
+	}
+	return cmd
+}
+
+// scope ignores TIERCEL_TENANT, which would narrow a backup without anybody noticing.
+func (f *targetFlags) scope(c *cli.Call) (s repository.Scope, err error) {
+	s.Tenant, _ = c.Flags().GetString("tenant")
+	if err := model.CheckTenant(s.Tenant); err != nil && c.Changed("tenant") {
+		return s, cli.Usagef("--tenant: %s", cli.Reason(err))
+	}
+	s.Prefix, err = cleanPath(c, "prefix", f.prefix)
+	return s, err
+}
+
+// cleanPath returns the value of a flag with a slash at its start and none at its end. The root is "".
+func cleanPath(c *cli.Call, flag, value string) (string, error) {
+	if value == "" && c.Changed(flag) {
+		return "", cli.Usagef("--%s is empty; give a path such as /models", flag)
+	}
+	path := strings.TrimSuffix("/"+strings.Trim(value, "/"), "/")
+	if err := model.CheckStoredPath(path); err != nil && path != "" {
+		return "", cli.Usagef("--%s: %s", flag, cli.Reason(err))
+	}
+	return path, nil
+}
+
+// use calls work with the repository, and shows its progress.
+func use[T any](
+	c *cli.Call, f *targetFlags, action string, work func(*repository.Repository) (T, error),
+) (none T, err error) {
+	o := target.Options{Endpoint: f.endpoint, Getenv: c.Variable}
+	if f.location == "" {
+		return none, cli.Usagef("--%s TARGET is missing: a directory, or s3://BUCKET/PREFIX", f.flag)
+	}
+	if f.limit != "" {
+		if o.BytesPerSecond, err = config.ParseRate(f.limit); err != nil {
+			return none, cli.Usagef("--limit: %s", cli.Reason(err))
+		}
+	}
+	var notes sync.Mutex
+	r := &repository.Repository{Name: f.location, Note: func(format string, args ...any) {
+		notes.Lock()
+		defer notes.Unlock()
+		c.NoteOverBar(format, args...)
+	}}
+	defer r.Close()
+	if r.Target, err = target.Open(f.location, o); err != nil {
+		return none, cli.Usage(err)
+	}
+	if f.identity != "" {
+		text, err := os.ReadFile(f.identity)
+		if r.Identities, _ = age.ParseIdentities(bytes.NewReader(text)); len(r.Identities) == 0 {
+			// The value may be the key itself, so the message does not repeat it.
+			return none, cli.Usagef("--identity must name a file from age-keygen: %v",
+				cmp.Or(errors.Unwrap(err), errors.New("it has no private key")))
+		}
+	}
+	if c.Variable("GOMEMLIMIT") == "" { // most of the heap is a few large buffers, so collections are cheap
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(448 << 20))
+	}
+	var stop func()
+	r.Progress, stop = c.WatchLongProgress(action)
+	defer stop()
+	return work(r)
+}
+
+// open returns the chosen backup. If a scope needs a tenant and has none, it gets the usual one, or the backup's only
+// one.
+func (f *targetFlags) open(
+	c *cli.Call, r *repository.Repository, scope *repository.Scope, needsTenant bool,
+) (*repository.Backup, error) {
+	if needsTenant {
+		scope.Tenant = cmp.Or(scope.Tenant, c.Variable("TIERCEL_TENANT"))
+	}
+	b, err := r.Open(c.Context(), f.at, *scope)
+	if err != nil || !needsTenant || scope.Tenant != "" {
+		return b, err
+	}
+	scope.Tenant = model.DefaultTenant
+	if len(b.Tenants()) == 1 {
+		scope.Tenant = b.Tenants()[0]
+	}
+	return r.Open(c.Context(), f.at, *scope)
+}
+
+// shownBackup is a backup in the JSON output.
+type shownBackup struct {
+	ID              string `json:"id"`
+	At              string `json:"at"`
+	ClusterID       string `json:"cluster_id"`
+	Scope           string `json:"scope"`
+	Files           uint64 `json:"files"`
+	Bytes           uint64 `json:"bytes"`
+	UploadedBytes   uint64 `json:"uploaded_bytes"`
+	UnreadableFiles uint64 `json:"unreadable_files"`
+	Encrypted       bool   `json:"encrypted"`
+}
+
+func show(m *messages.BackupManifest) shownBackup {
+	scope, contents := "all", &messages.BackupContents{}
+	if len(m.Scope) > 0 {
+		scope = fmt.Sprintf("part %.4x", m.Scope)
+		if !m.Encrypted && proto.Unmarshal(m.Contents, contents) == nil {
+			scope = repository.Scope{Tenant: contents.Tenant, Prefix: contents.Prefix}.String()
+		}
+	}
+	return shownBackup{
+		m.Id, time.UnixMilli(m.AtUnixMs).UTC().Format(time.RFC3339), m.ClusterId, scope, m.Files, m.ContentBytes,
+		m.UploadedBytes, m.UnreadableFiles, m.Encrypted,
+	}
+}
+
+// listTarget is 'backup ls --from'.
+func listTarget(c *cli.Call, f *targetFlags) error {
+	var damaged []string
+	all, err := use(c, f, "listing", func(r *repository.Repository) (all []*messages.BackupManifest, err error) {
+		all, damaged, err = r.Manifests(c.Context())
+		return all, err
+	})
+	list := []shownBackup{}
+	for _, m := range all {
+		list = append(list, show(m))
+	}
+	err = c.Show(map[string]any{"backups": list}, err, func() {
+		if len(list) == 0 {
+			fmt.Fprintf(c, "%s has no backup; 'tiercel backup create --to %[1]s' makes one.\n", f.location)
+			return
+		}
+		for row, b := range cli.Table(c, "ID\tTIME\tSCOPE\tFILES\tSIZE\tUPLOADED\tUNREADABLE", list) {
+			row(b.ID, b.At, b.Scope, b.Files, cli.Bytes(b.Bytes), cli.Bytes(b.UploadedBytes), b.UnreadableFiles)
+		}
+	})
+	if err == nil && len(damaged) > 0 {
+		return model.Errorf(model.CodeCorrupt, "", "the manifest is damaged: %s", cli.List(damaged, "and"))
+	}
+	return err
+}

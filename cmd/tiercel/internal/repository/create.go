@@ -1,0 +1,324 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"google.golang.org/protobuf/proto"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/internal/data/backups"
+	"tiercel/messages"
+)
+
+// CreateOptions say what a backup saves.
+type CreateOptions struct {
+	Scope
+	Tier3      bool
+	Recipients []string // public age keys
+}
+
+// Created describes a new backup.
+type Created struct {
+	*messages.BackupManifest
+	LeftOutFiles, LeftOutBytes uint64 // of tier 3
+	Keys                       []*messages.KeyVersion
+	NeedsSealingFile           bool
+	Links                      int // of the cluster; they are not saved
+}
+
+const (
+	readTries     = 3 // of a record that the cluster cannot read
+	readPause     = time.Second
+	maxUnreadable = 1000 // names in a manifest
+)
+
+// creating is the state of Create.
+type creating struct {
+	*Repository
+	Created
+	client   *tiercel.Client
+	export   *export
+	packs    *packWriter
+	tree     treeWriter
+	contents *messages.BackupContents
+
+	hinted  map[string]bool // packs whose hints it has used; only produce changes it
+	keys    map[uint64]bool
+	tenants map[string]bool
+	failure error // of the current file
+}
+
+// Create saves the cluster as it is now. Unreadable files are named and counted, and are no error. After an error, the
+// next call uses the packs that were stored.
+func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o CreateOptions) (Created, error) {
+	recipients, salt, err := parseRecipients(o.Recipients)
+	if err = cmp.Or(err, r.openScratch()); err != nil {
+		return Created{}, err
+	}
+	earlier, _, err := r.Manifests(ctx)
+	if err != nil {
+		return Created{}, err
+	}
+	m := &messages.BackupManifest{AtUnixMs: time.Now().UnixMilli(), Encrypted: salt != nil}
+	if o.Scope != (Scope{}) {
+		m.Scope = salted(salt, []byte(o.String()))
+	}
+	m.Id = newID(time.Now(), cmp.Or(earlier[max(len(earlier), 1)-1:]...).GetId())
+	c := &creating{
+		Repository: r, Created: Created{BackupManifest: m}, client: client,
+		contents: &messages.BackupContents{Id: m.Id, Salt: salt, Tenant: o.Tenant, Prefix: o.Prefix},
+		hinted:   map[string]bool{}, keys: map[uint64]bool{}, tenants: map[string]bool{},
+	}
+	pin, err := c.takeSnapshot(ctx, o)
+	if err != nil {
+		return Created{}, err
+	}
+	if err := c.save(ctx, earlier, recipients); err != nil {
+		_ = pin.release(nil) // otherwise it expires
+		return Created{}, err
+	}
+	if err := pin.release(&messages.SavedBackup{
+		Id: m.Id, Target: strings.ToValidUTF8(r.Name[:min(len(r.Name), 200)], ""), AtUnixMs: m.AtUnixMs,
+		Complete: m.UnreadableFiles == 0, Whole: m.Scope == nil, Keys: slices.Sorted(maps.Keys(c.keys)),
+	}); err != nil {
+		r.Note("the backup is stored, but the cluster's status will not show it: %s", tiercel.Message(err))
+	}
+	return c.Created, nil
+}
+
+// parseRecipients also returns the salt, which hides the hashes of content from all who lack these public keys.
+func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
+	if len(keys) == 0 {
+		return nil, nil, nil
+	}
+	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(keys))), "\n")
+	recipients, err := age.ParseRecipients(strings.NewReader(text))
+	if err != nil {
+		return nil, nil, invalid("--recipient must be a public age key, which begins with age1; age-keygen makes one")
+	}
+	return recipients, salted([]byte("tiercel backup salt\n"), []byte(text)), nil
+}
+
+// claim checks that the target has only backups of this cluster, for these recipients.
+func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest) error {
+	own := &messages.BackupOwner{ClusterId: c.ClusterId}
+	if c.Encrypted {
+		own.Recipients = salted(c.contents.Salt, []byte("recipients"))
+	}
+	objects, err := c.list(ctx, ownerDir, idPattern)
+	if err != nil {
+		return err
+	}
+	var owner *messages.BackupOwner
+	for _, id := range slices.Sorted(maps.Keys(objects)) { // of several first backups, the oldest one decides
+		found := &messages.BackupOwner{}
+		if err := c.get(ctx, objects[id], found); err == nil {
+			owner = cmp.Or(owner, found)
+		} else if !isDamage(err) {
+			return err
+		}
+	}
+	switch cluster := cmp.Or(owner.GetClusterId(), cmp.Or(earlier...).GetClusterId(), c.ClusterId); {
+	case cluster != c.ClusterId:
+		return model.Errorf(model.CodeConflict, "", "%s has the backups of another cluster, %s; this one is %s. "+
+			"Give each cluster a separate directory or prefix", c.Name, cluster, c.ClusterId)
+	case owner != nil && !proto.Equal(owner, own), len(earlier) > 0 && earlier[0].Encrypted != c.Encrypted:
+		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or only one side "+
+			"has one; give the same --recipient as for the first of them, or use a new target", c.Name)
+	case owner == nil:
+		return c.put(ctx, ownerDir, c.Id, own)
+	}
+	return nil
+}
+
+// dropSparse removes the packs of which the newest backups need less than a quarter. Their blobs are stored again, so a
+// prune can delete whole packs, and needs no key.
+func dropSparse(packs map[string]target.Object, earlier []*messages.BackupManifest) {
+	used, seen := map[string]uint64{}, map[string]bool{}
+	for _, m := range slices.Backward(earlier) {
+		if !seen[string(m.Scope)] {
+			seen[string(m.Scope)] = true
+			for name, bytes := range m.Packs {
+				used[name] += bytes
+			}
+		}
+	}
+	maps.DeleteFunc(packs, func(name string, o target.Object) bool {
+		return o.Bytes > minPackBytes/2 && used[name] > 0 && int64(used[name]) < o.Bytes/4
+	})
+}
+
+// save stores content, leaves and manifest.
+func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest, recipients []age.Recipient) error {
+	if err := c.claim(ctx, earlier); err != nil {
+		return err
+	}
+	usable, err := c.usablePacks(ctx, damagedDir, condemnedDir)
+	dropSparse(usable, earlier)
+	if err = cmp.Or(err, c.loadIndexes(ctx, usable)); err != nil {
+		return err
+	}
+	c.packs = c.newPackWriter(ctx, c.Id, c.contents.Salt, recipients)
+	c.tree.packs = c.packs
+	if err = pipeline(ctx, c.produce, c.load, c.consume); err == nil {
+		err = c.tree.flush()
+	}
+	if err = cmp.Or(err, c.packs.finish(), c.scratch.err()); err != nil {
+		return err
+	}
+	if c.Scope != nil && c.Files+c.UnreadableFiles+c.LeftOutFiles == 0 {
+		return model.Errorf(model.CodeNotFound, "", "%s has no files, so nothing was saved", c.export.scope)
+	}
+	c.Packs, c.UploadedBytes = c.packs.used, c.packs.uploaded
+	for name := range c.hinted {
+		c.Packs[name] += 0
+	}
+	c.Keys = slices.DeleteFunc(c.export.cluster.Keys, func(v *messages.KeyVersion) bool { return !c.keys[v.Id] })
+	c.NeedsSealingFile, c.Links = c.export.needsFile && c.contents.Prefix == "", c.export.links
+	delete(c.tenants, "")
+	c.contents.Keys, c.contents.Leaves, c.contents.Tenants = c.Keys, c.tree.leaves, slices.Sorted(maps.Keys(c.tenants))
+	if c.Contents, err = proto.Marshal(c.contents); err == nil && c.Encrypted {
+		c.Contents, err = encrypt(c.Contents, recipients)
+	}
+	if err != nil {
+		return err
+	}
+	return c.commit(ctx)
+}
+
+// commit writes the manifest. A prune first lists the packs that it condemns, and then reads the manifests. This writes
+// first and reads then, so at least one of them sees the other.
+func (c *creating) commit(ctx context.Context) error {
+	check := func() error {
+		packs, err := c.usablePacks(ctx, condemnedDir)
+		if err == nil && !hasPacks(c.BackupManifest, packs) {
+			return model.Errorf(model.CodeConflict, "", "a concurrent prune of %s removes content that this backup "+
+				"needs; run the backup again, and it stores only that. Earlier backups are not affected", c.Name)
+		}
+		return err
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	if err := c.put(ctx, backupsDir, c.Id, c.BackupManifest); err != nil {
+		return err
+	}
+	err := check()
+	if model.CodeOf(err) == model.CodeConflict {
+		_ = c.Target.Delete(ctx, backupsDir+"/"+c.Id) // without that right it stays, and no prune counts it
+	}
+	return err
+}
+
+// hintOf identifies a record by its place. The checksum tells apart the records of logs that have diverged.
+func (c *creating) hintOf(x *messages.Extent) []byte {
+	var place []byte
+	for _, n := range []uint64{x.Volume, x.Generation, x.Offset, x.BodyBytes, uint64(x.HeaderCrc32C)} {
+		place = binary.BigEndian.AppendUint64(place, n)
+	}
+	return salted(c.contents.Salt, append(place, c.ClusterId...))[:16]
+}
+
+// produce adds the records of each entry, and then its end.
+func (c *creating) produce(add func(*piece) error) error {
+	return each(c.scratch, entryKeys, func(e *messages.BackupEntry) error {
+		f, end := e.GetFile(), &piece{entry: e}
+		if c.export.leavesOut(e) {
+			if f != nil {
+				c.LeftOutFiles, c.LeftOutBytes = c.LeftOutFiles+1, c.LeftOutBytes+f.Attributes.SizeBytes
+				c.Progress.Found(-1, -int64(f.Attributes.SizeBytes))
+			}
+			return nil
+		}
+		var extents []*messages.Extent
+		if f != nil {
+			extents, end.err = c.export.extentsOf(f.Attributes)
+			f.Attributes = f.Attributes.Saved()
+		}
+		for _, x := range extents {
+			if x.BodyBytes == 0 {
+				continue
+			}
+			p := &piece{entry: e, extent: x, record: &messages.BackupFile_Record{Encoding: x.Encoding}}
+			hint, ref := &messages.BlobRef{}, &messages.BlobRef{}
+			if c.scratch.get(hintKeys+string(c.hintOf(x)), hint) && c.scratch.get(blobKeys+string(hint.Id), ref) {
+				p.extent, p.record.Blob, c.hinted[hint.Pack] = nil, ref, true
+				c.Progress.Moved(int64(x.ContentBytes()))
+			}
+			if err := add(p); err != nil {
+				return err
+			}
+		}
+		return add(end)
+	})
+}
+
+// load reads the records that have no hint, and computes their ids.
+func (c *creating) load(ctx context.Context, pieces []*piece) error {
+	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.extent == nil })
+	for try := 0; try < readTries && len(pieces) > 0; try++ {
+		time.Sleep(time.Duration(try) * readPause)
+		read, bytes := &messages.ManifestRow{}, 0
+		for _, p := range pieces {
+			read.Extents, bytes = append(read.Extents, p.extent), bytes+p.weight()
+		}
+		answer, err := call(ctx, c.client, &messages.BackupCall{Kind: &messages.BackupCall_Read{Read: read}}, bytes)
+		if err != nil || len(answer.Pieces) != len(pieces) {
+			return cmp.Or(err, errAnswer)
+		}
+		for i, got := range answer.Pieces {
+			p := pieces[i]
+			if len(got.Body) != p.weight() || backups.Checksum(got.Body) != got.Crc32C {
+				p.err = errors.New(cmp.Or(got.Error, "it was damaged on the way"))
+				continue
+			}
+			p.body, p.err, p.record.Blob = got.Body, nil, &messages.BlobRef{Id: salted(c.contents.Salt, got.Body)}
+		}
+		pieces = slices.DeleteFunc(pieces, func(p *piece) bool { return p.err == nil })
+	}
+	return nil
+}
+
+func (c *creating) consume(p *piece) (err error) {
+	e, f := p.entry, p.entry.GetFile()
+	c.failure = cmp.Or(c.failure, p.err)
+	switch {
+	case p.record == nil:
+		return c.endEntry(e)
+	case p.extent == nil:
+		c.packs.used[p.record.Blob.Pack] += uint64(p.record.Blob.Bytes)
+	case p.err == nil:
+		p.record.Blob, err = c.packs.add(contentStream, p.record.Blob.Id, p.body, c.hintOf(p.extent))
+		c.Progress.Moved(int64(p.extent.ContentBytes()))
+	}
+	f.Records, c.keys[p.record.Encoding.GetKey()] = append(f.Records, p.record), true
+	return err
+}
+
+func (c *creating) endEntry(e *messages.BackupEntry) error {
+	if f := e.GetFile(); f != nil {
+		c.Progress.Done()
+		if c.failure != nil {
+			c.Note("%s cannot be read, and is not in the backup: %v", describe(e), c.failure)
+			c.failure, c.UnreadableFiles = nil, c.UnreadableFiles+1
+			if len(c.contents.Unreadable) < maxUnreadable {
+				c.contents.Unreadable = append(c.contents.Unreadable, describe(e))
+			}
+			return nil
+		}
+		c.Files, c.ContentBytes = c.Files+1, c.ContentBytes+f.Attributes.SizeBytes
+		c.contents.NewestVersion = max(c.contents.NewestVersion, f.Attributes.Version)
+	}
+	c.tenants[e.Tenant], c.keys[e.GetAccess().GetSealingKey().GetKeyringKey()] = true, true
+	return c.tree.add(e)
+}

@@ -1,0 +1,186 @@
+package repository
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+	"tiercel/store/kv"
+)
+
+// This is the only file that knows the keys of the catalog. A snapshot has its rows in order, so the directories and
+// records of releases come before their files.
+
+// export turns the rows of a snapshot into entries in the scratch database.
+type export struct {
+	*scratch
+	scope     Scope
+	withTier3 bool
+
+	cluster    *messages.ClusterRow
+	publishing []string // directories whose plain files are changing from one release to another
+	links      int
+	needsFile  bool // an S3 key needs sealing.keys
+	found      func(files, bytes int64)
+}
+
+// exported lists the tables that a backup reads. A test requires a decision on each other table.
+var exported = []string{
+	table.Bindings.Prefix, table.Access.Prefix, table.PrefixBucket, table.Encodings.Prefix, table.ReleaseDirs.Prefix,
+	table.Activations.Prefix, table.Releases.Prefix, table.PrefixFile, table.PrefixExpired, table.PrefixLink,
+	table.PrefixManifest, table.PrefixLifecycle, table.PrefixRule, table.PrefixTenant,
+}
+
+func (x *export) addRows(rows []kv.Pair) error {
+	for _, pair := range rows {
+		var row proto.Message
+		switch {
+		case pair.Key == table.KeyCluster:
+			row = &messages.ClusterRow{}
+		case table.Known(pair.Key) && slices.Contains(exported, pair.Key[:2]):
+			row = table.NewRow(pair.Key)
+		default:
+			continue
+		}
+		if err := proto.Unmarshal([]byte(pair.Value), row); err != nil {
+			return fmt.Errorf("the row %q of the catalog: %w", pair.Key, err)
+		}
+		x.addRow(pair.Key, row)
+	}
+	return x.err()
+}
+
+func (x *export) addRow(key string, m proto.Message) {
+	tenant, name, _ := strings.Cut(key[min(2, len(key)):], "\x00")
+	e := &messages.BackupEntry{Tenant: tenant, Path: name}
+	switch row := m.(type) {
+	case *messages.ClusterRow:
+		x.cluster = row
+		e.Kind = &messages.BackupEntry_Settings{Settings: &messages.BackupSettings{
+			Settings: row.Settings, Tiers: row.Tiers,
+		}}
+	case *messages.AccessRow:
+		x.needsFile = x.needsFile || row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0
+		if row.GetAuthority() == nil && row.GetJoinToken() == nil { // they admit nodes of the old cluster
+			e.Tenant, e.Path, e.Kind = row.Tenant, "", &messages.BackupEntry_Access{Access: row}
+		}
+	case *messages.BucketRow:
+		e.Path, e.Kind = "/"+name+"/", &messages.BackupEntry_Bucket{Bucket: row}
+	case *messages.VersioningRow:
+		e.Kind = &messages.BackupEntry_Versioning{Versioning: row}
+	case *messages.LifecycleRule:
+		e.Kind = &messages.BackupEntry_Lifecycle{Lifecycle: row}
+	case *messages.EncodingRules:
+		for _, rule := range row.Rules {
+			x.add(&messages.BackupEntry{
+				Tenant: tenant, Path: rule.Prefix, Kind: &messages.BackupEntry_Encoding{Encoding: rule},
+			})
+		}
+	case *messages.BindingRow:
+		binding := &messages.BackupBinding{Row: row}
+		binding.Ref, e.Path, _ = strings.Cut(name, "\x00")
+		row.Keys, e.Kind = nil, &messages.BackupEntry_Binding{Binding: binding}
+	case *messages.ReleaseRow:
+		place, _ := release.Parse(name)
+		r, dir := row.Release, &messages.ReleaseDirectoryRow{}
+		x.get(rowKeys+releases.DirKey(tenant, place.Directory), dir)
+		r.Current, e.Path, e.Kind = dir.Current == r.Name, place.Directory, &messages.BackupEntry_Release{Release: r}
+		x.set(releaseKeys+tenant+release.FilesDir(e.Path, r.Key),
+			&messages.Release{Directory: e.Path, Name: r.Name, Order: r.Order})
+	case *messages.FileRow:
+		x.addFile(key, row)
+	case *messages.TenantRow:
+		x.addTenant(tenant, row)
+	case *messages.ActivationRow:
+		if releases.Committed(row) && !row.Request.Inactive &&
+			x.scope.overlaps(Scope{tenant, strings.TrimSuffix(name, "/")}) {
+			x.publishing = append(x.publishing, tenant+":"+name)
+		}
+	case *messages.LinkRow:
+		x.links++
+	default:
+		x.set(rowKeys+key, m)
+	}
+	x.add(e)
+}
+
+// add keeps an entry of the scope, or a rule above it.
+func (x *export) add(e *messages.BackupEntry) {
+	inherited := e.GetBucket() != nil || e.GetVersioning() != nil || e.GetEncoding() != nil ||
+		e.GetLifecycle() != nil || e.GetHistory() != nil
+	above := inherited && x.scope.has(e.Tenant, x.scope.Prefix) && strings.HasPrefix(x.scope.Prefix, e.Path)
+	if e.Kind == nil || e.Tenant == model.SystemTenant || !x.scope.includes(e) && !above {
+		return
+	}
+	if f := e.GetFile(); f != nil {
+		x.found(1, int64(f.Attributes.SizeBytes))
+	}
+	x.set(entryKeys+keyOf(e), e)
+}
+
+func (x *export) addFile(key string, row *messages.FileRow) {
+	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
+	f := &messages.BackupFile{Attributes: row}
+	e := &messages.BackupEntry{Tenant: tenant, Path: release.UserPath(path), Kind: &messages.BackupEntry_File{File: f}}
+	if place, stored := release.Parse(path); stored {
+		f.Release = &messages.Release{}
+		if !x.get(releaseKeys+tenant+release.FilesDir(place.Directory, place.Key), f.Release) {
+			return // the release is unfinished or deleted
+		}
+		if row.Tier != uint32(model.TierRebuildable) {
+			x.set(wantedKeys+tenant+place.Directory+f.Release.Name, f.Release)
+		}
+	}
+	if model.StagingOf(path) == "" {
+		x.add(e)
+	}
+}
+
+// leavesOut reports whether an entry is in tier 3, and not wanted. A release counts as that only if all its files are.
+func (x *export) leavesOut(e *messages.BackupEntry) bool {
+	if r := cmp.Or(e.GetRelease(), e.GetFile().GetRelease()); r != nil {
+		return !x.withTier3 && !x.get(wantedKeys+e.Tenant+cmp.Or(r.Directory, e.Path)+r.Name, nil)
+	}
+	return !x.withTier3 && e.GetFile().GetAttributes().GetTier() == uint32(model.TierRebuildable)
+}
+
+func (x *export) addTenant(tenant string, row *messages.TenantRow) {
+	if row.VersionClock != nil {
+		history := &messages.BackupHistory{Clock: row.VersionClock, Expired: &messages.ExpiredRow{}}
+		x.get(rowKeys+table.PrefixExpired+tenant, history.Expired)
+		x.add(&messages.BackupEntry{Tenant: tenant, Path: "/", Kind: &messages.BackupEntry_History{History: history}})
+	}
+	quota := &messages.BackupQuota{}
+	if row.Limited {
+		quota.Bytes = &row.LimitBytes
+	}
+	if row.FileLimit != nil {
+		quota.Files = &row.FileLimit.Files
+	}
+	if quota.Bytes != nil || quota.Files != nil {
+		x.add(&messages.BackupEntry{Tenant: tenant, Path: "/", Kind: &messages.BackupEntry_Quota{Quota: quota}})
+	}
+}
+
+// extentsOf returns all extents of a row.
+func (x *export) extentsOf(row *messages.FileRow) ([]*messages.Extent, error) {
+	extents := row.Extents
+	for n := uint32(0); uint64(len(extents)) < row.ManifestExtents; n++ {
+		chunk := &messages.ManifestRow{}
+		if !x.get(rowKeys+namespace.ManifestKey(row.Manifest, n), chunk) {
+			return nil, cmp.Or(x.err(), errors.New("the catalog lacks a part of its manifest"))
+		}
+		extents = append(extents, chunk.Extents...)
+	}
+	return extents, nil
+}

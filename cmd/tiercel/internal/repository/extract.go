@@ -1,0 +1,254 @@
+package repository
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/internal/trust/keyring"
+	"tiercel/messages"
+	"tiercel/store/codec"
+)
+
+// ExtractOptions say what is extracted. The scope needs a tenant.
+type ExtractOptions struct {
+	Scope
+	Keyring   keyring.Ring
+	Overwrite bool
+}
+
+// extracting is the state of Extract.
+type extracting struct {
+	*Backup
+	Tally
+	o    ExtractOptions
+	root *os.Root
+
+	file    *os.File // the one that is being written, or nil
+	size    uint64
+	crc     uint32
+	failure error
+}
+
+var (
+	castagnoli   = crc32.MakeTable(crc32.Castagnoli)
+	errExists    = errors.New("a different file exists, which was kept")
+	errUnchanged = errors.New("it is there already")
+)
+
+// Extract writes the current plain files of a scope into a directory, and never outside of it. A file gets its name
+// only when it is complete. Files that fail are named and counted, and are no error.
+func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tally, error) {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return Tally{}, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return Tally{}, err
+	}
+	defer root.Close()
+	x := &extracting{Backup: b, o: o, root: root}
+	var lost int64
+	err = pipeline(ctx, func(add func(*piece) error) (err error) {
+		lost, err = b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error { return x.produce(e, add) })
+		return err
+	}, x.load, x.consume)
+	if x.file != nil {
+		_, _ = x.file.Close(), os.Remove(x.file.Name()) // the next run replaces it
+	}
+	x.Failed += lost
+	b.nameUnsaved(o.Scope, &x.Tally)
+	if err == nil && x.Tally == (Tally{}) {
+		err = b.errNothing(o.Scope)
+	}
+	x.Tally.Backup = b.Manifest.Id
+	return x.Tally, err
+}
+
+// nameOf returns the name of a file in the directory.
+func (x *extracting) nameOf(e *messages.BackupEntry) string {
+	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(e.Path, x.o.Prefix), "/"), path.Base(e.Path))
+}
+
+// unfinishedName is the same in each run, so that a killed one leaves nothing behind.
+func unfinishedName(name string) string {
+	return path.Join(path.Dir(name), ".tiercel-"+release.Hash(name)+target.Unfinished)
+}
+
+func (x *extracting) produce(e *messages.BackupEntry, add func(*piece) error) error {
+	f := e.GetFile()
+	if f == nil || f.Release != nil || f.Attributes.Old() || release.IsMarker(e.Path) {
+		return nil
+	}
+	x.Progress.Found(1, int64(f.Attributes.SizeBytes))
+	end := &piece{entry: e, err: x.check(e)}
+	if end.err != nil {
+		x.Progress.Moved(int64(f.Attributes.SizeBytes))
+		return add(end)
+	}
+	for _, record := range f.Records {
+		if err := add(&piece{entry: e, record: record}); err != nil {
+			return err
+		}
+	}
+	return add(end)
+}
+
+// check returns why a file is not written, or nil.
+func (x *extracting) check(e *messages.BackupEntry) error {
+	name, row := x.nameOf(e), e.GetFile().Attributes
+	if !filepath.IsLocal(name) || path.Clean(name) != name {
+		return errors.New("its path is not a name within the directory")
+	}
+	switch info, err := x.root.Lstat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case info.Mode().IsRegular() && uint64(info.Size()) == row.SizeBytes && x.hasContent(name, info, row):
+		return errUnchanged
+	case !x.o.Overwrite:
+		return errExists
+	}
+	for _, record := range e.GetFile().Records {
+		if _, err := x.secretOf(record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasContent reports whether a local file is the saved one. A CRC alone does not prove that.
+func (x *extracting) hasContent(name string, info fs.FileInfo, row *messages.FileRow) bool {
+	f, err := x.root.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	sum, want := sha256.New(), row.SHA256()
+	if len(want) == 0 {
+		if info.ModTime().Unix() != modifiedAt(row).Unix() {
+			return false
+		}
+		sum, want = crc32.New(castagnoli), binary.BigEndian.AppendUint32(nil, row.Crc32C)
+	}
+	_, err = io.Copy(sum, f)
+	return err == nil && bytes.Equal(sum.Sum(nil), want)
+}
+
+func modifiedAt(row *messages.FileRow) time.Time {
+	if at, ok := transfer.StoredTime(row.Meta); ok {
+		return at
+	}
+	return time.UnixMilli(row.ModifiedUnixMs)
+}
+
+func (x *extracting) secretOf(record *messages.BackupFile_Record) (secret *[32]byte, _ error) {
+	id := record.Encoding.Model().Key
+	switch i := slices.IndexFunc(x.o.Keyring, func(v keyring.Version) bool { return v.ID == id }); {
+	case i >= 0:
+		secret = x.o.Keyring[i].Secret
+	case id == model.CustomerKeyID:
+		return nil, errors.New("it is encrypted with a customer's key (SSE-C); restore it, and read it through S3")
+	case id != 0:
+		return nil, fmt.Errorf("it is encrypted; give the cluster's --keyring, with the key of the fingerprint %v", id)
+	}
+	return secret, nil
+}
+
+func (x *extracting) load(ctx context.Context, pieces []*piece) error {
+	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.record == nil })
+	if err := x.readPieces(ctx, pieces); err != nil {
+		return err
+	}
+	for _, p := range pieces {
+		if p.err == nil && p.record.Encoding != nil {
+			secret, _ := x.secretOf(p.record) // check has found it
+			p.body, p.err = codec.Decode(nil, p.body, p.record.Encoding.Model(), secret)
+		}
+	}
+	return nil
+}
+
+func (x *extracting) consume(p *piece) error {
+	name, row := x.nameOf(p.entry), p.entry.GetFile().Attributes
+	x.failure = cmp.Or(x.failure, p.err)
+	if x.failure == nil && x.file == nil {
+		x.failure = x.begin(name, row)
+	}
+	if x.failure == nil && p.record != nil {
+		_, x.failure = x.file.Write(p.body)
+		x.size, x.crc = x.size+uint64(len(p.body)), crc32.Update(x.crc, castagnoli, p.body)
+		x.Progress.Moved(int64(len(p.body)))
+	}
+	if errors.Is(x.failure, syscall.ENOSPC) {
+		return x.failure
+	}
+	if p.record != nil {
+		return nil
+	}
+	x.Progress.Done()
+	switch err := x.end(name, row); {
+	case err == nil:
+		x.Files, x.Bytes = x.Files+1, x.Bytes+int64(row.SizeBytes)
+	case errors.Is(err, errUnchanged):
+		x.Unchanged++
+	case errors.Is(err, errExists):
+		x.Kept++
+		x.Note("%s: %v", describe(p.entry), err)
+	default:
+		x.Failed++
+		x.Note("%s is not extracted: %v", describe(p.entry), err)
+	}
+	return nil
+}
+
+func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
+	mode, stored := transfer.StoredMode(row.Meta)
+	if !stored {
+		mode = 0o666
+	}
+	if err := x.root.MkdirAll(path.Dir(name), 0o777); err != nil {
+		return err
+	}
+	_ = x.root.Remove(unfinishedName(name)) // of a killed run; otherwise the next line fails
+	x.file, err = x.root.OpenFile(unfinishedName(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	x.size, x.crc = 0, 0
+	return err
+}
+
+// end gives the file its name, or removes it after a failure.
+func (x *extracting) end(name string, row *messages.FileRow) error {
+	file, err := x.file, x.failure
+	x.file, x.failure = nil, nil
+	if file == nil {
+		return err
+	}
+	if err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
+		err = errors.New("its content does not have the saved size and checksum")
+	}
+	if err = cmp.Or(err, file.Close(), x.root.Chtimes(unfinishedName(name), time.Time{}, modifiedAt(row))); err == nil {
+		err = x.root.Rename(unfinishedName(name), name)
+	}
+	if err != nil {
+		_ = x.root.Remove(unfinishedName(name)) // the first error matters
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package repository
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/cipher"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/messages"
+)
+
+const (
+	maxGapBytes     = 64 << 10 // between two blobs that one request reads
+	maxRangeBytes   = 16 << 20
+	maxWrappedBytes = 1 << 20
+	maxCachedKeys   = 4096
+	indexReaders    = 8
+)
+
+// learn adds an item of a pack's index to the scratch database.
+func (r *Repository) learn(pack string, item *messages.PackIndex_Item) {
+	b := item.Blob
+	if b.GetBytes() > 0 {
+		r.scratch.set(blobKeys+string(b.Id), &messages.BlobRef{Id: b.Id, Pack: pack, Offset: b.Offset, Bytes: b.Bytes})
+	}
+	if len(item.Hint) > 0 {
+		r.scratch.set(hintKeys+string(item.Hint), &messages.BlobRef{Id: b.GetId(), Pack: pack})
+	}
+}
+
+// loadIndexes learns the blobs of packs. Of two with the same id, the newer one counts. It skips a pack whose index is
+// damaged, or states another size.
+func (r *Repository) loadIndexes(ctx context.Context, packs map[string]target.Object) error {
+	objects, err := r.list(ctx, indexDir, packPattern)
+	if err != nil {
+		return err
+	}
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(packs)), indexReaders) {
+		var g errgroup.Group
+		indexes := make([]messages.PackIndex, len(names))
+		for i, name := range names {
+			g.Go(func() error {
+				if err := r.get(ctx, objects[name], &indexes[i]); !isDamage(err) {
+					return err
+				}
+				return nil
+			})
+		}
+		if err := g.Wait(); err != nil {
+			return err
+		}
+		for i, name := range names {
+			if int64(indexes[i].PackBytes) == packs[name].Bytes {
+				for _, item := range indexes[i].Items {
+					r.learn(name, item)
+				}
+			}
+		}
+	}
+	return r.scratch.err()
+}
+
+// readPieces gives each piece with a record its verified body, or the damage. If a later backup has replaced a damaged
+// blob, it reads that one.
+func (b *Backup) readPieces(ctx context.Context, pieces []*piece) error {
+	if err := b.readInPlace(ctx, pieces); err != nil {
+		return err
+	}
+	var moved []*piece
+	for _, p := range pieces {
+		if p.err == nil {
+			continue
+		}
+		b.indexed.Do(func() {
+			packs, err := b.usablePacks(ctx, damagedDir)
+			b.indexErr = cmp.Or(err, b.loadIndexes(ctx, packs))
+		})
+		if b.indexErr != nil {
+			return b.indexErr
+		}
+		old, other := p.record.Blob, &messages.BlobRef{}
+		if b.scratch.get(blobKeys+string(old.Id), other) && other.Pack != old.Pack && other.Bytes == old.Bytes {
+			p.record, moved = &messages.BackupFile_Record{Blob: other, Encoding: p.record.Encoding}, append(moved, p)
+		}
+	}
+	return b.readInPlace(ctx, moved)
+}
+
+// readInPlace is readPieces without replacements. It reads blobs that are close together with one request.
+func (b *Backup) readInPlace(ctx context.Context, pieces []*piece) error {
+	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.record == nil })
+	slices.SortFunc(pieces, func(x, y *piece) int {
+		return cmp.Or(strings.Compare(x.record.Blob.Pack, y.record.Blob.Pack),
+			cmp.Compare(x.record.Blob.Offset, y.record.Blob.Offset))
+	})
+	for len(pieces) > 0 {
+		first, n := pieces[0].record.Blob, 1
+		length := uint64(first.Bytes)
+		for ; n < len(pieces) && length < maxRangeBytes; n++ {
+			next := pieces[n].record.Blob
+			if next.Pack != first.Pack || next.Offset-first.Offset > length+maxGapBytes {
+				break
+			}
+			length = max(length, next.Offset-first.Offset+uint64(next.Bytes))
+		}
+		if err := b.readRange(ctx, pieces[:n], length); err != nil {
+			return err
+		}
+		pieces = pieces[n:]
+	}
+	return nil
+}
+
+func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) error {
+	first := pieces[0].record.Blob
+	name := packsDir + "/" + first.Pack
+	var data []byte
+	var key cipher.AEAD
+	err := damage(name)
+	if packPattern.MatchString(first.Pack) && length <= maxObjectBytes && first.Offset <= maxObjectBytes {
+		key, err = b.cipherOf(ctx, name)
+	}
+	if err == nil {
+		data = make([]byte, length)
+		err = b.read(ctx, name, data, first.Offset)
+		if isDamage(err) && len(pieces) > 1 && b.read(ctx, name, make([]byte, 1), 0) == nil { // some may be intact
+			return cmp.Or(b.readInPlace(ctx, pieces[:len(pieces)/2]), b.readInPlace(ctx, pieces[len(pieces)/2:]))
+		}
+	}
+	if err != nil && !isDamage(err) {
+		return err
+	}
+	for _, p := range pieces {
+		if p.err = err; err != nil {
+			continue
+		}
+		ref := p.record.Blob
+		p.body = data[ref.Offset-first.Offset:][:ref.Bytes]
+		if key != nil {
+			p.body, p.err = key.Open(nil, nonceAt(ref.Offset), p.body, nil)
+		}
+		if p.err != nil || !bytes.Equal(salted(b.contents.Salt, p.body), ref.Id) {
+			p.body, p.err = nil, damage(name)
+		}
+	}
+	return nil
+}
+
+// cipherOf returns the cipher of a pack, or nil if the backup is not encrypted.
+func (b *Backup) cipherOf(ctx context.Context, name string) (found cipher.AEAD, _ error) {
+	known, _ := b.packKeys.Load(name)
+	if found, _ = known.(cipher.AEAD); found != nil || !b.Manifest.Encrypted {
+		return found, nil
+	}
+	length := make([]byte, 4)
+	if err := b.read(ctx, name, length, 0); err != nil {
+		return nil, err
+	}
+	wrapped := make([]byte, min(binary.BigEndian.Uint32(length), maxWrappedBytes))
+	if err := b.read(ctx, name, wrapped, uint64(len(length))); err != nil {
+		return nil, err
+	}
+	key, err := decrypt(wrapped, b.Identities)
+	if err == nil {
+		found, err = packCipher(key)
+	}
+	if err != nil {
+		return nil, damage(name)
+	}
+	if b.cachedKeys.Add(1)%maxCachedKeys == 0 {
+		b.packKeys.Clear()
+	}
+	b.packKeys.Store(name, found)
+	return found, nil
+}

@@ -1,0 +1,194 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/messages"
+)
+
+// Policy says which backups a prune keeps. It applies to the backups of each scope separately.
+type Policy struct {
+	Last   int           // the newest ones that are complete; at least one stays
+	Within time.Duration // all that are younger
+}
+
+// Pruned is the outcome of Prune.
+type Pruned struct {
+	Kept       []string `json:"kept"`
+	Removed    []string `json:"removed"`
+	Packs      int      `json:"removed_packs"`
+	FreedBytes int64    `json:"freed_bytes"`
+	DryRun     bool     `json:"dry_run"`
+}
+
+// runningFor is how long after its last pack a backup without a manifest counts as running.
+const runningFor = time.Hour
+
+// leftPattern also matches what an interrupted write has left.
+var leftPattern = regexp.MustCompile(strings.TrimSuffix(packPattern.String(), "$") + `(\.tmp)?$`)
+
+// expired returns the ids of the backups that a policy removes. A backup that lacks files or packs never counts, so it
+// cannot displace a good one.
+func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target.Object, now time.Time) []string {
+	ids, good := []string{}, map[string]int{}
+	for _, m := range slices.Backward(all) {
+		young := p.Within > 0 && now.Sub(time.UnixMilli(m.AtUnixMs)) <= p.Within
+		if good[string(m.Scope)] >= max(p.Last, 1) && !young {
+			ids = append(ids, m.Id)
+		} else if m.UnreadableFiles == 0 && hasPacks(m, usable) {
+			good[string(m.Scope)]++
+		}
+	}
+	return ids
+}
+
+// Prune removes old backups, and then the packs that no backup needs. It needs no key. It can be interrupted, and can
+// run next to a backup; see commit.
+func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pruned, error) {
+	out := Pruned{DryRun: dryRun}
+	all, err := r.allManifests(ctx)
+	if err != nil {
+		return out, err
+	}
+	usable, err := r.usablePacks(ctx, damagedDir, condemnedDir)
+	if err != nil {
+		return out, err
+	}
+	out.Removed = policy.expired(all, usable, time.Now())
+	garbage, err := r.finishedPacks(ctx, all)
+	if err != nil {
+		return out, err
+	}
+	all = slices.DeleteFunc(all, func(m *messages.BackupManifest) bool { return slices.Contains(out.Removed, m.Id) })
+	for _, m := range all {
+		out.Kept = append(out.Kept, m.Id)
+	}
+	spare(garbage, all)
+	if !dryRun {
+		err = r.remove(ctx, out.Removed, garbage)
+	}
+	for _, objects := range garbage {
+		out.Packs++
+		for _, o := range objects {
+			out.FreedBytes += o.Bytes
+		}
+	}
+	return out, err
+}
+
+// allManifests fails unless it knows what each backup needs.
+func (r *Repository) allManifests(ctx context.Context) ([]*messages.BackupManifest, error) {
+	all, damaged, err := r.Manifests(ctx)
+	switch {
+	case err != nil:
+	case len(damaged) > 0:
+		err = model.Errorf(model.CodeCorrupt, "", "%s/%s in %s is damaged, so it is unknown which packs it needs; "+
+			"repair or delete that object, and prune again", backupsDir, damaged[0], r.Name)
+	case len(all) == 0:
+		err = model.Errorf(model.CodeNotFound, "", "%s has no backup", r.Name)
+	}
+	return all, err
+}
+
+// finishedPacks returns the objects of each pack, except for backups that are running or can still be continued.
+func (r *Repository) finishedPacks(
+	ctx context.Context, all []*messages.BackupManifest,
+) (map[string][]target.Object, error) {
+	packs, active := map[string][]target.Object{}, map[string]bool{}
+	for _, dir := range []string{indexDir, packsDir} {
+		objects, err := r.list(ctx, dir, leftPattern)
+		if err != nil {
+			return nil, err
+		}
+		for name, o := range objects {
+			name, id := strings.TrimSuffix(name, target.Unfinished), path.Dir(name)
+			packs[name] = append(packs[name], o)
+			active[id] = active[id] || id > all[len(all)-1].Id || time.Since(o.Modified) < runningFor
+		}
+	}
+	for _, m := range all {
+		delete(active, m.Id)
+		for name := range m.Packs { // a later backup has continued it, or its manifest was pruned
+			delete(active, path.Dir(name))
+		}
+	}
+	maps.DeleteFunc(packs, func(name string, _ []target.Object) bool { return active[path.Dir(name)] })
+	return packs, nil
+}
+
+func spare(garbage map[string][]target.Object, needing []*messages.BackupManifest) {
+	for _, m := range needing {
+		for name := range m.Packs {
+			delete(garbage, name)
+		}
+	}
+}
+
+// remove deletes manifests, and then those of some packs that no manifest needs by then.
+func (r *Repository) remove(ctx context.Context, ids []string, garbage map[string][]target.Object) error {
+	for _, id := range slices.Backward(ids) { // an older backup may need the replacements that a newer one has stored
+		if err := r.delete(ctx, backupsDir+"/"+id); err != nil {
+			return err
+		}
+	}
+	if len(garbage) == 0 {
+		return r.removeLists(ctx)
+	}
+	list := newID(time.Now(), "")
+	if err := r.put(ctx, condemnedDir, list, &messages.PackList{Packs: slices.Sorted(maps.Keys(garbage))}); err != nil {
+		return err
+	}
+	all, err := r.allManifests(ctx)
+	if err != nil {
+		return err
+	}
+	spare(garbage, all)
+	r.Progress.Found(int64(len(garbage)), 0)
+	for _, objects := range garbage {
+		for _, o := range objects {
+			if err := r.delete(ctx, o.Name); err != nil {
+				return err
+			}
+		}
+		r.Progress.Done()
+	}
+	return cmp.Or(r.delete(ctx, condemnedDir+"/"+list), r.removeLists(ctx))
+}
+
+// removeLists deletes the lists of packs that are all gone.
+func (r *Repository) removeLists(ctx context.Context) error {
+	for _, dir := range []string{damagedDir, condemnedDir} {
+		lists, err := r.list(ctx, dir, idPattern)
+		var packs map[string]target.Object
+		if len(lists) > 0 {
+			packs, err = r.list(ctx, packsDir, packPattern)
+		}
+		for _, o := range lists {
+			list, exists := &messages.PackList{}, func(name string) bool { return packs[name].Name != "" }
+			if err == nil && r.get(ctx, o, list) == nil && !slices.ContainsFunc(list.Packs, exists) {
+				err = r.delete(ctx, o.Name)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Repository) delete(ctx context.Context, name string) error {
+	if err := r.Target.Delete(ctx, name); err != nil {
+		return fmt.Errorf("cannot delete %s from %s: %w", name, r.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,241 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"filippo.io/age"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/messages"
+)
+
+// The directories of a target.
+const (
+	ownerDir     = "owner"
+	backupsDir   = "backups"
+	packsDir     = "packs"
+	indexDir     = "index"
+	damagedDir   = "damaged"
+	condemnedDir = "condemned"
+)
+
+// Repository is the backups in one target. One command uses it, and then closes it.
+type Repository struct {
+	Target     target.Target
+	Name       string         // of the target, for messages
+	Identities []age.Identity // to read an encrypted target
+	Progress   transfer.Progress
+	Note       func(format string, args ...any) // names a problem that does not end the command
+
+	scratch    *scratch
+	packKeys   sync.Map     // pack -> cipher.AEAD
+	cachedKeys atomic.Int64 // that were ever added
+	indexed    sync.Once
+	indexErr   error
+}
+
+// Close removes the temporary files.
+func (r *Repository) Close() { r.scratch.close() }
+
+const idLayout = "20060102T150405Z"
+
+// Objects with other names are not ours, and stay untouched.
+var (
+	idPattern   = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}$`)
+	packPattern = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}/\d{6,9}$`)
+)
+
+// newID returns an id that sorts after another one, which may be empty, even if the clock is behind.
+func newID(now time.Time, after string) string {
+	stamp, _, _ := strings.Cut(after, "-")
+	if last, err := time.Parse(idLayout, stamp); err == nil && now.Before(last.Add(time.Second)) {
+		now = last.Add(time.Second)
+	}
+	return fmt.Sprintf("%s-%08x", now.UTC().Format(idLayout), rand.Uint32())
+}
+
+// list returns the objects of a directory whose relative names match a pattern, by those names.
+func (r *Repository) list(ctx context.Context, dir string, pattern *regexp.Regexp) (map[string]target.Object, error) {
+	objects, err := r.Target.List(ctx, dir)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list %s: %w", r.Name, err)
+	}
+	byName := map[string]target.Object{}
+	for _, o := range objects {
+		if name := strings.TrimPrefix(o.Name, dir+"/"); pattern.MatchString(name) {
+			byName[name] = o
+		}
+	}
+	return byName, nil
+}
+
+// Manifests returns the backups, oldest first, and the ids of those whose manifest is damaged.
+func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManifest, damaged []string, _ error) {
+	objects, err := r.list(ctx, backupsDir, idPattern)
+	for _, id := range slices.Sorted(maps.Keys(objects)) {
+		m := &messages.BackupManifest{}
+		switch err := r.get(ctx, objects[id], m); {
+		case isDamage(err), err == nil && m.Id != id:
+			damaged = append(damaged, id)
+		case err != nil:
+			return nil, nil, err
+		default:
+			all = append(all, m)
+		}
+	}
+	return all, damaged, err
+}
+
+// noticed returns the packs that the lists in some directories name.
+func (r *Repository) noticed(ctx context.Context, dirs ...string) (map[string]bool, error) {
+	packs := map[string]bool{}
+	for _, dir := range dirs {
+		objects, err := r.list(ctx, dir, idPattern)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range objects {
+			list := &messages.PackList{}
+			if err := r.get(ctx, o, list); err != nil && !isDamage(err) { // a prune deletes its list when it ends
+				return nil, err
+			}
+			for _, pack := range list.Packs {
+				packs[pack] = true
+			}
+		}
+	}
+	return packs, nil
+}
+
+// usablePacks returns the packs that exist, and that the lists in some directories do not name. It reads the lists
+// first, so it cannot miss both a prune's list and its deletions.
+func (r *Repository) usablePacks(ctx context.Context, dirs ...string) (map[string]target.Object, error) {
+	noticed, err := r.noticed(ctx, dirs...)
+	if err != nil {
+		return nil, err
+	}
+	packs, err := r.list(ctx, packsDir, packPattern)
+	maps.DeleteFunc(packs, func(name string, _ target.Object) bool { return noticed[name] })
+	return packs, err
+}
+
+// hasPacks reports whether all content of a backup is in some packs.
+func hasPacks(m *messages.BackupManifest, packs map[string]target.Object) bool {
+	for name, bytes := range m.Packs {
+		if _, found := packs[name]; !found && bytes > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Backup is a backup that is open for reading.
+type Backup struct {
+	*Repository
+	Manifest *messages.BackupManifest
+	contents *messages.BackupContents
+}
+
+// Open returns the backup with an id. Without one, it returns the newest that covers a scope, or else the newest that
+// has a part of it.
+func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup, error) {
+	all, damaged, err := r.Manifests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var found *Backup
+	for _, m := range slices.Backward(all) {
+		if id != "" && m.Id != id {
+			continue
+		}
+		b, err := r.open(m)
+		if err != nil {
+			return nil, err
+		}
+		if b.Scope().covers(scope) || id != "" {
+			found = b
+			break
+		}
+		if found == nil && b.Scope().overlaps(scope) {
+			found = b
+		}
+	}
+	for _, bad := range damaged {
+		if bad == id || id == "" && (found == nil || bad > found.Manifest.Id) {
+			return nil, model.Errorf(model.CodeCorrupt, "",
+				"the manifest of the backup %s is damaged; choose another backup with --at", bad)
+		}
+	}
+	if found == nil {
+		return nil, model.Errorf(model.CodeNotFound, "",
+			"%s has no backup %s; 'tiercel backup ls --from %[1]s' lists them",
+			r.Name, cmp.Or(id, "of "+scope.String()))
+	}
+	return found, nil
+}
+
+func (r *Repository) open(m *messages.BackupManifest) (_ *Backup, err error) {
+	b, contents := &Backup{r, m, &messages.BackupContents{}}, m.Contents
+	switch {
+	case m.Encrypted && len(r.Identities) == 0:
+		return nil, invalid("the backup %s is encrypted; give the file with its age key in --identity", m.Id)
+	case m.Encrypted:
+		if contents, err = decrypt(contents, r.Identities); err != nil {
+			return nil, invalid("the backup %s cannot be decrypted with the key in --identity: %w", m.Id, err)
+		}
+	case len(r.Identities) > 0:
+		return nil, invalid("the backup %s is not encrypted. If it should be, it is forged; otherwise omit --identity",
+			m.Id)
+	}
+	if proto.Unmarshal(contents, b.contents) != nil || b.contents.Id != m.Id {
+		return nil, model.Errorf(model.CodeCorrupt, "", "the manifest of the backup %s is malformed", m.Id)
+	}
+	return b, r.openScratch()
+}
+
+// Scope returns what the backup was asked to save.
+func (b *Backup) Scope() Scope { return Scope{b.contents.Tenant, b.contents.Prefix} }
+
+// Tenants returns the tenants that have entries.
+func (b *Backup) Tenants() []string { return b.contents.Tenants }
+
+func invalid(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "", format, args...)
+}
+
+// Tally counts the outcomes of a restore or an extraction.
+type Tally struct {
+	Backup    string `json:"backup"`
+	Files     int64  `json:"files"` // that were written
+	Bytes     int64  `json:"bytes"`
+	Unchanged int64  `json:"unchanged"` // files that were there already
+	Kept      int64  `json:"kept"`      // files and releases in whose place something else exists
+	Failed    int64  `json:"failed"`
+}
+
+// nameUnsaved counts the files of a scope that were unreadable when the backup was made.
+func (b *Backup) nameUnsaved(scope Scope, t *Tally) {
+	for _, name := range b.contents.Unreadable {
+		if tenant, path, _ := strings.Cut(name, ":"); scope.has(tenant, path) {
+			t.Failed++
+			b.Note("%s is not in the backup, because the cluster could not read it; try an older one with --at", name)
+		}
+	}
+	if more := int64(b.Manifest.UnreadableFiles) - int64(len(b.contents.Unreadable)); more > 0 {
+		t.Failed++
+		b.Note("the backup lacks %d further files that the cluster could not read", more)
+	}
+}

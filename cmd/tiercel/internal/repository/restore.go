@@ -1,0 +1,301 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/access"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+// RestoreOptions say what is restored.
+type RestoreOptions struct {
+	Scope
+	Into      string // replaces the prefix; like it, or "/". Rules and buckets are not restored then
+	Overwrite bool
+}
+
+// Restored is the outcome of a restore.
+type Restored struct {
+	Tally
+	Releases    int64 `json:"releases"`
+	Credentials int64 `json:"suspended_credentials"`
+	Unversioned int64 `json:"skipped_old_versions"` // their directory has no versioning
+	Unlocked    int64 `json:"dropped_locks"`        // their directory has no object lock
+	Paused      bool  `json:"lifecycle_paused"`
+}
+
+// Limits of a batch of entries, which one command can carry.
+const (
+	batchEntries      = 1000
+	batchBytes        = model.MaxCommandBytes / 4
+	batchContentBytes = 4 << 30
+	busyPause         = 20 * time.Millisecond
+)
+
+// item is an entry as the cluster gets it, and the records of its file.
+type item struct {
+	*messages.BackupEntry
+	records []*messages.BackupFile_Record
+}
+
+// restoring is the state of Restore.
+type restoring struct {
+	*Backup
+	Restored
+	client *tiercel.Client
+	o      RestoreOptions
+	name   string // of the upload; a repeated command finds it again
+	seen   bool   // the scope has an entry
+
+	batch          []*item
+	section        byte
+	bytes, content uint64 // of the batch
+
+	rules      map[string][]*messages.EncodingRule // of the cluster, by tenant
+	otherOwner map[string]bool                     // principals whose name another one has now
+	newIDs     map[string]string                   // with Into: of the releases, by their old ids
+}
+
+// Restore writes a backup into a running cluster. Entries that fail are named and counted, and are no error. After an
+// error, the same call continues.
+func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreOptions) (Restored, error) {
+	r := &restoring{
+		Backup: b, client: client, o: o, name: release.Hash(b.Manifest.Id, o.Tenant, o.Prefix, o.Into),
+		otherOwner: map[string]bool{}, newIDs: map[string]string{}, rules: map[string][]*messages.EncodingRule{},
+	}
+	r.Tally.Backup = b.Manifest.Id
+	if o.Scope == (Scope{}) {
+		b.Progress.Found(int64(b.Manifest.Files), int64(b.Manifest.ContentBytes))
+		keys := &messages.BackupCall_CheckKeys{CheckKeys: &messages.BackupCall_Keys{Keys: b.contents.Keys}}
+		if _, err := call(ctx, client, &messages.BackupCall{Kind: keys}, 0); err != nil {
+			return r.Restored, err
+		}
+	}
+	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion}
+	if _, err := r.step(ctx, begin); err != nil {
+		return r.Restored, err
+	}
+	lost, err := b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error { return r.add(ctx, e) })
+	if err == nil {
+		err = r.flush(ctx)
+	}
+	if err == nil {
+		_, err = r.step(ctx, &messages.Restore{Action: messages.Restore_END})
+	}
+	r.Failed += lost
+	b.nameUnsaved(o.Scope, &r.Tally)
+	if err == nil && !r.seen && r.Failed == 0 {
+		err = b.errNothing(o.Scope)
+	}
+	return r.Restored, err
+}
+
+func (b *Backup) errNothing(scope Scope) error {
+	return model.Errorf(model.CodeNotFound, "", "the backup %s has nothing in %s; its tenants are %s", b.Manifest.Id,
+		scope, strings.Join(b.Tenants()[:min(20, len(b.Tenants()))], ", "))
+}
+
+func (r *restoring) step(ctx context.Context, m *messages.Restore) (*messages.CommandResult, error) {
+	m.Name, m.Whole, m.Overwrite = r.name, r.o.Scope == Scope{}, r.o.Overwrite
+	m.Prefix = cmp.Or(r.o.Into, r.o.Prefix, "/")
+	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Restore{Restore: m}}, 0)
+	return answer.GetResult(), err
+}
+
+// add appends an entry to the batch. A batch has one section, because later ones depend on the outcome.
+func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
+	r.seen = r.seen || e.GetAccess().GetSealingKey() == nil
+	if section := keyOf(e)[0]; section != r.section || len(r.batch) == batchEntries || r.bytes > batchBytes ||
+		r.content > batchContentBytes {
+		if err := r.flush(ctx); err != nil {
+			return err
+		}
+		r.section = section
+	}
+	switch {
+	case r.o.Into != "" && !r.rename(e):
+		return nil
+	case e.GetQuota() != nil:
+		return r.restoreQuota(ctx, e)
+	case e.GetAccess() != nil && r.otherOwner[access.OwnerKey(e.GetAccess())]: // it would get that one's rights
+		r.Note("%s is not restored, because its principal is not", describe(e))
+		return nil
+	}
+	it := &item{BackupEntry: e}
+	if f := e.GetFile(); f != nil {
+		if err := r.prepare(ctx, it); err != nil {
+			return err
+		}
+		r.content += f.Attributes.SizeBytes
+		if r.o.Scope != (Scope{}) {
+			r.Progress.Found(1, int64(f.Attributes.SizeBytes))
+		}
+	}
+	r.batch, r.bytes = append(r.batch, it), r.bytes+uint64(proto.Size(e))
+	return nil
+}
+
+// rename moves a file or a release below Into, and reports false for any other entry. An id covers the directory and
+// the parent, so the releases get new ones.
+func (r *restoring) rename(e *messages.BackupEntry) bool {
+	moved := func(path string) string {
+		return strings.TrimSuffix(r.o.Into, "/") + strings.TrimPrefix(path, r.o.Prefix)
+	}
+	e.Path = moved(e.Path)
+	if saved := e.GetRelease(); saved != nil {
+		saved.Parent = cmp.Or(r.newIDs[saved.Parent], saved.Parent)
+		r.newIDs[saved.Id] = model.CommitID(e.Path, saved.Digest, saved.Parent, saved.Message)
+		return true
+	}
+	f := e.GetFile()
+	if f.GetRelease() != nil {
+		f.Release.Directory = moved(f.Release.Directory)
+	}
+	if f != nil {
+		f.Attributes.Public = false // as for a copy
+	}
+	return f != nil
+}
+
+// flush sends the content that the cluster lacks, and installs the batch.
+func (r *restoring) flush(ctx context.Context) error {
+	batch, ended := r.batch, map[*item]bool{}
+	r.batch, r.bytes, r.content = nil, 0, 0
+	var needed []*item
+	files := slices.DeleteFunc(slices.Clone(batch), func(it *item) bool { return it.GetFile() == nil })
+	err := r.decide(ctx, messages.Restore_COMPARE, files, func(it *item, v messages.RestoreVerdict, why string) {
+		if v == messages.RestoreVerdict_RESTORE_NEEDED {
+			needed = append(needed, it)
+			return
+		}
+		ended[it] = true
+		r.Progress.Moved(int64(it.GetFile().Attributes.SizeBytes))
+		r.count(it, v, why)
+	})
+	if err == nil {
+		err = r.sendContent(ctx, needed, func(it *item, failure error) {
+			ended[it] = true
+			r.count(it, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(failure))
+		})
+	}
+	if err != nil {
+		return err
+	}
+	batch = slices.DeleteFunc(batch, func(it *item) bool { return ended[it] })
+	return r.decide(ctx, messages.Restore_INSTALL, batch, r.count)
+}
+
+// decide repeats a command until each item has its verdict.
+func (r *restoring) decide(
+	ctx context.Context, action messages.Restore_Action, items []*item,
+	then func(it *item, v messages.RestoreVerdict, refusal string),
+) error {
+	for most := batchEntries; len(items) > 0; {
+		m := &messages.Restore{Action: action}
+		for _, it := range items[:min(most, len(items))] {
+			m.Entries = append(m.Entries, it.BackupEntry)
+		}
+		res, err := r.step(ctx, m)
+		if err != nil || res == nil || len(res.Verdicts) > len(items) {
+			return cmp.Or(err, errAnswer)
+		}
+		r.Paused, most = res.Id > 0, 2*len(res.Verdicts)+1 // entries without a verdict only fill the log
+		if len(res.Verdicts) == 0 {                        // a release is being published
+			time.Sleep(busyPause)
+		}
+		for _, v := range res.Verdicts {
+			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
+				then(items[0], v, refusal.Explain(cmp.Or(res.Refusal, res)).Message)
+				items = items[1:]
+			} else if err := r.hash(ctx, items[0].GetFile().GetPart()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// count records the final verdict on an item.
+func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
+	f, isRelease := it.GetFile(), it.GetRelease() != nil
+	if f != nil {
+		r.Progress.Done()
+	}
+	switch v {
+	case messages.RestoreVerdict_RESTORE_REFUSED:
+		r.Failed++
+		r.Note("%s is not restored: %s", describe(it.BackupEntry), why)
+	case messages.RestoreVerdict_RESTORE_UNVERSIONED:
+		r.Unversioned++
+	case messages.RestoreVerdict_RESTORE_EXISTS:
+		what := "the cluster has another one"
+		switch {
+		case isRelease:
+			r.Kept, what = r.Kept+1, "another release has its name or one of its refs, or is the current one"
+		case f != nil:
+			r.Kept++
+		case it.GetAccess() != nil:
+			r.otherOwner[access.RowKey(it.GetAccess())] = true
+		}
+		r.Note("%s: %s, which was kept", describe(it.BackupEntry), what)
+	case messages.RestoreVerdict_RESTORE_UNCHANGED:
+		if f != nil {
+			r.Unchanged++
+		}
+	default:
+		r.countRestored(it, v == messages.RestoreVerdict_RESTORE_ADAPTED)
+	}
+}
+
+func (r *restoring) countRestored(it *item, adapted bool) {
+	switch f := it.GetFile(); {
+	case f != nil:
+		r.Files, r.Bytes = r.Files+1, r.Bytes+int64(f.Attributes.SizeBytes)
+		if adapted {
+			r.Unlocked++
+		}
+	case it.GetRelease() != nil:
+		r.Releases++
+		if adapted {
+			r.Note("%s was the current one; in a linked directory, only 'tiercel release activate' can make it so",
+				describe(it.BackupEntry))
+		}
+	case it.GetAccess() != nil && access.Suspendable(access.KindOf(it.GetAccess())):
+		r.Credentials++
+	case adapted:
+		r.Note("warning: this cluster lacks the hosts or the licence for some saved settings; " +
+			"check 'tiercel tier' and 'tiercel config'")
+	}
+}
+
+// restoreQuota sets the limits of a tenant that has none. They come last, because a tenant may have been above them.
+func (r *restoring) restoreQuota(ctx context.Context, e *messages.BackupEntry) error {
+	have, err := r.client.Quotas(ctx, e.Tenant, "")
+	limited := func(q api.Quota) bool { return q.LimitBytes != nil || q.LimitFiles != nil }
+	if err != nil || slices.ContainsFunc(have.Quotas, limited) && !r.o.Overwrite {
+		return err
+	}
+	saved := e.GetQuota()
+	change := api.QuotaChange{Tenant: e.Tenant, LimitBytes: &saved.Bytes, LimitFiles: &saved.Files}
+	if _, err := r.client.ChangeQuota(ctx, change); err != nil {
+		r.count(&item{BackupEntry: e}, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))
+	}
+	return nil
+}
+
+// ResumeRules lets lifecycle rules act on restored data, and returns the number of pauses that it has ended.
+func ResumeRules(ctx context.Context, client *tiercel.Client) (uint64, error) {
+	res, err := (&restoring{client: client}).step(ctx, &messages.Restore{Action: messages.Restore_RESUME_RULES})
+	return res.GetId(), err
+}

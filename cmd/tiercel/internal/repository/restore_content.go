@@ -1,0 +1,182 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"tiercel/cluster/encoding"
+	"tiercel/cluster/keys"
+	"tiercel/cluster/release"
+	"tiercel/cluster/settings"
+	"tiercel/internal/data/backups"
+	"tiercel/messages"
+)
+
+// Each record becomes a part whose name follows from its content. So files that have shared a record share it again,
+// and a repeated restore finds what has arrived. A file with several records gets a further part that has them all.
+
+// partsPerCommand is the number of names in one FIND or APPEND.
+const partsPerCommand = 1024
+
+// partOf returns the name of a record's part.
+func partOf(e *messages.BackupEntry, r *messages.BackupFile_Record) string {
+	row := e.GetFile().Attributes
+	key := row.Encryption
+	return release.Hash(fmt.Sprintf("%x %v %q %d %d %q %x", r.Blob.Id, r.Encoding.Model(), e.Tenant, row.Tier,
+		key.GetMode(), key.GetKeyName(), key.GetVerifier()))
+}
+
+func (it *item) parts() (names []string) {
+	for _, record := range it.records {
+		names = append(names, partOf(it.BackupEntry, record))
+	}
+	return names
+}
+
+// prepare decides how a file is encrypted in this cluster, and replaces its records by the name of their part.
+func (r *restoring) prepare(ctx context.Context, it *item) error {
+	if _, known := r.rules[it.Tenant]; !known {
+		rulesOf := &messages.BackupCall{Kind: &messages.BackupCall_RulesOf{RulesOf: it.Tenant}}
+		answer, err := call(ctx, r.client, rulesOf, 0)
+		if err != nil {
+			return err
+		}
+		r.rules[it.Tenant] = answer.Rules
+	}
+	f, rule := it.GetFile(), encoding.For(r.rules[it.Tenant], it.Path)
+	encrypted := func(x *messages.BackupFile_Record) bool { return x.Encoding.GetKey() != 0 }
+	switch row := f.Attributes; {
+	case row.NeedsCustomerKey():
+		row.Digests = row.Digests.WithSHA256(nil) // no node can verify it
+	case row.Encryption == nil && row.SizeBytes > 0 && (rule.GetEncrypt() || slices.ContainsFunc(f.Records, encrypted)):
+		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
+	}
+	it.records, f.Records = f.Records, nil
+	if names := it.parts(); len(names) == 1 {
+		f.Part = names[0]
+	} else {
+		f.Part = release.Hash(names...)
+	}
+	return nil
+}
+
+// sendContent gives the cluster the parts of some files, and calls fail for those that it cannot have.
+func (r *restoring) sendContent(ctx context.Context, files []*item, fail func(*item, error)) error {
+	failures, err := r.sendRecords(ctx, files)
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(loaders)
+	joined := map[string]bool{}
+	for _, it := range files {
+		names, f := it.parts(), it.GetFile()
+		if i := slices.IndexFunc(names, func(name string) bool { return failures[name] != nil }); i >= 0 {
+			fail(it, failures[names[i]])
+		} else if len(names) > 1 && !joined[f.Part] {
+			joined[f.Part] = true
+			g.Go(func() error { return r.join(ctx, f, names) })
+		}
+	}
+	return g.Wait()
+}
+
+// sendRecords stores the records that the cluster lacks. It returns the errors of single records, by part.
+func (r *restoring) sendRecords(ctx context.Context, files []*item) (map[string]error, error) {
+	var all []*piece
+	failures := map[string]error{}
+	for _, it := range files {
+		for _, record := range it.records {
+			p, name := &piece{entry: it.BackupEntry, record: record}, partOf(it.BackupEntry, record)
+			if _, listed := failures[name]; listed {
+				r.Progress.Moved(int64(p.weight()))
+			} else {
+				all, failures[name] = append(all, p), nil
+			}
+		}
+	}
+	missing := func(add func(*piece) error) error {
+		for pieces := range slices.Chunk(all, partsPerCommand) {
+			find := &messages.Restore{Action: messages.Restore_FIND}
+			for _, p := range pieces {
+				find.Parts = append(find.Parts, partOf(p.entry, p.record))
+			}
+			res, err := r.step(ctx, find)
+			if err != nil || len(res.GetVerdicts()) != len(pieces) {
+				return cmp.Or(err, errAnswer)
+			}
+			for i, p := range pieces {
+				if res.Verdicts[i] != byte(messages.RestoreVerdict_RESTORE_NEEDED) {
+					r.Progress.Moved(int64(p.weight()))
+				} else if err := add(p); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	return failures, pipeline(ctx, missing, r.store, func(p *piece) error {
+		failures[partOf(p.entry, p.record)] = p.err
+		r.Progress.Moved(int64(p.weight()))
+		return nil
+	})
+}
+
+// store copies records from the target to the cluster.
+func (r *restoring) store(ctx context.Context, pieces []*piece) error {
+	if err := r.readPieces(ctx, pieces); err != nil {
+		return err
+	}
+	m, bytes, codedFrom := &messages.RestoreRecords{Name: r.name}, 0, settings.Defaults().ErasureMinBytes
+	for _, p := range pieces {
+		if p.err != nil {
+			continue
+		}
+		row, rule := p.entry.GetFile().Attributes, encoding.For(r.rules[p.entry.Tenant], p.entry.Path)
+		record := &messages.RestoreRecords_Record{
+			Part: partOf(p.entry, p.record), Tenant: p.entry.Tenant, Encoding: p.record.Encoding,
+			Piece: &messages.LinkPiece{Body: p.body, Crc32C: backups.Checksum(p.body)},
+			File:  &messages.FileRow{Tier: row.Tier, SizeBytes: row.SizeBytes, Encryption: row.Encryption},
+			Rule:  &messages.EncodingRule{Compress: rule.GetCompress()},
+		}
+		if row.SizeBytes >= codedFrom { // with a lower setting, a conversion follows
+			record.Rule.Erasure = rule.GetErasure()
+		}
+		m.Records, bytes = append(m.Records, record), bytes+len(p.body)
+	}
+	if bytes == 0 {
+		return nil
+	}
+	_, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Store{Store: m}}, bytes)
+	return err
+}
+
+// join builds the part of a file with several records.
+func (r *restoring) join(ctx context.Context, f *messages.BackupFile, names []string) error {
+	first := uint64(0)
+	for parts := range slices.Chunk(names, partsPerCommand) {
+		step := &messages.Restore{Action: messages.Restore_APPEND, Part: f.Part, First: first, Parts: parts}
+		if _, err := r.step(ctx, step); err != nil {
+			return err
+		}
+		first += uint64(len(parts))
+	}
+	if len(f.Attributes.SHA256()) == 0 {
+		return nil
+	}
+	return r.hash(ctx, f.Part)
+}
+
+// hash makes a node compute the SHA-256 of a part.
+func (r *restoring) hash(ctx context.Context, part string) error {
+	m := &messages.BackupCall{Kind: &messages.BackupCall_Hash{Hash: &messages.MultipartRef{Name: r.name, Part: part}}}
+	for {
+		if answer, err := call(ctx, r.client, m, 0); err != nil || !answer.Unfinished {
+			return err
+		}
+	}
+}

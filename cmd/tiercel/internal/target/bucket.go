@@ -1,0 +1,135 @@
+package target
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/time/rate"
+)
+
+const (
+	stallTimeout = 2 * time.Minute // without progress
+	// tries of a transfer. The library repeats failed requests, too, but not those that stall or break off.
+	tries = 3
+)
+
+// bucket is a target on an S3 service.
+type bucket struct {
+	client       *minio.Core
+	name, prefix string
+	limit        *rate.Limiter
+}
+
+func openBucket(location string, o Options, limit *rate.Limiter) (Target, error) {
+	b := &bucket{limit: limit}
+	b.name, b.prefix, _ = strings.Cut(strings.TrimRight(location, "/")+"/", "/")
+	endpoint := cmp.Or(o.Endpoint, o.Getenv("AWS_ENDPOINT_URL_S3"), o.Getenv("AWS_ENDPOINT_URL"),
+		"https://s3.amazonaws.com")
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
+		return nil, fmt.Errorf("the S3 endpoint %q must be http://HOST or https://HOST", endpoint)
+	}
+	keys := credentials.NewChainCredentials([]credentials.Provider{
+		&credentials.Static{Value: credentials.Value{
+			AccessKeyID: o.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: o.Getenv("AWS_SECRET_ACCESS_KEY"),
+			SessionToken: o.Getenv("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4,
+		}},
+		&credentials.FileAWSCredentials{}, &credentials.IAM{},
+	})
+	b.client, err = minio.NewCore(u.Host, &minio.Options{
+		Creds: keys, Secure: u.Scheme == "https",
+		Region: cmp.Or(o.Getenv("AWS_REGION"), o.Getenv("AWS_DEFAULT_REGION")),
+	})
+	return b, err
+}
+
+// transfer calls try until it succeeds or the service refuses. try must call moved while it makes progress.
+func transfer(ctx context.Context, try func(ctx context.Context, moved func()) error) (err error) {
+	for range tries {
+		watched, cancel := context.WithCancelCause(ctx)
+		timer := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no progress for %v", stallTimeout)) })
+		if err = try(watched, func() { timer.Reset(stallTimeout) }); err != nil {
+			err = cmp.Or(context.Cause(watched), err)
+		}
+		timer.Stop()
+		cancel(nil)
+		if err == nil || ctx.Err() != nil || errors.Is(err, ErrUnreadable) ||
+			minio.ToErrorResponse(err).StatusCode/100 == 4 {
+			break
+		}
+	}
+	return err
+}
+
+// Put implements Target. A bucket with object lock requires the MD5.
+func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
+	sum := md5.Sum(data)
+	return transfer(ctx, func(ctx context.Context, moved func()) error {
+		content := bytes.NewReader(data)
+		body := struct {
+			io.Reader
+			io.Seeker
+		}{&paced{content, ctx, b.limit, moved}, content}
+		_, err := b.client.PutObject(ctx, b.name, b.prefix+name, body, int64(len(data)),
+			base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+		return err
+	})
+}
+
+// ReadAt implements Target.
+func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int64) error {
+	var o minio.GetObjectOptions
+	unreadable := fmt.Errorf("%s is %w", name, ErrUnreadable)
+	if len(buf) == 0 || offset < 0 || o.SetRange(offset, offset+int64(len(buf))-1) != nil {
+		return unreadable
+	}
+	return transfer(ctx, func(ctx context.Context, moved func()) error {
+		body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, o)
+		if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == minio.InvalidRange {
+			return unreadable
+		} else if err != nil {
+			return err
+		}
+		defer body.Close()
+		if info.Size >= 0 && info.Size < int64(len(buf)) {
+			return unreadable
+		}
+		_, err = io.ReadFull(&paced{body, ctx, b.limit, moved}, buf)
+		return err
+	})
+}
+
+// List implements Target.
+func (b *bucket) List(ctx context.Context, dir string) (objects []Object, _ error) {
+	err := transfer(ctx, func(ctx context.Context, moved func()) error {
+		objects = nil
+		all := minio.ListObjectsOptions{Prefix: b.prefix + dir + "/", Recursive: true}
+		for o := range b.client.ListObjectsIter(ctx, b.name, all) {
+			if o.Err != nil {
+				return o.Err
+			}
+			objects = append(objects, Object{strings.TrimPrefix(o.Key, b.prefix), o.Size, o.LastModified})
+			moved()
+		}
+		return ctx.Err() // the listing ends silently then
+	})
+	return objects, err
+}
+
+// Delete implements Target.
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	return transfer(ctx, func(ctx context.Context, _ func()) error {
+		return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+}

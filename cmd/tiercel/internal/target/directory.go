@@ -1,0 +1,119 @@
+package target
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"syscall"
+
+	"golang.org/x/time/rate"
+)
+
+// directory is a target in the file system. No symbolic link leads out of it.
+type directory struct {
+	path  string
+	limit *rate.Limiter
+}
+
+// Unfinished ends the name of what an interrupted Put leaves in a directory.
+const Unfinished = ".tmp"
+
+// Put implements Target.
+func (d *directory) Put(ctx context.Context, name string, data []byte) error {
+	if err := os.MkdirAll(d.path, 0o700); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
+		return err
+	}
+	f, err := root.OpenFile(name+Unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	var content io.Reader = bytes.NewReader(data)
+	if d.limit.Limit() != rate.Inf {
+		content = &paced{content, ctx, d.limit, func() {}}
+	}
+	_, err = io.Copy(f, content)
+	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		_ = root.Remove(name + Unfinished) // otherwise a prune does
+		return err
+	}
+	err = root.Rename(name+Unfinished, name)
+	for ; err == nil && name != "."; name = path.Dir(name) {
+		err = syncDir(root, path.Dir(name))
+	}
+	return err
+}
+
+func syncDir(root *os.Root, name string) error {
+	f, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(f.Sync(), f.Close())
+}
+
+// ReadAt implements Target.
+func (d *directory) ReadAt(ctx context.Context, name string, buf []byte, offset int64) error {
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
+	if err == nil {
+		defer f.Close()
+		_, err = io.ReadFull(&paced{io.NewSectionReader(f, offset, int64(len(buf))), ctx, d.limit, func() {}}, buf)
+	}
+	if err == nil || ctx.Err() != nil || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) {
+		return err
+	}
+	return fmt.Errorf("%s is %w (%w)", name, ErrUnreadable, err)
+}
+
+// List implements Target.
+func (d *directory) List(ctx context.Context, dir string) (objects []Object, _ error) {
+	err := fs.WalkDir(os.DirFS(d.path), dir, func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			var info fs.FileInfo
+			if info, err = entry.Info(); err == nil {
+				objects = append(objects, Object{name, info.Size(), info.ModTime()})
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return cmp.Or(err, ctx.Err())
+	})
+	return objects, err
+}
+
+// Delete implements Target. It syncs, because a manifest must not come back after its packs are gone.
+func (d *directory) Delete(_ context.Context, name string) error {
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if strings.Count(name, "/") > 1 {
+		_ = root.Remove(path.Dir(name)) // it succeeds after the last pack of a backup
+		return nil
+	}
+	return syncDir(root, path.Dir(name))
+}
