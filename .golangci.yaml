@@ -4,7 +4,7 @@ version: "2"
 run:
   timeout: 20m
   allow-parallel-runners: true
-  build-tags: [grpcnotrace, partitions]
+  build-tags: [grpcnotrace, partitions, backup]
 linters:
   default: none
   enable:

@@ -26,7 +26,7 @@ SPECTRAL := 6.16.3
 SEED     ?= 1
 SEEDS    ?= $(if $(filter file,$(origin SEED)),100,1)
 $(if $(CLUSTER_SEEDS)$(ACTOR_SEEDS)$(LINK_SEEDS)$(SPACE_SEEDS)$(RELEASE_SEEDS),$(error every sim target takes SEEDS=N))
-MAX_BINARY_BYTES := 50000000
+MAX_BINARY_BYTES := 55000000
 # The last commit of format 1. drill-upgrade copies files from its program.
 OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # Packages that run on real threads, where the race detector pays.
@@ -94,7 +94,7 @@ ci:
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and SOAK_SEED repeats a run's random seeds.
 PARTS := sim-random sweeps lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
-	drill-upgrade drill-oidc kubernetes monitoring dashboard-test ml s3-conformance race fuzz planted
+	drill-upgrade drill-oidc drill-backup kubernetes monitoring dashboard-test ml s3-conformance race fuzz planted
 soak:
 	@.ci/soak $(PARTS)
 
@@ -243,6 +243,23 @@ drill-oidc: ml-env
 			ML_ENV=$(ML_ENV) go test -count=1 -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
 	else \
 		$(MISSING) "OIDC drills" "Node.js 20 and npm"; \
+	fi
+
+# A backup to MinIO, the loss of the cluster, and two restores. MINIO names a server that you installed yourself.
+MINIO ?= $(CURDIR)/bin/minio/bin/minio
+.PHONY: drill-backup minio
+drill-backup: minio
+	@if program=$$(command -v "$(MINIO)"); then \
+		MINIO=$$(realpath "$$program") go test -count=1 -timeout 20m -tags $(TAGS),backup -run TestBackup_ $(DRILLS); \
+	else \
+		$(MISSING) "backup drill" "micromamba, or a MinIO server in MINIO"; \
+	fi
+
+minio:
+	@if [ "$(MINIO)" = "$(CURDIR)/bin/minio/bin/minio" ] && [ ! -x "$(MINIO)" ]; then \
+		command -v micromamba >/dev/null || { $(MISSING) MinIO micromamba; exit; }; \
+		rm -rf bin/minio; \
+		micromamba create -q -y -p "$(CURDIR)/bin/minio" --override-channels -c conda-forge minio-server=2025.01.20; \
 	fi
 
 # The alert rules against their tests. Then all alerts and panels on a real Prometheus, while a drill hurts its cluster.

@@ -292,6 +292,11 @@ func (g *growth) putBatch(w *worker, batch uint64) (int64, string) {
 		body = append(g.appendPath(append(body, `{"path":"`...), n), `","data_base64":"`...)
 		body = append(appendContent(body, n), "\"}\n"...)
 	}
+	return postLines(w, body)
+}
+
+// postLines stores a batch in NDJSON.
+func postLines(w *worker, body []byte) (int64, string) {
 	a, err := w.conn.do(request{
 		method: "POST", path: "/api/v1/storage/batch?answer=failures", body: body,
 		header: "Content-Type: application/x-ndjson\r\n",

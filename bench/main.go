@@ -30,6 +30,7 @@ const usage = `usage: bench <command> [flags]
   disks      nodes with many disks: memory, idle CPU, throughput, repair (needs root)
   releases   the time to publish a release, and to load a model compared with curl
   hub        a push by huggingface_hub, compared with 'put --release'; a dataset of 100,000 files
+  backup     backup and restore with MinIO as the target, compared with restic
 
 bench <command> -h lists the flags.
 `
@@ -92,6 +93,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return releasesCommand(ctx, w, rest)
 	case "hub":
 		return hubCommand(ctx, w, rest)
+	case "backup":
+		return backupCommand(ctx, w, rest)
 	case "echo": // the baseline's child
 		return serveBare(echo, func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
 	case "floor": // the child of compare --floor

@@ -123,6 +123,7 @@ var allowed = map[string]string{
 	"POST /api/v1/storage/cluster/links/{name}/switch":  "A",
 	"POST /api/v1/storage/cluster/links/{name}/promote": "A",
 	"GET /api/v1/storage/cluster/links/{name}/files":    "A",
+	"POST /api/v1/storage/cluster/backup-calls":         "A",
 	"POST /api/v1/storage/cluster/link-calls":           "lLA",
 }
 

@@ -85,7 +85,8 @@ func TestAudit_EveryRouteThatChangesSomethingIsInItDoneAndRefused(t *testing.T) 
 			"1").Replace(request.PlainPattern(rt.Pattern))
 		for _, who := range []string{"all-admin", "all-ro"} {
 			w.do(rt.Method, url, nil, "Authorization: Bearer "+who)
-			if allowed[key] != "A" && rt.Audit == "" || rt.Needs.Open {
+			byRoute := allowed[key] == "A" && !strings.HasSuffix(key, "/backup-calls") // its handler audits the changes
+			if !byRoute && rt.Audit == "" || rt.Needs.Open {
 				continue
 			}
 			managed++

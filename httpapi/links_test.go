@@ -55,7 +55,7 @@ func (*fakeLinks) Conflicts(_ context.Context, _, after string, _ uint32) (*mess
 	return &messages.ListReply{Files: []*messages.ListedFile{{Path: "/c" + after}}, Next: "2"[len(after):]}, nil
 }
 
-func framed(call *messages.LinkCall) []byte {
+func framed(call messages.LinkMessage) []byte {
 	chunks, _, _ := messages.EncodeLink(call)
 	return bytes.Join(chunks, nil)
 }
@@ -78,6 +78,24 @@ func TestLinkCalls_ATokenReachesOnlyItsTenantAndChangesAreAudited(t *testing.T) 
 	require.Len(t, actions, 1)
 	a := <-actions
 	assert.Equal(t, []string{"acme-link", "dr", Done}, []string{a.Name, a.Subject, a.Outcome})
+}
+
+func TestBackupCalls_OnlyChangesAreAudited(t *testing.T) {
+	actions := make(chan Action, 8)
+	serve := func(context.Context, *messages.BackupCall) (*messages.BackupAnswer, error) {
+		return &messages.BackupAnswer{}, nil
+	}
+	w := guarded(t, Config{Backups: serve, Audit: func(a Action) { actions <- a }})
+	for _, action := range []messages.Restore_Action{messages.Restore_COMPARE, messages.Restore_RESUME_RULES} {
+		body := framed(&messages.BackupCall{
+			Kind: &messages.BackupCall_Restore{Restore: &messages.Restore{Action: action}},
+		})
+		r := w.do("POST", storageURL+"/cluster/backup-calls", bytes.NewReader(body), "Authorization: Bearer all-admin")
+		require.Equal(t, 200, r.status, "%s", r.body)
+	}
+	require.Len(t, actions, 1)
+	a := <-actions
+	assert.Equal(t, []string{"all-admin", "resumes the lifecycle rules", Done}, []string{a.Name, a.Detail, a.Outcome})
 }
 
 func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {

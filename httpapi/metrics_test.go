@@ -22,6 +22,7 @@ func (m *troubledMaster) Status(context.Context, ...string) (*messages.ClusterSt
 		State: "healthy", Unchecked: m.unchecked,
 		Cluster: &messages.ClusterRow{
 			Maintenance: []*messages.MaintenanceRow{{Host: "a"}}, Brake: &messages.StormBrake{Engaged: true},
+			LastBackup: &messages.SavedBackup{AtUnixMs: 1 << 43}, // in the future
 		},
 		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
 		Totals:   []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
@@ -85,7 +86,7 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
 		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
 		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
-		`hosts_in_maintenance 1`, `slow_links 2`, `disks{state="offline"} 1`,
+		`hosts_in_maintenance 1`, `slow_links 2`, `backup_age_seconds 0`, `disks{state="offline"} 1`,
 		`disk_state{disk="a.1",host="h",path="/mnt",state="failed",worker="a"} 1`,
 		`oldest_check_seconds{disk="a.1",host="h",path="/mnt",worker="a"} 23`,
 		`pairs{problem="cut"} 20`, `pairs{problem="slow"} 21`, `pairs{problem="saturated"} 22`,

@@ -90,6 +90,8 @@ type BackupManifest struct {
 	Packs           map[string]uint64      `protobuf:"bytes,9,rep,name=packs,proto3" json:"packs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the bytes that it needs of each; 0: only the hints in its index
 	Encrypted       bool                   `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	Contents        []byte                 `protobuf:"bytes,11,opt,name=contents,proto3" json:"contents,omitempty"` // a BackupContents; if it is encrypted, as an age file
+	Tier3           bool                   `protobuf:"varint,12,opt,name=tier3,proto3" json:"tier3,omitempty"`      // it includes tier 3
+	Finished        []string               `protobuf:"bytes,13,rep,name=finished,proto3" json:"finished,omitempty"` // the ids in the names of its packs whose backups are known to have ended
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -201,6 +203,20 @@ func (x *BackupManifest) GetContents() []byte {
 	return nil
 }
 
+func (x *BackupManifest) GetTier3() bool {
+	if x != nil {
+		return x.Tier3
+	}
+	return false
+}
+
+func (x *BackupManifest) GetFinished() []string {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
+}
+
 type BackupContents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -211,7 +227,7 @@ type BackupContents struct {
 	Keys          []*KeyVersion          `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                                         // that its content needs
 	NewestVersion uint64                 `protobuf:"varint,7,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"` // no file has a higher one
 	Leaves        []*BackupContents_Leaf `protobuf:"bytes,8,rep,name=leaves,proto3" json:"leaves,omitempty"`                                     // ascending
-	Unreadable    []string               `protobuf:"bytes,9,rep,name=unreadable,proto3" json:"unreadable,omitempty"`                             // the first of the files that are missing
+	Unreadable    []*BackupEntry         `protobuf:"bytes,9,rep,name=unreadable,proto3" json:"unreadable,omitempty"`                             // the first of the files that are missing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,7 +318,7 @@ func (x *BackupContents) GetLeaves() []*BackupContents_Leaf {
 	return nil
 }
 
-func (x *BackupContents) GetUnreadable() []string {
+func (x *BackupContents) GetUnreadable() []*BackupEntry {
 	if x != nil {
 		return x.Unreadable
 	}
@@ -1217,7 +1233,7 @@ const file_messages_backup_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
 	"\n" +
 	"recipients\x18\x02 \x01(\fR\n" +
-	"recipients\"\xb1\x03\n" +
+	"recipients\"\xe3\x03\n" +
 	"\x0eBackupManifest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -1232,11 +1248,13 @@ const file_messages_backup_proto_rawDesc = "" +
 	"\x05packs\x18\t \x03(\v2%.tiercel.v1.BackupManifest.PacksEntryR\x05packs\x12\x1c\n" +
 	"\tencrypted\x18\n" +
 	" \x01(\bR\tencrypted\x12\x1a\n" +
-	"\bcontents\x18\v \x01(\fR\bcontents\x1a8\n" +
+	"\bcontents\x18\v \x01(\fR\bcontents\x12\x14\n" +
+	"\x05tier3\x18\f \x01(\bR\x05tier3\x12\x1a\n" +
+	"\bfinished\x18\r \x03(\tR\bfinished\x1a8\n" +
 	"\n" +
 	"PacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x97\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb0\x03\n" +
 	"\x0eBackupContents\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
@@ -1245,9 +1263,9 @@ const file_messages_backup_proto_rawDesc = "" +
 	"\atenants\x18\x05 \x03(\tR\atenants\x12*\n" +
 	"\x04keys\x18\x06 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12%\n" +
 	"\x0enewest_version\x18\a \x01(\x04R\rnewestVersion\x127\n" +
-	"\x06leaves\x18\b \x03(\v2\x1f.tiercel.v1.BackupContents.LeafR\x06leaves\x12\x1e\n" +
+	"\x06leaves\x18\b \x03(\v2\x1f.tiercel.v1.BackupContents.LeafR\x06leaves\x127\n" +
 	"\n" +
-	"unreadable\x18\t \x03(\tR\n" +
+	"unreadable\x18\t \x03(\v2\x17.tiercel.v1.BackupEntryR\n" +
 	"unreadable\x1ak\n" +
 	"\x04Leaf\x12\x1b\n" +
 	"\tfirst_key\x18\x01 \x01(\fR\bfirstKey\x12\x19\n" +
@@ -1363,36 +1381,37 @@ var file_messages_backup_proto_depIdxs = []int32{
 	13, // 0: tiercel.v1.BackupManifest.packs:type_name -> tiercel.v1.BackupManifest.PacksEntry
 	17, // 1: tiercel.v1.BackupContents.keys:type_name -> tiercel.v1.KeyVersion
 	14, // 2: tiercel.v1.BackupContents.leaves:type_name -> tiercel.v1.BackupContents.Leaf
-	15, // 3: tiercel.v1.PackIndex.items:type_name -> tiercel.v1.PackIndex.Item
-	7,  // 4: tiercel.v1.BackupEntries.entries:type_name -> tiercel.v1.BackupEntry
-	8,  // 5: tiercel.v1.BackupEntry.settings:type_name -> tiercel.v1.BackupSettings
-	18, // 6: tiercel.v1.BackupEntry.access:type_name -> tiercel.v1.AccessRow
-	9,  // 7: tiercel.v1.BackupEntry.history:type_name -> tiercel.v1.BackupHistory
-	19, // 8: tiercel.v1.BackupEntry.bucket:type_name -> tiercel.v1.BucketRow
-	20, // 9: tiercel.v1.BackupEntry.versioning:type_name -> tiercel.v1.VersioningRow
-	21, // 10: tiercel.v1.BackupEntry.encoding:type_name -> tiercel.v1.EncodingRule
-	22, // 11: tiercel.v1.BackupEntry.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	10, // 12: tiercel.v1.BackupEntry.binding:type_name -> tiercel.v1.BackupBinding
-	12, // 13: tiercel.v1.BackupEntry.file:type_name -> tiercel.v1.BackupFile
-	23, // 14: tiercel.v1.BackupEntry.release:type_name -> tiercel.v1.Release
-	11, // 15: tiercel.v1.BackupEntry.quota:type_name -> tiercel.v1.BackupQuota
-	24, // 16: tiercel.v1.BackupSettings.settings:type_name -> tiercel.v1.Settings
-	25, // 17: tiercel.v1.BackupSettings.tiers:type_name -> tiercel.v1.TierRow
-	26, // 18: tiercel.v1.BackupHistory.clock:type_name -> tiercel.v1.VersionClock
-	27, // 19: tiercel.v1.BackupHistory.expired:type_name -> tiercel.v1.ExpiredRow
-	28, // 20: tiercel.v1.BackupBinding.row:type_name -> tiercel.v1.BindingRow
-	29, // 21: tiercel.v1.BackupFile.attributes:type_name -> tiercel.v1.FileRow
-	16, // 22: tiercel.v1.BackupFile.records:type_name -> tiercel.v1.BackupFile.Record
-	23, // 23: tiercel.v1.BackupFile.release:type_name -> tiercel.v1.Release
-	3,  // 24: tiercel.v1.BackupContents.Leaf.copies:type_name -> tiercel.v1.BlobRef
-	3,  // 25: tiercel.v1.PackIndex.Item.blob:type_name -> tiercel.v1.BlobRef
-	3,  // 26: tiercel.v1.BackupFile.Record.blob:type_name -> tiercel.v1.BlobRef
-	30, // 27: tiercel.v1.BackupFile.Record.encoding:type_name -> tiercel.v1.Encoding
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	7,  // 3: tiercel.v1.BackupContents.unreadable:type_name -> tiercel.v1.BackupEntry
+	15, // 4: tiercel.v1.PackIndex.items:type_name -> tiercel.v1.PackIndex.Item
+	7,  // 5: tiercel.v1.BackupEntries.entries:type_name -> tiercel.v1.BackupEntry
+	8,  // 6: tiercel.v1.BackupEntry.settings:type_name -> tiercel.v1.BackupSettings
+	18, // 7: tiercel.v1.BackupEntry.access:type_name -> tiercel.v1.AccessRow
+	9,  // 8: tiercel.v1.BackupEntry.history:type_name -> tiercel.v1.BackupHistory
+	19, // 9: tiercel.v1.BackupEntry.bucket:type_name -> tiercel.v1.BucketRow
+	20, // 10: tiercel.v1.BackupEntry.versioning:type_name -> tiercel.v1.VersioningRow
+	21, // 11: tiercel.v1.BackupEntry.encoding:type_name -> tiercel.v1.EncodingRule
+	22, // 12: tiercel.v1.BackupEntry.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	10, // 13: tiercel.v1.BackupEntry.binding:type_name -> tiercel.v1.BackupBinding
+	12, // 14: tiercel.v1.BackupEntry.file:type_name -> tiercel.v1.BackupFile
+	23, // 15: tiercel.v1.BackupEntry.release:type_name -> tiercel.v1.Release
+	11, // 16: tiercel.v1.BackupEntry.quota:type_name -> tiercel.v1.BackupQuota
+	24, // 17: tiercel.v1.BackupSettings.settings:type_name -> tiercel.v1.Settings
+	25, // 18: tiercel.v1.BackupSettings.tiers:type_name -> tiercel.v1.TierRow
+	26, // 19: tiercel.v1.BackupHistory.clock:type_name -> tiercel.v1.VersionClock
+	27, // 20: tiercel.v1.BackupHistory.expired:type_name -> tiercel.v1.ExpiredRow
+	28, // 21: tiercel.v1.BackupBinding.row:type_name -> tiercel.v1.BindingRow
+	29, // 22: tiercel.v1.BackupFile.attributes:type_name -> tiercel.v1.FileRow
+	16, // 23: tiercel.v1.BackupFile.records:type_name -> tiercel.v1.BackupFile.Record
+	23, // 24: tiercel.v1.BackupFile.release:type_name -> tiercel.v1.Release
+	3,  // 25: tiercel.v1.BackupContents.Leaf.copies:type_name -> tiercel.v1.BlobRef
+	3,  // 26: tiercel.v1.PackIndex.Item.blob:type_name -> tiercel.v1.BlobRef
+	3,  // 27: tiercel.v1.BackupFile.Record.blob:type_name -> tiercel.v1.BlobRef
+	30, // 28: tiercel.v1.BackupFile.Record.encoding:type_name -> tiercel.v1.Encoding
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_messages_backup_proto_init() }

@@ -71,7 +71,7 @@ const (
 // takes, and its error is returned. Malformed frames are invalid_argument.
 func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error {
 	head, n := protowire.ConsumeBytes(data)
-	fields := countFields(head, m.ProtoReflect().Descriptor())
+	fields := CountFields(head, m.ProtoReflect().Descriptor())
 	if n < 0 || fields > maxDecodedFields {
 		return errLinkFrames()
 	}
@@ -98,9 +98,9 @@ func errLinkFrames() error {
 	return model.Errorf(model.CodeInvalidArgument, "link", "the body is not a message of a linked cluster")
 }
 
-// countFields counts the nested messages and list items of an encoded message, up to its first malformed field. The
+// CountFields counts the nested messages and list items of an encoded message, up to its first malformed field. The
 // messages of links are not recursive, which bounds the depth.
-func countFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
+func CountFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
 	for {
 		number, kind, size := protowire.ConsumeField(data)
 		if size < 0 {
@@ -111,7 +111,7 @@ func countFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
 		case field.Message() != nil:
 			_, _, tag := protowire.ConsumeTag(data)
 			nested, _ := protowire.ConsumeBytes(data[tag:])
-			count += 1 + countFields(nested, field.Message())
+			count += 1 + CountFields(nested, field.Message())
 		case field.IsList():
 			count++
 		}

@@ -498,7 +498,7 @@ func (x *RestoreRecords) GetRecords() []*RestoreRecords_Record {
 
 type BackupAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Pieces        []*LinkPiece           `protobuf:"bytes,1,rep,name=pieces,proto3" json:"pieces,omitempty"` // of read: a body or an error for each extent
+	Pieces        []*LinkPiece           `protobuf:"bytes,1,rep,name=pieces,proto3" json:"pieces,omitempty"` // of read: a body or an error for each extent. Of store: the errors
 	Result        *CommandResult         `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
 	Rules         []*EncodingRule        `protobuf:"bytes,3,rep,name=rules,proto3" json:"rules,omitempty"`
 	Unfinished    bool                   `protobuf:"varint,4,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // of hash: repeat the call

@@ -62,3 +62,8 @@ func (x *FileRow) Saved() *FileRow {
 		Encryption: x.Encryption, SharedCharge: x.SharedCharge,
 	}
 }
+
+// Protects reports whether an entry is a setting that protects the files below it. A restore of such files needs it.
+func (x *BackupEntry) Protects() bool {
+	return x.GetBucket() != nil || x.GetVersioning() != nil || x.GetEncoding() != nil
+}

@@ -244,7 +244,7 @@ func (c *Client) answerError(k *call, resp *http.Response) *failure {
 func (k *call) waitsForMaster() bool {
 	for _, managing := range []string{"/cluster/", "/tiers", "/quotas", "/license"} {
 		if strings.HasPrefix(k.path, managing) {
-			return k.path == "/cluster/status"
+			return k.path == "/cluster/status" || k.path == "/cluster/backup" || k.path == "/cluster/backup-calls"
 		}
 	}
 	return true

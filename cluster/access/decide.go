@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 const opAuthorize = "authorize"
@@ -102,7 +103,7 @@ const (
 // allows it, and it is granted. Over S3, the bucket policy or an ACL can take the place of a grant. A change
 // in a staging area also needs the consent of its owner.
 func Decide(r *Request) Decision {
-	if !r.reachesTenant() {
+	if !r.reachesTenant() || r.Tenant == messages.RestoreTenant { // it has content of all tenants
 		return Decision{Explicit: true, cause: byTenant}
 	}
 	if model.StagingOf(r.Path) != "" && !r.stagingAllows() {

@@ -157,7 +157,8 @@ func (t tree) addWritten(path string, source *messages.FileRow, requested *messa
 	t.displace(path)
 	rule, locks := t.rules(path)
 	want := proto.CloneOf(source)
-	want.Version, want.Versioned, want.AgesFromMs = t.index, rule.GetState() == enabled, t.runningMs()
+	t.setVersion(want)
+	want.Versioned, want.AgesFromMs = rule.GetState() == enabled, t.runningMs()
 	want.FirstVersion, want.RestoredFrom, want.ReplacedStamp = 0, 0, 0
 	if !want.DeleteMarker {
 		want.Lock = lock.New(locks, requested, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
@@ -188,7 +189,8 @@ func (t tree) deleteVersion(m *messages.ChangeVersion) {
 	if row.Version == all[0].Version {
 		t.replicate(m.Path)
 		if len(all) > 1 && !all[1].DeleteMarker {
-			t.editVersion(m.Path, all[1], "version first_version replaced_stamp ages_from_ms", restamped(all[1]))
+			t.editVersion(m.Path, all[1], "version logged_at first_version replaced_stamp ages_from_ms",
+				restamped(all[1]))
 		}
 	}
 }
@@ -272,7 +274,8 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	if file.Lock != nil && locks != nil {
 		want.Lock = lock.Merge(want.Lock, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
 	}
-	want.FirstVersion, want.Version = want.VersionID(), t.index
+	want.FirstVersion = want.VersionID()
+	t.setVersion(want)
 	if rule == nil {
 		t.edit(file.Path, "-")
 		want.Versioned, want.StoredStamp, want.RestoredFrom = false, 0, 0

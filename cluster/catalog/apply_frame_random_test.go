@@ -73,10 +73,13 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 	}
 	focus := subjects[int(seed)%len(subjects)]
 	subjects = append(subjects, focus, focus, focus, focus, (*randomSite).files, (*randomSite).files)
-	for step := 1; step <= 600; step++ {
+	for step := 1; step <= 650; step++ {
 		s := oneOf(a, a, a, a, b)
 		s.tenant = siteTenants[s.some(4)/3]
 		s.peer.tenant = s.tenant
+		if step > 600 && step%15 == 1 { // from here on, versions differ from log indexes
+			s.restoreFiles()
+		}
 		oneOf(s, subjects...)(s)
 		if step%50 == 0 {
 			s.changeAccess(rand.New(rand.NewPCG(seed, uint64(step))))

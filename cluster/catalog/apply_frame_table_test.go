@@ -285,6 +285,7 @@ var frames = map[string]func(*frame){
 	},
 	"set_pin": frameFor(func(f *frame, m *messages.SetPin) {
 		f.mayIf(m.Release, "c", "expired_snapshot", elementFields("pins", m.Id, "-"))
+		f.mayIf(m.Saved != nil, "c", "last_backup keys.*.saved_in")
 		f.mayIf(m.Snapshot != 0, "c", elementFields("pins", m.Id, "snapshot"))
 		f.may("c", elementFields("pins", cmp.Or(m.Id, f.index), "+ expires_at_ms until_unix_ms"))
 	}),
@@ -303,6 +304,16 @@ var frames = map[string]func(*frame){
 			}
 		}
 	}),
+
+	// Restores.
+	"restore/BEGIN":        frameFor((*frame).restoreStep),
+	"restore/COMPARE":      frameFor((*frame).restoreStep),
+	"restore/FIND":         frameFor((*frame).restoreStep),
+	"restore/APPEND":       frameFor((*frame).restoreStep),
+	"restore/HASH":         frameFor((*frame).restoreStep),
+	"restore/INSTALL":      frameFor((*frame).restoreStep),
+	"restore/END":          frameFor((*frame).restoreStep),
+	"restore/RESUME_RULES": frameFor((*frame).restoreStep),
 
 	// Recovery.
 	"recover_catalog": frameFor(func(f *frame, m *messages.RecoverCatalog) {

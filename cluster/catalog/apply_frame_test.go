@@ -182,7 +182,7 @@ func (f *frame) violations() (found []string) {
 		before, after := f.changes[name].before, f.changes[name].after
 		fields := fieldsOutside(changedFields(before, after), allowed)
 		path, _, _ := strings.Cut(name, "\x01")
-		if row, _ := after.(*messages.FileRow); row.GetVersion() == f.index {
+		if row, _ := after.(*messages.FileRow); row.LogIndex() == f.index {
 			for _, c := range f.copies[path] {
 				if len(fields) > 0 {
 					before, after = withContent(c.row, f.valueBefore), withContent(row, f.ix.Get)

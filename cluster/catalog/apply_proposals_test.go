@@ -25,8 +25,8 @@ func TestRefuseAsked_LetsOtherNodesLogOnlyWhatGatewaysAskFor(t *testing.T) {
 		"abort_upload", "ack_audit",
 		"change_access", "change_bucket", "change_key", "change_link", "change_multipart",
 		"change_release", "change_version", "commit_upload", "compose_file", "delete_file", "mark_encrypted",
-		"move_directory", "move_file", "open_session", "put_file", "replace_record", "set_encoding", "set_lifecycle",
-		"set_versioning", "set_xet_entry", "stage_extents",
+		"move_directory", "move_file", "open_session", "put_file", "replace_record", "restore", "set_encoding",
+		"set_lifecycle", "set_versioning", "set_xet_entry", "stage_extents",
 	},
 		slices.Sorted(maps.Keys(allowed)))
 }

@@ -15,7 +15,7 @@ import (
 // recordEffects may add rows to the audit outbox, but neither change nor remove one.
 func (f *frame) recordEffects() {
 	if c := f.cmd; c.GetChangeRelease() != nil || c.GetChangeLink() != nil || c.GetExpire() != nil ||
-		c.GetEvict() != nil {
+		c.GetEvict() != nil || c.GetRestore().GetAction() == messages.Restore_INSTALL {
 		f.mayBelow("4/", "+")
 		f.may("5/", "*")
 	}

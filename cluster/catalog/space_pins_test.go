@@ -65,3 +65,32 @@ func TestBackupPin_ThatIsUnfinishedEndsSoonUnderANewMasterUnlessItIsRenewed(t *t
 	r.mustDo(setPin(&messages.SetPin{Id: unfinished}))
 	assert.EqualValues(t, 30_000, leftMs(0))
 }
+
+func TestBackupPin_ThatIsReleasedWithADelayLastsUntilItsLatestRenewal(t *testing.T) {
+	r := backupRig(t)
+	id := r.mustDo(setPin(&messages.SetPin{})).Id
+	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id + 1}))
+	renew := setPin(&messages.SetPin{Id: id, Release: true, AfterSeconds: 5})
+	for range 2 {
+		r.mustDo(renew)
+		r.pass(4 * time.Second)
+		assert.Len(t, r.c.Cluster().Pins, 1)
+	}
+	r.pass(2 * time.Second)
+	r.refusesFor("no_pin", renew)
+}
+
+func TestLastBackup_IsTheNewestCompleteOneAndPrefersTheWholeCluster(t *testing.T) {
+	r := backupRig(t)
+	report := func(id string, complete, whole bool) string {
+		r.mustDo(dated(2000, setPin(&messages.SetPin{Id: 1, Release: true, Saved: &messages.SavedBackup{
+			Id: id, Target: "/backups", AtUnixMs: 3000, Complete: complete, Whole: whole,
+		}})))
+		return r.c.Cluster().LastBackup.GetId()
+	}
+	assert.Equal(t, "tenant", report("tenant", true, false))
+	assert.Equal(t, "whole", report("whole", true, true))
+	assert.Equal(t, "whole", report("prefix", true, false))
+	assert.Equal(t, "whole", report("incomplete", false, true))
+	assert.EqualValues(t, 2000, r.c.Cluster().LastBackup.GetAtUnixMs(), "a date in the future")
+}

@@ -224,6 +224,14 @@ var costlyRequests = []func(m meter, dir string){
 		m.apply(moveDirectory("/m/moved/", dir, false))
 	},
 	func(m meter, dir string) { m.apply(moveDirectory(dir, costlyDirs[0], true)) },
+	func(m meter, dir string) {
+		m.must(restoreCommand(&messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: 1}))
+		install := &messages.Restore{Action: messages.Restore_INSTALL, Overwrite: true}
+		for n := range costlyFiles {
+			install.Entries = append(install.Entries, savedFile(costlyPath(dir, n), 1, 0))
+		}
+		require.NotEmpty(m.t, m.must(restoreCommand(install)).Verdicts)
+	},
 }
 
 // costlyUpload is the upload of fillUpload.

@@ -18,6 +18,9 @@ func CheckChange(m *messages.ChangeRelease) error {
 	if err := model.CheckTenant(m.GetTenant()); err != nil {
 		return err
 	}
+	if m.Restored != nil {
+		return invalid("only a restore publishes a saved record")
+	}
 	inDirectory := model.CheckReleaseDirectory(m.Directory)
 	if m.GetIfCurrent() != "" && model.CheckReleaseRef(m.GetIfCurrent()) != nil {
 		return invalid("if_current must be the name or the id of a release, or empty to require that none is current")

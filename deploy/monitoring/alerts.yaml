@@ -235,6 +235,13 @@ groups:
           summary: The archive of the catalog is more than five minutes behind.
           description: Run 'tiercel status' to see why it cannot be written.
 
+      - alert: TiercelBackupOld
+        expr: max by (job) (last_over_time(tiercel_cluster_backup_age_seconds[2m])) > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has no complete backup from the last two days.
+          description: Read the log of the scheduled backup, or run 'tiercel backup create --to TARGET'.
+
       - alert: TiercelLinkLags
         expr: max by (job, link) (last_over_time(tiercel_link_lag_seconds[2m])) > 900
         for: 10m

@@ -450,6 +450,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="TiercelArchiveLags"}', value: 1}
 
+  - name: BackupOld
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_backup_age_seconds{job="tiercel",instance="a"}
+        values: 172740 172800 172860 600
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="TiercelBackupOld"}', value: 1}
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+
   - name: LinkLags
     interval: 1m
     input_series:

@@ -57,6 +57,8 @@ func (r release) contents(p program, help string) files.Contents {
 		{Destination: "/etc/tiercel", Type: files.TypeDir},
 		{Source: r.settings, Destination: "/etc/tiercel/tiercel.yaml", Type: files.TypeConfigNoReplace},
 		{Source: "../systemd/tiercel.service", Destination: "/usr/lib/systemd/system/tiercel.service"},
+		{Source: "../systemd/tiercel-backup.service", Destination: "/usr/lib/systemd/system/tiercel-backup.service"},
+		{Source: "../systemd/tiercel-backup.timer", Destination: "/usr/lib/systemd/system/tiercel-backup.timer"},
 		{Source: "../systemd/sysusers.conf", Destination: "/usr/lib/sysusers.d/tiercel.conf"},
 		{Source: help + "/manual", Destination: "/usr/share/man/man1/tiercel.1.gz"},
 		{Source: help + "/bash", Destination: "/usr/share/bash-completion/completions/tiercel"},

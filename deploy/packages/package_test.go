@@ -41,7 +41,9 @@ func TestScripts_PassShellcheck(t *testing.T) {
 }
 
 func TestUnit_HasAnExposureOfAtMost15Of100(t *testing.T) {
-	run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=15", "../systemd/tiercel.service")
+	for _, unit := range []string{"tiercel.service", "tiercel-backup.service"} {
+		run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=15", "../systemd/"+unit)
+	}
 }
 
 func TestAsRoot_TheGuideSecuresAClusterInEightCommands(t *testing.T) {

@@ -16,7 +16,7 @@ const maxPauses = 32
 // Paused reports whether lifecycle rules must leave a path alone.
 func (c *State) Paused(tenant, path string) bool {
 	return slices.ContainsFunc(c.ClusterRow.GetPaused(), func(p *messages.PausedRules) bool {
-		return (p.Tenant == "" || p.Tenant == tenant) && strings.HasPrefix(path, p.Prefix)
+		return (p.Tenant == "" || p.Tenant == tenant) && strings.HasPrefix(path+"/", strings.TrimSuffix(p.Prefix, "/")+"/")
 	})
 }
 

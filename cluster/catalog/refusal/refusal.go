@@ -86,6 +86,8 @@ var refusals = map[Reason]refusal{
 	"restore_ended":    {model.CodeConflict, "another process has ended this restore, or it has expired; run it again"},
 	"restored_content": {model.CodeConflict, "its content is missing, or is not what the backup describes"},
 	"restore_linked":   {model.CodeConflict, "it is in the target of a link; restore it in the source"},
+	"restored_changed": {model.CodeConflict,
+		"its content is lost, and it has another tier or key than in the backup; delete it, and restore again"},
 	"has_versions": {model.CodeConflict,
 		"{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},
 	"admin_guard": {model.CodePermissionDenied,

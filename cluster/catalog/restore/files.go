@@ -15,6 +15,7 @@ import (
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -68,14 +69,15 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	}
 	tenant, path, saved, r := in.Tenant, s.pathOf(in), in.GetFile().Attributes, in.GetFile().Release
 	current := s.FileAt(namespace.FileKey(tenant, path))
-	switch {
+	switch _, lost := s.lostRow(in); {
+	case lost != nil:
 	case r != nil && s.NamedRelease(tenant, r.Directory, r.Name) != nil,
 		r != nil && s.Activation(tenant, r.Directory).GetRequest().GetFrom() == model.StagingOf(path):
 		return unchanged, nil // the entry of the release has the verdict
 	case saved.Old() && s.RuleFor(tenant, path) == nil:
 		return unversioned, nil
 	case saved.Old() && isSaved(s.Version(tenant, path, saved.VersionID()), saved),
-		!saved.Old() && isSaved(current, saved) && !s.lost(current):
+		!saved.Old() && isSaved(current, saved):
 		return unchanged, nil
 	case !saved.Old() && current != nil && !s.m.Overwrite:
 		return exists, nil
@@ -86,6 +88,45 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 }
 
 func (s step) lost(row *messages.FileRow) bool { return s.AnyVolumeFaulty() && s.Unreadable(row) }
+
+// lostRow returns the row and its key if the cluster has a saved version, but cannot read its content.
+func (s step) lostRow(in *messages.BackupEntry) (string, *messages.FileRow) {
+	if !s.AnyVolumeFaulty() {
+		return "", nil
+	}
+	path, saved, id := in.Path, in.GetFile().Attributes, uint64(0)
+	if r := in.GetFile().Release; r != nil {
+		path = release.FilesDir(r.Directory, s.NamedRelease(in.Tenant, r.Directory, r.Name).GetKey()) +
+			strings.TrimPrefix(path, r.Directory)
+	} else if saved.Old() {
+		id = saved.VersionID()
+	}
+	row := s.Version(in.Tenant, path, id)
+	if !isSaved(row, saved) || !s.Unreadable(row) {
+		return "", nil
+	}
+	return namespace.RowKey(in.Tenant, path, row), row
+}
+
+// refill gives a row whose content is lost the records of a part. Nothing else changes, so it needs no overwrite.
+func (s step) refill(key string, row, part *messages.FileRow) (verdict, *result) {
+	switch stored := row.SHA256(); {
+	case row.Tier != part.Tier, !part.Encryption.Satisfies(row.Encryption),
+		row.NeedsCustomerKey() != part.NeedsCustomerKey():
+		return 0, refusal.New("restored_changed")
+	case len(stored) == 0 || row.NeedsCustomerKey():
+	case len(part.SHA256()) == 0:
+		return unhashed, nil
+	case !bytes.Equal(stored, part.SHA256()):
+		return 0, refusal.New("restored_content")
+	}
+	s.ReleaseFile(row)
+	row.Extents, row.Manifest, row.ManifestExtents = part.Extents, part.Manifest, part.ManifestExtents
+	row.Encryption = part.Encryption
+	s.Share(row)
+	s.SetRow(key, row)
+	return done, nil
+}
 
 func (s step) readOnly(tenant, path string) bool {
 	l := s.LinkOver(tenant, path)
@@ -102,13 +143,17 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	if part == nil {
 		return v, refused
 	}
+	if key, row := s.lostRow(in); row != nil {
+		return s.refill(key, row, part)
+	}
 	newest, current := s.Newest(tenant, path), s.FileAt(namespace.FileKey(tenant, path))
 	var freed quota.Usage
 	switch {
 	case saved.Old() && !s.fitsHistory(tenant, path, saved, newest):
 		return exists, nil
 	case saved.Old():
-	case newest.LogIndex() == s.e.Index: // an entry gives a path only one new version
+	case newest.LogIndex() == s.e.Index, // an entry gives a path only one new version
+		in.GetFile().Release == nil && s.CheckIdle(tenant, path) != nil: // an activation would take it for an old file
 		return later, nil
 	case !s.m.Overwrite && s.Displaced(tenant, path, current).GetSizeBytes() > 0: // the old null version
 		return exists, nil

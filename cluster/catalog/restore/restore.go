@@ -148,8 +148,8 @@ func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *resul
 			v, refused = decide(in)
 		}
 		if refused.GetCode() != "" {
-			v, res.Refusal = messages.RestoreVerdict_RESTORE_REFUSED, refused
-			refused.Message = "" // a session stores the result, and sentences are not part of the state
+			v = messages.RestoreVerdict_RESTORE_REFUSED
+			res.Refusal = &messages.CommandResult_Refusal{Code: refused.Code, Details: refused.Details}
 		}
 		if v != later {
 			res.Verdicts = append(res.Verdicts, byte(v))
@@ -168,14 +168,25 @@ func (s step) check(in *messages.BackupEntry) *result {
 	case in.GetSettings() != nil, in.GetAccess() != nil:
 	case model.CheckTenant(in.GetTenant()) != nil:
 		return refusal.New("bad_tenant")
-	case !strings.HasPrefix(in.Path, s.m.Prefix) || len(in.Path) > model.MaxStoredPathBytes:
+	case !strings.HasPrefix(in.Path, s.m.Prefix) && !s.isAbove(in), len(in.Path) > model.MaxStoredPathBytes:
 		return refusal.New("bad_path")
 	}
 	return nil
 }
 
+// isAbove reports whether an entry is a setting that the prefix inherits.
+func (s step) isAbove(in *messages.BackupEntry) bool {
+	return in.Protects() && in.Path != s.m.Prefix && strings.HasPrefix(s.m.Prefix, in.Path)
+}
+
 // install applies one entry. A result without a code is no refusal.
 func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
+	if s.isAbove(in) { // it must not change what applies to other files
+		if s.Has(namespace.FileKey(in.Tenant, in.Path)) {
+			return unchanged, nil
+		}
+		s.m = &messages.Restore{Prefix: s.m.Prefix}
+	}
 	switch k := in.Kind.(type) {
 	case *messages.BackupEntry_Settings:
 		return s.settings(k.Settings), nil
@@ -200,7 +211,7 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	default:
 		return 0, refusal.BadField("entry")
 	}
-	if v != unchanged {
+	if v == done || v == adapted || v != unchanged && in.GetRelease() != nil { // a release may lack only a ref
 		s.PauseRules(in.Tenant, s.m.Prefix)
 	}
 	return v, refused

@@ -111,9 +111,12 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	case messages.AccessKind_ACCESS_SEALING_KEY: // without a number it only opens secrets, until they are resealed
 		row.Name = "restored-" + table.Hex(row.Id, 16)
 	}
-	if have := table.Access.Get(s, access.RowKey(row)); have != nil && have.Id != row.Id {
+	switch have := table.Access.Get(s, access.RowKey(row)); {
+	case have.GetRevocations() != nil:
+		return s.mergeRevocations(have, row.GetRevocations())
+	case have != nil && have.Id != row.Id:
 		return exists, nil
-	} else if have != nil {
+	case have != nil:
 		return unchanged, nil
 	}
 	row.Version, row.RemoveAtMs, row.Suspended = 0, 0, access.Suspendable(access.KindOf(row))
@@ -122,6 +125,20 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 		return unchanged, nil
 	}
 	return done, res
+}
+
+// mergeRevocations adds the revoked people whom the cluster's row lacks.
+func (s step) mergeRevocations(row *messages.AccessRow, saved *messages.RevocationsRow) (verdict, *result) {
+	list, known := row.GetRevocations(), map[string]bool{}
+	for _, r := range list.Entries {
+		known[r.Person] = true
+	}
+	added := slices.DeleteFunc(saved.GetEntries(), func(r *messages.Revocation) bool { return known[r.Person] })
+	if len(added) == 0 {
+		return unchanged, nil
+	}
+	list.Entries = append(list.Entries, added...)
+	return done, s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
 }
 
 // settings restores the settings and tiers that the operator of this cluster has not changed.

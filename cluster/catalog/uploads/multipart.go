@@ -26,8 +26,11 @@ func (u *multipart) partName(part string) string {
 }
 
 // checkEncryption rejects a part or a file that lacks the encryption with which its upload began. An upload without one
-// follows its rule, which never has a customer's key.
+// follows its rule, which never has a customer's key. That of a restore has the records of many files.
 func (u *multipart) checkEncryption(file *messages.FileAttributes) *messages.CommandResult {
+	if u.tenant == messages.RestoreTenant {
+		return nil
+	}
 	if !file.Encryption.Satisfies(u.File.Encryption) ||
 		file.Encryption.Request().Mode == model.WithCustomerKey && !u.File.NeedsCustomerKey() {
 		return refusal.New("other_encryption")

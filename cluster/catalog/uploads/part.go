@@ -167,11 +167,12 @@ func (c *State) AppendParts(
 		old != nil && (old.Manifest == 0 || c.Sharers(old.Manifest) > 0): // a file's manifest must not grow
 		return refusal.BadField("parts")
 	}
-	file := &messages.FileAttributes{Tier: old.GetTier(), SizeBytes: old.GetSizeBytes()}
+	file := &messages.FileAttributes{Tier: old.GetTier(), SizeBytes: old.GetSizeBytes(), Encryption: old.GetEncryption()}
 	var extents []*messages.Extent
 	for _, name := range sources {
 		source := table.Parts.Get(c, u.partName(name))
-		if len(source.GetExtents()) != 1 || source.Tier != cmp.Or(file.Tier, source.Tier) {
+		if len(source.GetExtents()) != 1 ||
+			file.Tier != 0 && (source.Tier != file.Tier || !table.SameRow(source.Encryption, file.Encryption)) {
 			return refusal.New("restored_content")
 		}
 		file.Tier, file.Encryption, file.SizeBytes = source.Tier, source.Encryption, file.SizeBytes+source.SizeBytes

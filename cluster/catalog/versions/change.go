@@ -74,7 +74,7 @@ func (c *State) rollBack(e core.Entry, tenant string, steps []*messages.ChangeVe
 	if refused := c.checkRollBack(tenant, steps); refused != nil {
 		return refused
 	}
-	res := &messages.CommandResult{Version: e.Index}
+	res := &messages.CommandResult{Version: c.VersionAt(e.Index)}
 	for _, step := range steps {
 		switch row, current := c.Version(tenant, step.Path, step.VersionId), c.Version(tenant, step.Path, 0); {
 		case row == nil:

@@ -5,10 +5,10 @@ set -e
 case $1 in
 remove | 0)
 	if [ -d /run/systemd/system ]; then
-		systemctl stop tiercel.service
+		systemctl stop tiercel-backup.timer tiercel-backup.service tiercel.service
 	fi
 	if command -v systemctl >/dev/null; then
-		systemctl --no-reload disable tiercel.service || true
+		systemctl --no-reload disable tiercel-backup.timer tiercel.service || true
 	fi
 	;;
 esac

@@ -32,7 +32,8 @@ EOF
 
 /run/packages/old/install.sh /run/packages/old
 [ ! -e /var/lib/tiercel ] || fail "installing created data"
-[ -z "$(systemd-analyze verify --recursive-errors=no tiercel.service 2>&1 | tee /dev/stderr || echo failed)" ]
+[ -z "$(systemd-analyze verify --recursive-errors=no tiercel.service tiercel-backup.{service,timer} 2>&1 |
+	tee /dev/stderr || echo failed)" ]
 manual=$(zcat /usr/share/man/man1/tiercel.1.gz | groff -k -man -Tascii -P-cbou)
 [[ $manual == *$'\n   tiercel certs init-ca\n'* && $manual == *'--data-dir DIR'* ]] || fail "the manual is incomplete"
 bash -c '. /usr/share/bash-completion/completions/tiercel && complete -p tiercel'
@@ -61,8 +62,8 @@ kill "$node"
 wait "$node"
 if [ "$1" = deb ]; then dpkg --purge tiercel; else rpm --erase tiercel; fi
 [[ ! -e /usr/bin/tiercel && ! -e /usr/share/doc/tiercel ]] || fail "files are left"
-grep -q 'stop tiercel' /run/systemctl.log || fail "removal did not stop the service"
-grep -q 'disable tiercel' /run/systemctl.log || fail "removal did not disable the service"
+grep -q 'stop .*timer.* tiercel.service' /run/systemctl.log || fail "removal did not stop the service"
+grep -q 'disable .*timer tiercel.service' /run/systemctl.log || fail "removal did not disable the service"
 [ "$(stat -c %U /var/lib/tiercel/node.yaml tokens.yaml)" = $'tiercel\ntiercel' ] || fail "removal lost data or the user"
 
 /run/packages/new/install.sh /run/packages/new

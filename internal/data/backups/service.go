@@ -26,7 +26,7 @@ type Cluster interface {
 	ReadBody(context.Context, *messages.Extent) ([]byte, error)
 	HoldsKey(ctx context.Context, id uint64) error
 	EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error)
-	PutRecords(context.Context, *messages.RestoreRecords) error
+	PutRecords(context.Context, *messages.RestoreRecords) ([]*messages.LinkPiece, error)
 	Restore(context.Context, *messages.Restore) (*messages.CommandResult, error)
 }
 
@@ -53,7 +53,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 	case *messages.BackupCall_RulesOf:
 		answer.Rules, err = s.Cluster.EncodingRules(ctx, k.RulesOf)
 	case *messages.BackupCall_Store:
-		err = s.store(ctx, k.Store)
+		answer.Pieces, err = s.store(ctx, k.Store)
 	case *messages.BackupCall_Hash:
 		answer.Unfinished, err = s.hash(ctx, k.Hash)
 	case *messages.BackupCall_Restore:
@@ -113,15 +113,15 @@ func (s *Service) checkKeys(ctx context.Context, keys []*messages.KeyVersion) er
 	return nil
 }
 
-func (s *Service) store(ctx context.Context, m *messages.RestoreRecords) error {
+func (s *Service) store(ctx context.Context, m *messages.RestoreRecords) ([]*messages.LinkPiece, error) {
 	total := 0
 	for _, r := range m.Records {
 		body := r.Piece.GetBody()
 		if total += max(len(body), int(r.Encoding.GetContentBytes())); total > MaxCallBytes || len(body) == 0 {
-			return errInvalid
+			return nil, errInvalid
 		}
 		if Checksum(body) != r.Piece.Crc32C {
-			return model.Errorf(model.CodeUnavailable, "restore", "a record was damaged on the way; try again")
+			return nil, model.Errorf(model.CodeUnavailable, "restore", "a record was damaged on the way; try again")
 		}
 	}
 	return s.Cluster.PutRecords(ctx, m)

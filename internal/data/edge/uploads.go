@@ -86,7 +86,8 @@ func (c *Client) HoldsKey(ctx context.Context, id uint64) error {
 }
 
 // PutRecords stores records of a backup as parts of a restore's upload, unless these exist. It takes over their bodies.
-func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) error {
+// It returns a piece for each record, with an error if that one is malformed or lacks its key.
+func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) (out []*messages.LinkPiece, _ error) {
 	batch := &messages.PutBatch{Header: &messages.Header{}}
 	for _, r := range m.Records {
 		ref := &messages.MultipartRef{Name: m.Name, Part: r.Part}
@@ -96,12 +97,18 @@ func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) err
 			Erasure: r.Rule.GetErasure(), Encryption: r.File.GetEncryption(),
 			Conditions: &messages.Conditions{MustNotExist: true},
 		}}
+		var err error
 		if r.Encoding.Model().Key != model.CustomerKeyID || !r.File.NeedsCustomerKey() {
-			if err := c.recode(ctx, r, put); err != nil {
-				return err
-			}
+			err = c.recode(ctx, r, put)
 		}
-		batch.Items = append(batch.Items, put)
+		switch code := model.CodeOf(err); {
+		case err == nil:
+			batch.Items = append(batch.Items, put)
+		case !lacksKey(model.ReasonOf(err)) && code != model.CodeCorrupt && code != model.CodeInvalidArgument &&
+			code != model.CodePermissionDenied:
+			return nil, err
+		}
+		out = append(out, &messages.LinkPiece{Error: messages.FromError(err).GetMessage()})
 	}
 	replies, err := c.sendBatch(ctx, batch)
 	for _, reply := range replies {
@@ -109,7 +116,7 @@ func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) err
 			err = cmp.Or(err, failed)
 		}
 	}
-	return err
+	return out, err
 }
 
 // recode gives a saved record the active version of its key. The saved version may be retired, or unknown here.

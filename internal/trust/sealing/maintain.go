@@ -107,7 +107,7 @@ func lacks(table *access.Table, row *messages.AccessRow, cause error) []*message
 	text := fmt.Sprintf("this node cannot decrypt %s without the sealing key %s: %v",
 		warning.NamedOf(names, len(rows)), row.Name, cause)
 	if errors.Is(cause, errLost) {
-		text += ". Replace them, or restart one node with a copy of " + FileName + " in its data directory"
+		text += ". Replace them, or stop one node, append a copy of " + FileName + " to its own, and start it"
 	}
 	return warning.SealingKeyMissing.Each(text)
 }

@@ -52,6 +52,7 @@ type creating struct {
 	tree     treeWriter
 	contents *messages.BackupContents
 
+	pin     *pin
 	hinted  map[string]bool // packs whose hints it has used; only produce changes it
 	keys    map[uint64]bool
 	tenants map[string]bool
@@ -69,7 +70,7 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 	if err != nil {
 		return Created{}, err
 	}
-	m := &messages.BackupManifest{AtUnixMs: time.Now().UnixMilli(), Encrypted: salt != nil}
+	m := &messages.BackupManifest{AtUnixMs: time.Now().UnixMilli(), Encrypted: salt != nil, Tier3: o.Tier3}
 	if o.Scope != (Scope{}) {
 		m.Scope = salted(salt, []byte(o.String()))
 	}
@@ -83,6 +84,7 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 	if err != nil {
 		return Created{}, err
 	}
+	c.pin = pin
 	if err := c.save(ctx, earlier, recipients); err != nil {
 		_ = pin.release(nil) // otherwise it expires
 		return Created{}, err
@@ -136,6 +138,9 @@ func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest
 		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or only one side "+
 			"has one; give the same --recipient as for the first of them, or use a new target", c.Name)
 	case owner == nil:
+		if last := c.export.cluster.LastBackup; last.GetTarget() == c.Name && len(earlier) == 0 {
+			c.Note("warning: %s is empty, although the backup %s went there; is it mounted?", c.Name, last.Id)
+		}
 		return c.put(ctx, ownerDir, c.Id, own)
 	}
 	return nil
@@ -146,8 +151,8 @@ func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest
 func dropSparse(packs map[string]target.Object, earlier []*messages.BackupManifest) {
 	used, seen := map[string]uint64{}, map[string]bool{}
 	for _, m := range slices.Backward(earlier) {
-		if !seen[string(m.Scope)] {
-			seen[string(m.Scope)] = true
+		if !seen[seriesOf(m)] {
+			seen[seriesOf(m)] = true
 			for name, bytes := range m.Packs {
 				used[name] += bytes
 			}
@@ -183,6 +188,7 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	for name := range c.hinted {
 		c.Packs[name] += 0
 	}
+	c.Finished = finishedAmong(c.Packs, earlier)
 	c.Keys = slices.DeleteFunc(c.export.cluster.Keys, func(v *messages.KeyVersion) bool { return !c.keys[v.Id] })
 	c.NeedsSealingFile, c.Links = c.export.needsFile && c.contents.Prefix == "", c.export.links
 	delete(c.tenants, "")
@@ -267,6 +273,10 @@ func (c *creating) produce(add func(*piece) error) error {
 func (c *creating) load(ctx context.Context, pieces []*piece) error {
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.extent == nil })
 	for try := 0; try < readTries && len(pieces) > 0; try++ {
+		if try > 0 && model.CodeOf(c.pin.renew(ctx)) == model.CodeNotFound {
+			return model.Errorf(model.CodeConflict, "", "the pin of this backup has expired or was released, and "+
+				"content has moved since; run the backup again, and it continues")
+		}
 		time.Sleep(time.Duration(try) * readPause)
 		read, bytes := &messages.ManifestRow{}, 0
 		for _, p := range pieces {
@@ -312,7 +322,7 @@ func (c *creating) endEntry(e *messages.BackupEntry) error {
 			c.Note("%s cannot be read, and is not in the backup: %v", describe(e), c.failure)
 			c.failure, c.UnreadableFiles = nil, c.UnreadableFiles+1
 			if len(c.contents.Unreadable) < maxUnreadable {
-				c.contents.Unreadable = append(c.contents.Unreadable, describe(e))
+				f.Records, f.Attributes.Meta, c.contents.Unreadable = nil, nil, append(c.contents.Unreadable, e)
 			}
 			return nil
 		}

@@ -116,9 +116,7 @@ func (x *export) addRow(key string, m proto.Message) {
 
 // add keeps an entry of the scope, or a rule above it.
 func (x *export) add(e *messages.BackupEntry) {
-	inherited := e.GetBucket() != nil || e.GetVersioning() != nil || e.GetEncoding() != nil ||
-		e.GetLifecycle() != nil || e.GetHistory() != nil
-	above := inherited && x.scope.has(e.Tenant, x.scope.Prefix) && strings.HasPrefix(x.scope.Prefix, e.Path)
+	above := (e.GetLifecycle() != nil || e.GetHistory() != nil) && x.scope.isBelow(e)
 	if e.Kind == nil || e.Tenant == model.SystemTenant || !x.scope.includes(e) && !above {
 		return
 	}

@@ -43,6 +43,7 @@ type extracting struct {
 	root *os.Root
 
 	file    *os.File // the one that is being written, or nil
+	partial string   // its name
 	size    uint64
 	crc     uint32
 	failure error
@@ -72,15 +73,21 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return err
 	}, x.load, x.consume)
 	if x.file != nil {
-		_, _ = x.file.Close(), os.Remove(x.file.Name()) // the next run replaces it
+		_, _ = x.file.Close(), root.Remove(x.partial) // the next run replaces it
 	}
 	x.Failed += lost
-	b.nameUnsaved(o.Scope, &x.Tally)
+	b.nameUnsaved(o.Scope, true, &x.Tally)
 	if err == nil && x.Tally == (Tally{}) {
 		err = b.errNothing(o.Scope)
 	}
 	x.Tally.Backup = b.Manifest.Id
 	return x.Tally, err
+}
+
+// isPlain reports whether an entry is a current file of a directory.
+func isPlain(e *messages.BackupEntry) bool {
+	f := e.GetFile()
+	return f != nil && f.Release == nil && !f.Attributes.Old() && !release.IsMarker(e.Path)
 }
 
 // nameOf returns the name of a file in the directory.
@@ -95,7 +102,7 @@ func unfinishedName(name string) string {
 
 func (x *extracting) produce(e *messages.BackupEntry, add func(*piece) error) error {
 	f := e.GetFile()
-	if f == nil || f.Release != nil || f.Attributes.Old() || release.IsMarker(e.Path) {
+	if !isPlain(e) {
 		return nil
 	}
 	x.Progress.Found(1, int64(f.Attributes.SizeBytes))
@@ -230,7 +237,7 @@ func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
 	}
 	_ = x.root.Remove(unfinishedName(name)) // of a killed run; otherwise the next line fails
 	x.file, err = x.root.OpenFile(unfinishedName(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	x.size, x.crc = 0, 0
+	x.partial, x.size, x.crc = unfinishedName(name), 0, 0
 	return err
 }
 

@@ -16,10 +16,12 @@ import (
 	"tiercel/messages"
 )
 
-// Policy says which backups a prune keeps. It applies to the backups of each scope separately.
+// Policy says which backups a prune keeps. It applies to each series separately.
 type Policy struct {
 	Last   int           // the newest ones that are complete; at least one stays
 	Within time.Duration // all that are younger
+	// Exclusive promises that no backup runs. The prune then writes nothing, and so works on a full target.
+	Exclusive bool
 }
 
 // Pruned is the outcome of Prune.
@@ -37,16 +39,35 @@ const runningFor = time.Hour
 // leftPattern also matches what an interrupted write has left.
 var leftPattern = regexp.MustCompile(strings.TrimSuffix(packPattern.String(), "$") + `(\.tmp)?$`)
 
-// expired returns the ids of the backups that a policy removes. A backup that lacks files or packs never counts, so it
-// cannot displace a good one.
+// seriesOf is equal for backups that can replace each other.
+func seriesOf(m *messages.BackupManifest) string { return fmt.Sprint(m.Scope, m.Tier3) }
+
+// finishedAmong returns the ids in the names of packs whose backups have a manifest, or had one before a prune.
+func finishedAmong[T any](packs map[string]T, all []*messages.BackupManifest) (ids []string) {
+	unknown := map[string]bool{}
+	for name := range packs {
+		unknown[path.Dir(name)] = true
+	}
+	for _, m := range all {
+		for _, id := range append([]string{m.Id}, m.Finished...) {
+			if unknown[id] {
+				ids, unknown[id] = append(ids, id), false
+			}
+		}
+	}
+	return ids
+}
+
+// expired returns the ids of the backups that a policy removes. One that is empty, or lacks files or packs, never
+// counts, so it cannot displace a good one.
 func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target.Object, now time.Time) []string {
 	ids, good := []string{}, map[string]int{}
 	for _, m := range slices.Backward(all) {
 		young := p.Within > 0 && now.Sub(time.UnixMilli(m.AtUnixMs)) <= p.Within
-		if good[string(m.Scope)] >= max(p.Last, 1) && !young {
+		if good[seriesOf(m)] >= max(p.Last, 1) && !young {
 			ids = append(ids, m.Id)
-		} else if m.UnreadableFiles == 0 && hasPacks(m, usable) {
-			good[string(m.Scope)]++
+		} else if m.Files > 0 && m.UnreadableFiles == 0 && hasPacks(m, usable) {
+			good[seriesOf(m)]++
 		}
 	}
 	return ids
@@ -64,18 +85,29 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 	if err != nil {
 		return out, err
 	}
+	intact, err := r.usablePacks(ctx, damagedDir)
+	if err != nil {
+		return out, err
+	}
 	out.Removed = policy.expired(all, usable, time.Now())
-	garbage, err := r.finishedPacks(ctx, all)
+	garbage, err := r.finishedPacks(ctx, all, policy.Exclusive)
 	if err != nil {
 		return out, err
 	}
 	all = slices.DeleteFunc(all, func(m *messages.BackupManifest) bool { return slices.Contains(out.Removed, m.Id) })
 	for _, m := range all {
 		out.Kept = append(out.Kept, m.Id)
+		if m.UnreadableFiles > 0 && m == all[len(all)-1] {
+			r.Note("warning: the backup %s lacks unreadable files, so it replaces no older one; "+
+				"restore or delete those files in the cluster", m.Id)
+		}
+		if !hasPacks(m, intact) { // any newer pack may have its replacements
+			maps.DeleteFunc(garbage, func(name string, _ []target.Object) bool { return name > m.Id })
+		}
 	}
 	spare(garbage, all)
 	if !dryRun {
-		err = r.remove(ctx, out.Removed, garbage)
+		err = r.remove(ctx, out.Removed, garbage, policy.Exclusive)
 	}
 	for _, objects := range garbage {
 		out.Packs++
@@ -102,7 +134,7 @@ func (r *Repository) allManifests(ctx context.Context) ([]*messages.BackupManife
 
 // finishedPacks returns the objects of each pack, except for backups that are running or can still be continued.
 func (r *Repository) finishedPacks(
-	ctx context.Context, all []*messages.BackupManifest,
+	ctx context.Context, all []*messages.BackupManifest, exclusive bool,
 ) (map[string][]target.Object, error) {
 	packs, active := map[string][]target.Object{}, map[string]bool{}
 	for _, dir := range []string{indexDir, packsDir} {
@@ -113,17 +145,17 @@ func (r *Repository) finishedPacks(
 		for name, o := range objects {
 			name, id := strings.TrimSuffix(name, target.Unfinished), path.Dir(name)
 			packs[name] = append(packs[name], o)
-			active[id] = active[id] || id > all[len(all)-1].Id || time.Since(o.Modified) < runningFor
+			active[id] = active[id] || id > all[len(all)-1].Id || !exclusive && time.Since(o.Modified) < runningFor
 		}
 	}
-	for _, m := range all {
-		delete(active, m.Id)
-		for name := range m.Packs { // a later backup has continued it, or its manifest was pruned
-			delete(active, path.Dir(name))
-		}
+	for _, id := range finishedAmong(packs, all) {
+		delete(active, id)
 	}
-	maps.DeleteFunc(packs, func(name string, _ []target.Object) bool { return active[path.Dir(name)] })
-	return packs, nil
+	condemned, err := r.noticed(ctx, condemnedDir) // by a prune that was interrupted
+	maps.DeleteFunc(packs, func(name string, _ []target.Object) bool {
+		return active[path.Dir(name)] && !condemned[name]
+	})
+	return packs, err
 }
 
 func spare(garbage map[string][]target.Object, needing []*messages.BackupManifest) {
@@ -135,7 +167,9 @@ func spare(garbage map[string][]target.Object, needing []*messages.BackupManifes
 }
 
 // remove deletes manifests, and then those of some packs that no manifest needs by then.
-func (r *Repository) remove(ctx context.Context, ids []string, garbage map[string][]target.Object) error {
+func (r *Repository) remove(
+	ctx context.Context, ids []string, garbage map[string][]target.Object, exclusive bool,
+) error {
 	for _, id := range slices.Backward(ids) { // an older backup may need the replacements that a newer one has stored
 		if err := r.delete(ctx, backupsDir+"/"+id); err != nil {
 			return err
@@ -145,8 +179,11 @@ func (r *Repository) remove(ctx context.Context, ids []string, garbage map[strin
 		return r.removeLists(ctx)
 	}
 	list := newID(time.Now(), "")
-	if err := r.put(ctx, condemnedDir, list, &messages.PackList{Packs: slices.Sorted(maps.Keys(garbage))}); err != nil {
-		return err
+	if !exclusive {
+		err := r.put(ctx, condemnedDir, list, &messages.PackList{Packs: slices.Sorted(maps.Keys(garbage))})
+		if err != nil {
+			return fmt.Errorf("%w; if the target is full, stop all backups to it and add --exclusive", err)
+		}
 	}
 	all, err := r.allManifests(ctx)
 	if err != nil {

@@ -149,14 +149,14 @@ type Backup struct {
 	contents *messages.BackupContents
 }
 
-// Open returns the backup with an id. Without one, it returns the newest that covers a scope, or else the newest that
-// has a part of it.
+// Open returns the backup with an id. Without one, it returns the newest that covers a scope, or else the newest of
+// the only part of it that has backups.
 func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup, error) {
 	all, damaged, err := r.Manifests(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var found *Backup
+	var found, other *Backup
 	for _, m := range slices.Backward(all) {
 		if id != "" && m.Id != id {
 			continue
@@ -166,12 +166,18 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 			return nil, err
 		}
 		if b.Scope().covers(scope) || id != "" {
-			found = b
+			found, other = b, nil
 			break
 		}
-		if found == nil && b.Scope().overlaps(scope) {
-			found = b
+		if b.Scope().overlaps(scope) {
+			if found = cmp.Or(found, b); !found.Scope().covers(b.Scope()) {
+				other = b
+			}
 		}
+	}
+	if other != nil {
+		return nil, invalid("no backup covers %s, and there are separate ones of %s and %s; "+
+			"choose one with --tenant and --prefix", scope, found.Scope(), other.Scope())
 	}
 	for _, bad := range damaged {
 		if bad == id || id == "" && (found == nil || bad > found.Manifest.Id) {
@@ -227,11 +233,12 @@ type Tally struct {
 }
 
 // nameUnsaved counts the files of a scope that were unreadable when the backup was made.
-func (b *Backup) nameUnsaved(scope Scope, t *Tally) {
-	for _, name := range b.contents.Unreadable {
-		if tenant, path, _ := strings.Cut(name, ":"); scope.has(tenant, path) {
+func (b *Backup) nameUnsaved(scope Scope, onlyPlain bool, t *Tally) {
+	for _, e := range b.contents.Unreadable {
+		if scope.includes(e) && (isPlain(e) || !onlyPlain) {
 			t.Failed++
-			b.Note("%s is not in the backup, because the cluster could not read it; try an older one with --at", name)
+			b.Note("%s is not in the backup, because the cluster could not read it; try an older one with --at",
+				describe(e))
 		}
 	}
 	if more := int64(b.Manifest.UnreadableFiles) - int64(len(b.contents.Unreadable)); more > 0 {

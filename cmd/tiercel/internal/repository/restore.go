@@ -94,7 +94,7 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 		_, err = r.step(ctx, &messages.Restore{Action: messages.Restore_END})
 	}
 	r.Failed += lost
-	b.nameUnsaved(o.Scope, &r.Tally)
+	b.nameUnsaved(o.Scope, false, &r.Tally)
 	if err == nil && !r.seen && r.Failed == 0 {
 		err = b.errNothing(o.Scope)
 	}
@@ -115,7 +115,7 @@ func (r *restoring) step(ctx context.Context, m *messages.Restore) (*messages.Co
 
 // add appends an entry to the batch. A batch has one section, because later ones depend on the outcome.
 func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
-	r.seen = r.seen || e.GetAccess().GetSealingKey() == nil
+	r.seen = r.seen || r.o.has(e.Tenant, e.Path)
 	if section := keyOf(e)[0]; section != r.section || len(r.batch) == batchEntries || r.bytes > batchBytes ||
 		r.content > batchContentBytes {
 		if err := r.flush(ctx); err != nil {
@@ -214,9 +214,10 @@ func (r *restoring) decide(
 		if len(res.Verdicts) == 0 {                        // a release is being published
 			time.Sleep(busyPause)
 		}
+		why := refusal.Explain(&messages.CommandResult{Code: res.Refusal.GetCode(), Details: res.Refusal.GetDetails()})
 		for _, v := range res.Verdicts {
 			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
-				then(items[0], v, refusal.Explain(cmp.Or(res.Refusal, res)).Message)
+				then(items[0], v, why.Message)
 				items = items[1:]
 			} else if err := r.hash(ctx, items[0].GetFile().GetPart()); err != nil {
 				return err
@@ -283,10 +284,16 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 func (r *restoring) restoreQuota(ctx context.Context, e *messages.BackupEntry) error {
 	have, err := r.client.Quotas(ctx, e.Tenant, "")
 	limited := func(q api.Quota) bool { return q.LimitBytes != nil || q.LimitFiles != nil }
-	if err != nil || slices.ContainsFunc(have.Quotas, limited) && !r.o.Overwrite {
+	if err != nil {
 		return err
 	}
 	saved := e.GetQuota()
+	if i := slices.IndexFunc(have.Quotas, limited); i >= 0 && !r.o.Overwrite {
+		if q := have.Quotas[i]; !proto.Equal(saved, &messages.BackupQuota{Bytes: q.LimitBytes, Files: q.LimitFiles}) {
+			r.count(&item{BackupEntry: e}, messages.RestoreVerdict_RESTORE_EXISTS, "")
+		}
+		return nil
+	}
 	change := api.QuotaChange{Tenant: e.Tenant, LimitBytes: &saved.Bytes, LimitFiles: &saved.Files}
 	if _, err := r.client.ChangeQuota(ctx, change); err != nil {
 		r.count(&item{BackupEntry: e}, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))

@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -132,10 +133,8 @@ func (r *restoring) store(ctx context.Context, pieces []*piece) error {
 		return err
 	}
 	m, bytes, codedFrom := &messages.RestoreRecords{Name: r.name}, 0, settings.Defaults().ErasureMinBytes
+	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.err != nil })
 	for _, p := range pieces {
-		if p.err != nil {
-			continue
-		}
 		row, rule := p.entry.GetFile().Attributes, encoding.For(r.rules[p.entry.Tenant], p.entry.Path)
 		record := &messages.RestoreRecords_Record{
 			Part: partOf(p.entry, p.record), Tenant: p.entry.Tenant, Encoding: p.record.Encoding,
@@ -151,8 +150,16 @@ func (r *restoring) store(ctx context.Context, pieces []*piece) error {
 	if bytes == 0 {
 		return nil
 	}
-	_, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Store{Store: m}}, bytes)
-	return err
+	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Store{Store: m}}, bytes)
+	if err != nil || len(answer.Pieces) != len(pieces) {
+		return cmp.Or(err, errAnswer)
+	}
+	for i, outcome := range answer.Pieces {
+		if outcome.Error != "" {
+			pieces[i].err = errors.New(outcome.Error)
+		}
+	}
+	return nil
 }
 
 // join builds the part of a file with several records.

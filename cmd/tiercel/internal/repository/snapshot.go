@@ -39,8 +39,7 @@ func keepPinned(ctx context.Context, client *tiercel.Client, id uint64) *pin {
 	ctx, p.stop = context.WithCancel(ctx)
 	p.renewer.Go(func() {
 		for ctx.Err() == nil {
-			// Without the pin, content that has moved is unreadable, and its files are named.
-			_ = p.send(ctx, &messages.SetPin{Id: id, AfterSeconds: pinSeconds})
+			_ = p.renew(ctx) // a lost pin matters only once a record is unreadable
 			select {
 			case <-ctx.Done():
 			case <-time.After(renewEvery):
@@ -48,6 +47,10 @@ func keepPinned(ctx context.Context, client *tiercel.Client, id uint64) *pin {
 		}
 	})
 	return p
+}
+
+func (p *pin) renew(ctx context.Context) error {
+	return p.send(ctx, &messages.SetPin{Id: p.id, AfterSeconds: pinSeconds})
 }
 
 func (p *pin) send(ctx context.Context, m *messages.SetPin) error {

@@ -122,7 +122,11 @@ func (s Scope) overlaps(other Scope) bool {
 // needs the sealing keys for its S3 keys.
 func (s Scope) includes(e *messages.BackupEntry) bool {
 	return s.has(e.Tenant, cmp.Or(e.GetFile().GetRelease().GetDirectory(), e.Path)) ||
-		s.Prefix == "" && e.GetAccess().GetSealingKey() != nil
+		s.Prefix == "" && e.GetAccess().GetSealingKey() != nil || e.Protects() && s.isBelow(e)
+}
+
+func (s Scope) isBelow(e *messages.BackupEntry) bool {
+	return s.has(e.Tenant, s.Prefix) && strings.HasPrefix(s.Prefix, e.Path)
 }
 
 // touches reports whether a leaf may have entries of the scope. A leaf has entries of one section.
@@ -130,7 +134,10 @@ func (s Scope) touches(leaf *messages.BackupContents_Leaf) bool {
 	if s.Tenant == "" || len(leaf.FirstKey) == 0 || leaf.FirstKey[0] == sealingSection && s.Prefix == "" {
 		return true
 	}
-	stem := string(leaf.FirstKey[:1]) + s.Tenant + "\x00" + s.Prefix
+	stem := string(leaf.FirstKey[:1]) + s.Tenant + "\x00"
+	if section := leaf.FirstKey[0]; section < bucketSection || section > encodingSection { // those may be above
+		stem += s.Prefix
+	}
 	return string(leaf.LastKey) >= stem && string(leaf.FirstKey) < stem+"0" // "0" follows "/"
 }
 
@@ -191,11 +198,18 @@ func (t *treeWriter) flush() error {
 	return nil
 }
 
+// isDense reports whether a leaf is small, or has many bytes for each message, as that of a huge file does. Millions
+// of empty messages would take a hundred times their size.
+func isDense(leaf []byte) bool {
+	return len(leaf) <= 4*leafBytes ||
+		messages.CountFields(leaf, new(messages.BackupEntries).ProtoReflect().Descriptor()) <= len(leaf)/20
+}
+
 // decodeLeaf returns the entries in a blob. Each file has attributes, and each of its records a blob of a legal size.
 func decodeLeaf(blob []byte) ([]*messages.BackupEntry, error) {
 	leaf := &messages.BackupEntries{}
 	encoded, err := decompressor().DecodeAll(blob[min(1, len(blob)):], nil)
-	valid := err == nil && proto.Unmarshal(encoded, leaf) == nil
+	valid := err == nil && isDense(encoded) && proto.Unmarshal(encoded, leaf) == nil
 	for _, e := range leaf.Entries {
 		valid = valid && (e.GetFile() == nil || e.GetFile().Attributes != nil)
 		for _, r := range e.GetFile().GetRecords() {

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -20,8 +22,9 @@ import (
 
 const (
 	stallTimeout = 2 * time.Minute // without progress
-	// tries of a transfer. The library repeats failed requests, too, but not those that stall or break off.
-	tries = 3
+	// maxPause ends the pauses between the tries of a transfer, which double. The library repeats a failed request only
+	// for seconds, and none that stalls or breaks off.
+	maxPause = 3 * time.Minute
 )
 
 // bucket is a target on an S3 service.
@@ -29,6 +32,7 @@ type bucket struct {
 	client       *minio.Core
 	name, prefix string
 	limit        *rate.Limiter
+	reached      atomic.Bool // a request has succeeded, so a failure is no mistake in the address
 }
 
 func openBucket(location string, o Options, limit *rate.Limiter) (Target, error) {
@@ -45,8 +49,11 @@ func openBucket(location string, o Options, limit *rate.Limiter) (Target, error)
 			AccessKeyID: o.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: o.Getenv("AWS_SECRET_ACCESS_KEY"),
 			SessionToken: o.Getenv("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4,
 		}},
-		&credentials.FileAWSCredentials{}, &credentials.IAM{},
+		&credentials.FileAWSCredentials{}, &credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second}},
 	})
+	if found, _ := keys.GetWithContext(nil); found.AccessKeyID == "" { // the library would continue anonymously
+		return nil, errors.New("there are no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
 	b.client, err = minio.NewCore(u.Host, &minio.Options{
 		Creds: keys, Secure: u.Scheme == "https",
 		Region: cmp.Or(o.Getenv("AWS_REGION"), o.Getenv("AWS_DEFAULT_REGION")),
@@ -55,8 +62,8 @@ func openBucket(location string, o Options, limit *rate.Limiter) (Target, error)
 }
 
 // transfer calls try until it succeeds or the service refuses. try must call moved while it makes progress.
-func transfer(ctx context.Context, try func(ctx context.Context, moved func()) error) (err error) {
-	for range tries {
+func (b *bucket) transfer(ctx context.Context, try func(ctx context.Context, moved func()) error) (err error) {
+	for pause := time.Second; ; pause *= 2 {
 		watched, cancel := context.WithCancelCause(ctx)
 		timer := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no progress for %v", stallTimeout)) })
 		if err = try(watched, func() { timer.Reset(stallTimeout) }); err != nil {
@@ -64,18 +71,30 @@ func transfer(ctx context.Context, try func(ctx context.Context, moved func()) e
 		}
 		timer.Stop()
 		cancel(nil)
-		if err == nil || ctx.Err() != nil || errors.Is(err, ErrUnreadable) ||
-			minio.ToErrorResponse(err).StatusCode/100 == 4 {
-			break
+		if err == nil {
+			b.reached.Store(true)
+		}
+		if err == nil || isFinal(err) || !b.reached.Load() || pause > maxPause {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
 		}
 	}
-	return err
+}
+
+func isFinal(err error) bool {
+	r := minio.ToErrorResponse(err)
+	return errors.Is(err, ErrUnreadable) || r.StatusCode == http.StatusInsufficientStorage ||
+		r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout"
 }
 
 // Put implements Target. A bucket with object lock requires the MD5.
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	sum := md5.Sum(data)
-	return transfer(ctx, func(ctx context.Context, moved func()) error {
+	return b.transfer(ctx, func(ctx context.Context, moved func()) error {
 		content := bytes.NewReader(data)
 		body := struct {
 			io.Reader
@@ -94,7 +113,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 	if len(buf) == 0 || offset < 0 || o.SetRange(offset, offset+int64(len(buf))-1) != nil {
 		return unreadable
 	}
-	return transfer(ctx, func(ctx context.Context, moved func()) error {
+	err := b.transfer(ctx, func(ctx context.Context, moved func()) error {
 		body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, o)
 		if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == minio.InvalidRange {
 			return unreadable
@@ -108,11 +127,17 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 		_, err = io.ReadFull(&paced{body, ctx, b.limit, moved}, buf)
 		return err
 	})
+	if err != nil && !isFinal(err) {
+		if _, down := b.List(ctx, name); down == nil { // the service works, but keeps failing for this object
+			return fmt.Errorf("%w (%w)", unreadable, err)
+		}
+	}
+	return err
 }
 
 // List implements Target.
 func (b *bucket) List(ctx context.Context, dir string) (objects []Object, _ error) {
-	err := transfer(ctx, func(ctx context.Context, moved func()) error {
+	err := b.transfer(ctx, func(ctx context.Context, moved func()) error {
 		objects = nil
 		all := minio.ListObjectsOptions{Prefix: b.prefix + dir + "/", Recursive: true}
 		for o := range b.client.ListObjectsIter(ctx, b.name, all) {
@@ -129,7 +154,7 @@ func (b *bucket) List(ctx context.Context, dir string) (objects []Object, _ erro
 
 // Delete implements Target.
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	return transfer(ctx, func(ctx context.Context, _ func()) error {
+	return b.transfer(ctx, func(ctx context.Context, _ func()) error {
 		return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -63,7 +64,15 @@ func syncDir(root *os.Root, name string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(f.Sync(), f.Close())
+	defer f.Close()
+	if err := f.Sync(); !isAny(err, syscall.EINVAL, errors.ErrUnsupported) { // some network file systems cannot
+		return err
+	}
+	return nil
+}
+
+func isAny(err error, causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // ReadAt implements Target.
@@ -78,7 +87,7 @@ func (d *directory) ReadAt(ctx context.Context, name string, buf []byte, offset 
 		defer f.Close()
 		_, err = io.ReadFull(&paced{io.NewSectionReader(f, offset, int64(len(buf))), ctx, d.limit, func() {}}, buf)
 	}
-	if err == nil || ctx.Err() != nil || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) {
+	if !isAny(err, fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, syscall.EIO, syscall.EBADMSG, syscall.EISDIR) {
 		return err
 	}
 	return fmt.Errorf("%s is %w (%w)", name, ErrUnreadable, err)
@@ -108,7 +117,9 @@ func (d *directory) Delete(_ context.Context, name string) error {
 		return err
 	}
 	defer root.Close()
-	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := root.Remove(name); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if strings.Count(name, "/") > 1 {

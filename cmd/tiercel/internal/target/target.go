@@ -43,7 +43,7 @@ type Options struct {
 	Getenv         func(name string) string
 }
 
-// Open returns the target at a directory, or at s3://bucket/prefix. It does no I/O.
+// Open returns the target at a directory, or at s3://bucket/prefix. It does not contact it.
 func Open(location string, o Options) (Target, error) {
 	limit := rate.NewLimiter(rate.Inf, 0)
 	if o.BytesPerSecond > 0 {

@@ -119,8 +119,8 @@ func pruneCommand() *cli.Command {
 		Use:   "prune --from TARGET",
 		Short: "Remove old backups from a target",
 		Long: `Removes the backups that neither --keep-last nor --keep-within keeps, and then the content that
-only they need. Backups of different prefixes or tenants are counted separately. Incomplete and
-damaged backups are not counted, and the newest complete one always stays. It needs no cluster
+only they need. Backups of different prefixes or tenants are counted separately. Empty, incomplete
+and damaged backups are not counted, and the newest complete one always stays. It needs no cluster
 and no key.
 
 ` + targetHelp,
@@ -128,7 +128,7 @@ and no key.
 	}, func(c *cli.Call) error {
 		var valid bool
 		policy.Within, valid = cli.ParseSpan(cmp.Or(within, "0s"))
-		if !valid || policy.Within < 0 || policy.Last < 0 || policy == (repository.Policy{}) {
+		if !valid || policy.Within < 0 || policy.Last < 0 || policy.Last == 0 && policy.Within == 0 {
 			return cli.Usagef("say what to keep: --keep-last N, from 1, or --keep-within AGE, such as 30d")
 		}
 		p, err := use(c, &f, "deleting", func(r *repository.Repository) (repository.Pruned, error) {
@@ -145,6 +145,7 @@ and no key.
 	})
 	cmd.Flags().IntVar(&policy.Last, "keep-last", 0, "keep the newest `N` complete backups")
 	cmd.Flags().StringVar(&within, "keep-within", "", "keep all backups up to this `AGE`, such as 30d")
+	cmd.Flags().BoolVar(&policy.Exclusive, "exclusive", false, "no backup to TARGET is running; needed if it is full")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
 	return f.addTo(cmd, "from")
 }

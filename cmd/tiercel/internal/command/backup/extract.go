@@ -50,7 +50,11 @@ until 'tiercel lifecycle resume'.
 			}
 			return b.Restore(c.Context(), c.Conn, o)
 		})
-		return cmp.Or(c.Show(done, err, func() { printRestored(c, done) }), incomplete(done.Tally))
+		err = c.Show(done, err, func() { printRestored(c, done) })
+		if o.Into == "" { // a copy elsewhere is not expected to have them
+			done.Failed += done.Unversioned + done.Unlocked
+		}
+		return cmp.Or(err, incomplete(done.Tally))
 	}))
 	cmd.Flags().Lookup("tenant").Usage = "only this `TENANT` (default: all, or with --prefix the default tenant)"
 	cmd.Flags().StringVar(&o.Into, "into", "", "put the files of --prefix at this `PATH`, without its rules")

@@ -117,23 +117,29 @@ func use[T any](
 	return work(r)
 }
 
-// open returns the chosen backup. If a scope needs a tenant and has none, it gets the usual one, or the backup's only
-// one.
+// open returns the chosen backup. If a scope needs a tenant and has none, it gets the usual one, unless the backups
+// have only one other.
 func (f *targetFlags) open(
 	c *cli.Call, r *repository.Repository, scope *repository.Scope, needsTenant bool,
 ) (*repository.Backup, error) {
+	guesses := needsTenant && scope.Tenant == "" && c.Variable("TIERCEL_TENANT") == ""
 	if needsTenant {
-		scope.Tenant = cmp.Or(scope.Tenant, c.Variable("TIERCEL_TENANT"))
+		scope.Tenant = cmp.Or(scope.Tenant, c.Variable("TIERCEL_TENANT"), model.DefaultTenant)
 	}
 	b, err := r.Open(c.Context(), f.at, *scope)
-	if err != nil || !needsTenant || scope.Tenant != "" {
-		return b, err
+	if guesses && model.CodeOf(err) == model.CodeNotFound {
+		b, err = r.Open(c.Context(), f.at, repository.Scope{Prefix: scope.Prefix})
 	}
-	scope.Tenant = model.DefaultTenant
-	if len(b.Tenants()) == 1 {
+	if err != nil {
+		return nil, err
+	}
+	if guesses && len(b.Tenants()) == 1 {
 		scope.Tenant = b.Tenants()[0]
 	}
-	return r.Open(c.Context(), f.at, *scope)
+	if !c.Quiet && !c.JSON {
+		r.Note("reading %s from the backup %s of %s", scope, b.Manifest.Id, b.Scope())
+	}
+	return b, nil
 }
 
 // shownBackup is a backup in the JSON output.

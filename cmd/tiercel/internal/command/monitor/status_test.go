@@ -25,6 +25,15 @@ func TestStatus_MarksMissingPartsAsUnknown(t *testing.T) {
 	}
 }
 
+func TestStatus_ShowsTheLastBackupOrThatThereIsNone(t *testing.T) {
+	s := clusterStatus{Archive: &api.StatusArchive{}}
+	assert.Contains(t, s.table(nil), "backup     none")
+	s.LastBackup = &api.LastBackup{ID: "b1", Target: "/mnt"}
+	assert.Contains(t, s.table(nil), " ago: b1 in /mnt, of a part of the cluster\n")
+	s.LastBackup.Whole = true
+	assert.Contains(t, s.table(nil), " ago: b1 in /mnt\n")
+}
+
 func TestStatus_SaysThatANewMasterHasNotHeardFromAllWorkers(t *testing.T) {
 	s := clusterStatus{State: "healthy", Workers: &api.StatusWorkers{Total: 3, Healthy: new(3)}}
 	assert.Contains(t, s.table(nil), "state      healthy\n")

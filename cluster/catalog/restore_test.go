@@ -1,0 +1,278 @@
+package catalog_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/settings"
+	"tiercel/messages"
+)
+
+const (
+	restoreName = "backup-1"
+	newestSaved = 1000
+)
+
+func restoreCommand(m *messages.Restore) *messages.Command {
+	m.Name = restoreName
+	return &messages.Command{ProposedUnixMs: 9000, Kind: &messages.Command_Restore{Restore: m}}
+}
+
+func verdictName(v byte) string {
+	return strings.TrimPrefix(messages.RestoreVerdict(v).String(), "RESTORE_")
+}
+
+// savedRow returns the entry of a row. Its part is named after its size.
+func savedRow(path string, row *messages.FileRow) *messages.BackupEntry {
+	return &messages.BackupEntry{Tenant: "default", Path: path, Kind: &messages.BackupEntry_File{
+		File: &messages.BackupFile{Attributes: row.Saved(), Part: decimal(row.SizeBytes)},
+	}}
+}
+
+func savedFile(path string, version, size uint64) *messages.BackupEntry {
+	return savedRow(path, &messages.FileRow{Version: version, SizeBytes: size, Tier: 1, ModifiedUnixMs: 3})
+}
+
+func (r *rig) savedVersions() (all []*messages.BackupEntry) {
+	for _, f := range r.c.Page(&messages.List{Tenant: "default", Of: messages.List_VERSIONS}).Files {
+		all = append(all, savedRow(f.Path, f.Row))
+	}
+	return all
+}
+
+// restoreRig is a rig in which a restore has begun.
+type restoreRig struct {
+	*rig
+	overwrite bool
+}
+
+// beginRestore also stores the content of some files.
+func beginRestore(r *rig, files ...*messages.BackupEntry) *restoreRig {
+	r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: newestSaved}))
+	for _, in := range files {
+		if row := in.GetFile().Attributes; row.SizeBytes > 0 {
+			cmd := r.putPart(partOf(restoreName, in.GetFile().Part), row.SizeBytes)
+			cmd.GetPutFile().File.Tenant, cmd.GetPutFile().File.Digests = messages.RestoreTenant, row.Digests
+			r.mustDo(cmd)
+		}
+	}
+	return &restoreRig{rig: r}
+}
+
+// installs requires the verdicts on some entries, followed by the reason of a refusal.
+func (r *restoreRig) installs(want string, entries ...*messages.BackupEntry) {
+	r.t.Helper()
+	cmd := restoreCommand(&messages.Restore{Action: messages.Restore_INSTALL, Overwrite: r.overwrite, Entries: entries})
+	sent := proto.CloneOf(cmd)
+	res, have := r.mustDo(cmd), ""
+	for _, v := range res.Verdicts {
+		have += verdictName(v) + " "
+	}
+	require.Equal(r.t, strings.Fields(want), strings.Fields(have+res.Refusal.GetDetails()["reason"]), "%v", res.Refusal)
+	require.True(r.t, proto.Equal(sent, cmd), "Apply has changed the command")
+}
+
+func TestRestore_KeepsVersionIDsMarkersAndNullVersions(t *testing.T) {
+	source := newRig(t)
+	source.index = newestSaved / 2
+	for _, cmd := range []*messages.Command{
+		source.put("/a", 1), versioning("/", enabled), source.put("/a", 2), deleteFile("/a", nil), source.put("/a", 3),
+		source.put("/b", 4), deleteFile("/b", nil),
+	} {
+		source.mustDo(cmd)
+	}
+	saved := source.savedVersions()
+	r := beginRestore(newRig(t), saved...)
+	r.installs("UNVERSIONED", saved[2])
+	rule := &messages.BackupEntry{Tenant: "default", Path: "/", Kind: &messages.BackupEntry_Versioning{
+		Versioning: &messages.VersioningRow{Prefix: "/", State: enabled},
+	}}
+	r.installs("DONE UNCHANGED", rule, rule)
+	r.installs(strings.Repeat("DONE ", 6), saved...)
+	r.overwrite = true
+	r.installs(strings.Repeat("UNCHANGED ", 6), saved...)
+	r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_END}))
+	assert.Equal(t, fmt.Sprint(saved), fmt.Sprint(r.savedVersions()))
+	r.refusesFor("restore_ended", restoreCommand(&messages.Restore{Action: messages.Restore_INSTALL, Entries: saved}))
+
+	written := r.mustDo(r.put("/a", 5))
+	assert.Greater(t, written.Version, uint64(newestSaved))
+	assert.Equal(t, r.index+written.VersionOffset, written.Version)
+	r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", written.Version))
+	assert.Greater(t, r.c.Version("default", "/a", 0).Version, written.Version)
+
+	r = beginRestore(versionedRig(t), saved[2])
+	r.installs("DONE", saved[2])
+	assert.Equal(t, []string{"/a=deleted", "/a=2"}, r.versions(), "an old version without its successor")
+}
+
+func TestRestore_ReplacesAFileOnlyWithOverwrite(t *testing.T) {
+	saved := savedFile("/a", 900, 2)
+	r := beginRestore(versionedRig(t), saved)
+	written := r.mustDo(r.put("/a", 1)).Version
+	r.refusesFor("not_empty", restoreCommand(&messages.Restore{Action: messages.Restore_BEGIN, Whole: true}))
+	r.installs("EXISTS", saved)
+	r.overwrite = true
+	r.installs("DONE UNCHANGED", saved, saved, savedFile("/a", 901, 0)) // a second version needs another log entry
+	assert.Equal(t, []string{"/a=2", "/a=1"}, r.versions())
+	assert.Greater(t, r.c.Version("default", "/a", 0).Version, written)
+}
+
+func TestRestore_RejectsMalformedEntries(t *testing.T) {
+	r := beginRestore(newRig(t))
+	r.installs("REFUSED bad_tenant", &messages.BackupEntry{})
+	r.installs("REFUSED bad_field", savedFile("/a", 1<<60, 0))
+	r.installs("REFUSED bad_path", savedFile(r.staging(llm)+"a", 1, 0))
+	r.installs("REFUSED restored_content", savedFile("/a", 1, 9), savedFile("/b", 1, 0))
+}
+
+func TestRestore_ChargesSharedContentOnceWithinTheQuota(t *testing.T) {
+	a, b, own := savedFile("/a", 1, 10), savedFile("/b", 2, 10), savedFile("/c", 3, 10)
+	a.GetFile().Attributes.SharedCharge, b.GetFile().Attributes.SharedCharge = 7, 7
+	r := beginRestore(newRig(t), a)
+	r.limit(9)
+	r.installs("REFUSED quota", a)
+	r.limit(15)
+	r.installs("DONE DONE REFUSED quota", a, b, own)
+	r.mustDo(deleteFile("/a", nil))
+	assert.EqualValues(t, 10, r.usedBytes())
+	r.mustDo(deleteFile("/b", nil))
+	assert.Zero(t, r.usedBytes())
+}
+
+func TestRestore_JoinsRecordsAndTrustsOnlyComputedHashes(t *testing.T) {
+	r := beginRestore(newRig(t), savedFile("/record", 1, 10))
+	appendAt := func(first uint64) *messages.Command {
+		return restoreCommand(&messages.Restore{
+			Action: messages.Restore_APPEND, Part: "100", First: first, Parts: slices.Repeat([]string{"10"}, 5),
+		})
+	}
+	sum, saved := sha256.Sum256([]byte("content")), savedFile("/a", 1, 100)
+	hash := func(version uint64) *messages.Command {
+		return restoreCommand(&messages.Restore{
+			Action: messages.Restore_HASH, Hash: &messages.FileHash{Path: "100", Version: version, Sha256: sum[:]},
+		})
+	}
+	r.refusesFor("bad_field", appendAt(5))
+	half := r.mustDo(appendAt(0)).Version
+	r.mustDo(hash(half))
+	whole := r.mustDo(appendAt(5)).Version
+	r.mustDo(appendAt(5))
+	r.refusesFor("restored_content", hash(half))
+
+	saved.GetFile().Attributes.Digests = &messages.Digests{Sha256: make([]byte, sha256.Size)}
+	r.installs("UNHASHED", saved)
+	r.mustDo(hash(whole))
+	r.installs("REFUSED restored_content", saved)
+	saved.GetFile().Attributes.Digests.Sha256 = sum[:]
+	r.installs("DONE", saved)
+	r.refusesFor("bad_field", appendAt(10))
+	r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_END}))
+	r.pass(time.Second)
+	assert.Len(t, r.held(r.c.Version("default", "/a", 0)), 10)
+}
+
+// savedRelease returns the current release "b" of llm, which has a parent, a tag and a branch, and its one file.
+func savedRelease(t *testing.T) (record, content *messages.BackupEntry) {
+	source := newRig(t)
+	source.published("a", 1)
+	r := source.published("b", 2)
+	r.Tags, r.Branches = []string{"stable"}, []string{"dev"}
+	content = savedRow(llm+"w", source.releaseFiles(llm, "b").Files[0].Row)
+	content.GetFile().Release = &messages.Release{Directory: llm, Name: "b"}
+	return &messages.BackupEntry{Tenant: "default", Path: llm, Kind: &messages.BackupEntry_Release{Release: r}}, content
+}
+
+func TestRestore_PublishesAReleaseInStepsWithItsIDAndRefs(t *testing.T) {
+	record, content := savedRelease(t)
+	r := beginRestore(newRig(t), content)
+	r.installs("DONE", content)
+	cmd := restoreCommand(&messages.Restore{Action: messages.Restore_INSTALL, Entries: []*messages.BackupEntry{record}})
+	catalog.Spend(r.c, table.BudgetBytes)
+	require.Empty(t, r.inBudget(cmd).Verdicts)
+	catalog.Spend(r.c, 0)
+	r.installs("UNCHANGED", content)
+	for step := 0; len(r.inBudget(cmd).Verdicts) == 0; step++ {
+		require.Less(t, step, 20, "the publish makes no progress")
+		require.Empty(t, r.c.Verify())
+	}
+	r.installs("UNCHANGED UNCHANGED", content, record)
+	want, have := record.GetRelease(), r.find(llm, "b")
+	assert.Equal(t, []any{want.Id, want.Parent, want.Order, want.CreatedUnixMs, want.Tags, want.Branches, true},
+		[]any{have.Id, have.Parent, have.Order, have.CreatedUnixMs, have.Tags, have.Branches, have.Current})
+	assert.Equal(t, content.GetFile().Attributes.Version, r.releaseFiles(llm, "b").Files[0].Row.Version)
+	assert.Equal(t, want.Id, r.published("c", 3).Parent)
+}
+
+func TestRestore_MovesRefsOnlyWithOverwriteAndReplacesNoRelease(t *testing.T) {
+	record, content := savedRelease(t)
+	r := beginRestore(newRig(t), content)
+	r.published("newer", 5)
+	r.mustDo(tagRelease(llm, "newer", "stable", false))
+	r.installs("DONE EXISTS", content, record)
+	assert.Equal(t, []string{"newer", "newer"}, []string{r.latest(), r.find(llm, "stable").GetName()})
+	r.overwrite = true
+	r.installs("DONE", record)
+	assert.Equal(t, []string{"b", "b"}, []string{r.latest(), r.find(llm, "stable").GetName()})
+	record.GetRelease().Name = "newer"
+	r.installs("EXISTS", record)
+}
+
+func TestRestore_CrossesALinkOnlyFromItsSource(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	saved := savedFile("/m/a", 900, 10)
+	beginRestore(b, saved).installs("REFUSED restore_linked", saved)
+	beginRestore(a, saved).installs("DONE", saved)
+	assert.Equal(t, []string{"/m/a"}, ship(a, b))
+	assert.Equal(t, []string{"/m/a=10"}, b.versions())
+}
+
+func TestRestore_PausesLifecycleRulesUntilTheyAreResumed(t *testing.T) {
+	r := beginRestore(newRig(t))
+	r.mustDo(expireAfter("/a/", 5))
+	r.installs("DONE DONE DONE", savedFile("/a/f", 1, 0), savedFile("/b/f", 2, 0), &messages.BackupEntry{
+		Tenant: "default", Path: "/b/",
+		Kind: &messages.BackupEntry_Lifecycle{Lifecycle: &messages.LifecycleRule{Prefix: "/b/", ExpireAfterSeconds: 5}},
+	})
+	r.pass(time.Minute)
+	assert.Len(t, r.versions(), 2)
+	assert.EqualValues(t, 1, r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_RESUME_RULES})).Id)
+	r.pass(time.Second)
+	assert.Empty(t, r.versions())
+}
+
+func TestRestore_SuspendsCredentialsAndReplacesNone(t *testing.T) {
+	entry := func(row *messages.AccessRow) *messages.BackupEntry {
+		return &messages.BackupEntry{Kind: &messages.BackupEntry_Access{Access: row}}
+	}
+	r, owner := beginRestore(newRig(t)), principalRow("", "ann", false)
+	token := tokenRow(owner, "laptop")
+	token.Version, token.CreatedUnixMs, r.overwrite = 40, 77, true
+	r.installs("DONE DONE UNCHANGED", entry(owner), entry(token), entry(token))
+	assert.False(t, r.accessRow(owner).Suspended)
+	assert.True(t, r.accessRow(token).Suspended)
+	assert.EqualValues(t, 77, r.accessRow(token).CreatedUnixMs)
+	token.Id++
+	r.installs("EXISTS", entry(token))
+}
+
+func TestRestore_KeepsSettingsThatTheOperatorHasChanged(t *testing.T) {
+	r, own, saved := beginRestore(newRig(t)), settings.Defaults(), settings.Defaults()
+	own.BackupKeepSeconds, saved.BackupKeepSeconds, saved.UploadExpirySeconds = 90_000, 91_000, 92_000
+	r.mustDo(withSettings(own))
+	r.installs("DONE", &messages.BackupEntry{
+		Kind: &messages.BackupEntry_Settings{Settings: &messages.BackupSettings{Settings: saved}},
+	})
+	assert.EqualValues(t, 90_000, r.c.Cluster().Settings.BackupKeepSeconds)
+	assert.EqualValues(t, 92_000, r.c.Cluster().Settings.UploadExpirySeconds)
+}
