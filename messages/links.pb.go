@@ -89,27 +89,31 @@ const (
 	LinkVerdict_LINK_SEND       LinkVerdict = 1 // it needs the content
 	LinkVerdict_LINK_REUSE      LinkVerdict = 2 // it has the content at that path, in another tier
 	LinkVerdict_LINK_NO_QUOTA   LinkVerdict = 3
-	LinkVerdict_LINK_NO_LOCK    LinkVerdict = 4 // the file is locked, and the receiver's directory has no object lock
-	LinkVerdict_LINK_INCOMPLETE LinkVerdict = 5 // it needs files of the release first
-	LinkVerdict_LINK_CURRENT    LinkVerdict = 6 // it deletes its current release only when the next one has arrived
-	LinkVerdict_LINK_BUSY       LinkVerdict = 7 // repeat the change. Also the only verdict on an unfinished enqueue or ack
-	LinkVerdict_LINK_BOUND      LinkVerdict = 8 // the id or the upstream commit of the release does not stand for its content there
-	LinkVerdict_LINK_DENIED     LinkVerdict = 9 // a bucket policy of the receiver denies it
+	LinkVerdict_LINK_NO_LOCK    LinkVerdict = 4  // the file is locked, and the receiver's directory has no object lock
+	LinkVerdict_LINK_INCOMPLETE LinkVerdict = 5  // it needs files of the release first
+	LinkVerdict_LINK_CURRENT    LinkVerdict = 6  // it deletes its current release only when the next one has arrived
+	LinkVerdict_LINK_BUSY       LinkVerdict = 7  // repeat the change. Also the only verdict on an unfinished enqueue or ack
+	LinkVerdict_LINK_BOUND      LinkVerdict = 8  // the id or the upstream commit of the release does not stand for its content there
+	LinkVerdict_LINK_DENIED     LinkVerdict = 9  // a bucket policy of the receiver denies it
+	LinkVerdict_LINK_NAME_USED  LinkVerdict = 10 // a ref of the release has meant another one there, which its author may not delete
+	LinkVerdict_LINK_WITHHELD   LinkVerdict = 11 // the driver has not offered it: see LinkEntry.withheld
 )
 
 // Enum value maps for LinkVerdict.
 var (
 	LinkVerdict_name = map[int32]string{
-		0: "LINK_DONE",
-		1: "LINK_SEND",
-		2: "LINK_REUSE",
-		3: "LINK_NO_QUOTA",
-		4: "LINK_NO_LOCK",
-		5: "LINK_INCOMPLETE",
-		6: "LINK_CURRENT",
-		7: "LINK_BUSY",
-		8: "LINK_BOUND",
-		9: "LINK_DENIED",
+		0:  "LINK_DONE",
+		1:  "LINK_SEND",
+		2:  "LINK_REUSE",
+		3:  "LINK_NO_QUOTA",
+		4:  "LINK_NO_LOCK",
+		5:  "LINK_INCOMPLETE",
+		6:  "LINK_CURRENT",
+		7:  "LINK_BUSY",
+		8:  "LINK_BOUND",
+		9:  "LINK_DENIED",
+		10: "LINK_NAME_USED",
+		11: "LINK_WITHHELD",
 	}
 	LinkVerdict_value = map[string]int32{
 		"LINK_DONE":       0,
@@ -122,6 +126,8 @@ var (
 		"LINK_BUSY":       7,
 		"LINK_BOUND":      8,
 		"LINK_DENIED":     9,
+		"LINK_NAME_USED":  10,
+		"LINK_WITHHELD":   11,
 	}
 )
 
@@ -887,6 +893,7 @@ type LinkEntry struct {
 	MovedStamp    *LinkStamp             `protobuf:"bytes,6,opt,name=moved_stamp,json=movedStamp,proto3" json:"moved_stamp,omitempty"` // of the deletion at pending.moved_from, which is applied together with the file
 	Release       *Release               `protobuf:"bytes,7,opt,name=release,proto3" json:"release,omitempty"`                         // in place of row, if the path is the address of a release
 	Evicted       bool                   `protobuf:"varint,80,opt,name=evicted,proto3" json:"evicted,omitempty"`                       // there is no file, because this cluster has evicted the one with this stamp
+	Withheld      bool                   `protobuf:"varint,8,opt,name=withheld,proto3" json:"withheld,omitempty"`                      // a bucket policy denies reading it, so it has only path and pending
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -973,6 +980,13 @@ func (x *LinkEntry) GetRelease() *Release {
 func (x *LinkEntry) GetEvicted() bool {
 	if x != nil {
 		return x.Evicted
+	}
+	return false
+}
+
+func (x *LinkEntry) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
 	}
 	return false
 }
@@ -2503,7 +2517,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
 	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\x12\x16\n" +
-	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xbb\x02\n" +
+	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xd7\x02\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2513,7 +2527,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
 	"movedStamp\x12-\n" +
 	"\arelease\x18\a \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
-	"\aevicted\x18P \x01(\bR\aevicted\"\x86\x03\n" +
+	"\aevicted\x18P \x01(\bR\aevicted\x12\x1a\n" +
+	"\bwithheld\x18\b \x01(\bR\bwithheld\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2663,7 +2678,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*\xb7\x01\n" +
+	"\fLINK_DELETED\x10\x05*\xde\x01\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
@@ -2676,7 +2691,10 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_BUSY\x10\a\x12\x0e\n" +
 	"\n" +
 	"LINK_BOUND\x10\b\x12\x0f\n" +
-	"\vLINK_DENIED\x10\tB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\vLINK_DENIED\x10\t\x12\x12\n" +
+	"\x0eLINK_NAME_USED\x10\n" +
+	"\x12\x11\n" +
+	"\rLINK_WITHHELD\x10\vB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once

@@ -177,6 +177,8 @@ type Release struct {
 	PushedTo      string   `protobuf:"bytes,19,opt,name=pushed_to,json=pushedTo,proto3" json:"pushed_to,omitempty"`              // the branch on which it was published; empty: none
 	Siblings      uint32   `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                             // not stored, and only in the result of a publish: the releases of the directory
 	ForwardSince  uint64   `protobuf:"varint,60,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // not stored, and only in the answer for "latest": that of ReleaseDirectoryRow
+	// For its name and each tag and branch: the length of ChangeRelease.undeletable of its author, unless that is 0.
+	Undeletable   map[string]uint32 `protobuf:"bytes,21,rep,name=undeletable,proto3" json:"undeletable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -363,6 +365,13 @@ func (x *Release) GetForwardSince() uint64 {
 		return x.ForwardSince
 	}
 	return 0
+}
+
+func (x *Release) GetUndeletable() map[string]uint32 {
+	if x != nil {
+		return x.Undeletable
+	}
+	return nil
 }
 
 // release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags and Release.branches.
@@ -1325,7 +1334,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xc7\x04\n" +
+	"tiercel.v1\"\xcf\x05\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1350,7 +1359,11 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\bbranches\x18\x12 \x03(\tR\bbranches\x12\x1b\n" +
 	"\tpushed_to\x18\x13 \x01(\tR\bpushedTo\x12\x1a\n" +
 	"\bsiblings\x18\x14 \x01(\rR\bsiblings\x12#\n" +
-	"\rforward_since\x18< \x01(\x04R\fforwardSince\"%\n" +
+	"\rforward_since\x18< \x01(\x04R\fforwardSince\x12F\n" +
+	"\vundeletable\x18\x15 \x03(\v2$.tiercel.v1.Release.UndeletableEntryR\vundeletable\x1a>\n" +
+	"\x10UndeletableEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"%\n" +
 	"\rReleaseTagRow\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"*\n" +
 	"\x12CommitDeletionsRow\x12\x14\n" +
@@ -1468,7 +1481,7 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_messages_releases_proto_goTypes = []any{
 	(Origin)(0),                 // 0: tiercel.v1.Origin
 	(ChangeRelease_Action)(0),   // 1: tiercel.v1.ChangeRelease.Action
@@ -1485,18 +1498,20 @@ var file_messages_releases_proto_goTypes = []any{
 	(*ChangeRelease)(nil),       // 12: tiercel.v1.ChangeRelease
 	(*DroppedReleaseRow)(nil),   // 13: tiercel.v1.DroppedReleaseRow
 	(*MoveDirectory)(nil),       // 14: tiercel.v1.MoveDirectory
+	nil,                         // 15: tiercel.v1.Release.UndeletableEntry
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	0,  // 0: tiercel.v1.BindingRow.origin:type_name -> tiercel.v1.Origin
-	10, // 1: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
-	2,  // 2: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
-	1,  // 3: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	8,  // 4: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	15, // 0: tiercel.v1.Release.undeletable:type_name -> tiercel.v1.Release.UndeletableEntry
+	0,  // 1: tiercel.v1.BindingRow.origin:type_name -> tiercel.v1.Origin
+	10, // 2: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
+	2,  // 3: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
+	1,  // 4: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
+	8,  // 5: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1511,7 +1526,7 @@ func file_messages_releases_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

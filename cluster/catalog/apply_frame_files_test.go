@@ -87,6 +87,18 @@ func (t tree) rules(path string) (rule *messages.VersioningRow, locks *messages.
 	return rule, locks
 }
 
+// requestedLock returns the lock of a write. That of a link is at least the default of the deepest rule of an admin.
+func (t tree) requestedLock(file *messages.FileAttributes) *messages.ObjectLock {
+	var guard *messages.LockRule
+	for i := range file.Path {
+		if dir := file.Path[:i+1]; file.LinkStamp != nil &&
+			rowBefore[*messages.VersioningRow](t.frame, t.key("p/", dir)).GetByAdmin() {
+			_, guard = t.rules(dir)
+		}
+	}
+	return lock.AtLeast(guard, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
+}
+
 // editVersion allows changes of one version, which may be nil.
 func (t tree) editVersion(path string, row *messages.FileRow, fields ...string) {
 	if row != nil {
@@ -265,7 +277,7 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 		except += " " + restamped(want)
 	}
 	if !inPlace {
-		t.addWritten(file.Path, want, file.Lock, except)
+		t.addWritten(file.Path, want, t.requestedLock(file), except)
 		return
 	}
 	rule, locks := t.rules(file.Path)

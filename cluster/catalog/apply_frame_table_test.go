@@ -107,6 +107,7 @@ var frames = map[string]func(*frame){
 		r := t.res.Release
 		t.activate(r, release.FilesDir(r.Directory, r.Key))
 		t.changeTags(m, m.Tags...)
+		t.mayIf(m.Undeletable != "", t.recordKey(r.Directory, r.Name), "release.undeletable version")
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),

@@ -106,6 +106,19 @@ func New(rule *messages.LockRule, requested *messages.ObjectLock, now Now) *mess
 	return Hold(Retain(nil, retention, now), requested)
 }
 
+// SkewSeconds is by how much a requested retention may fall short of an admin's default, because clocks differ.
+const SkewSeconds = 15 * 60
+
+// AtLeast returns a requested lock. If its retention is weaker than the default of a rule, which may be nil, it gets
+// the rule's period and the stricter mode.
+func AtLeast(rule *messages.LockRule, l *messages.ObjectLock, now Now) *messages.ObjectLock {
+	left := now.left(l.GetUntilUnixMs()) // without any, New applies the default
+	if left == 0 || !Weaker(&messages.LockRule{Mode: l.Mode, Seconds: left/1000 + SkewSeconds}, rule) {
+		return l
+	}
+	return Hold(New(&messages.LockRule{Mode: max(rule.Mode, l.Mode), Seconds: rule.Seconds}, nil, now), l)
+}
+
 // Merge returns the lock of a version after a link has brought the lock that it has in the other cluster. A link only
 // adds protection: it never shortens a retention, weakens its mode, or releases a legal hold.
 func Merge(l, incoming *messages.ObjectLock, now Now) *messages.ObjectLock {

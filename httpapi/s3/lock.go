@@ -144,12 +144,11 @@ func (r *request) addLock(a *attributes) error {
 
 // checkRetentionOf rejects a new object that asks for a weaker retention than the default of an admin's rule.
 func (r *request) checkRetentionOf(a *attributes) error {
-	const skew = 15 * time.Minute // of the client's clock, as for its signature
 	if a.lock.Mode == model.NoRetention || r.isAdmin() {
 		return nil
 	}
 	reply, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.VersioningQuery{Prefix: a.path})
-	asked := &messages.LockRule{Mode: uint32(a.lock.Mode), Seconds: uint64(a.lock.Period.Seconds() + skew.Seconds())}
+	asked := &messages.LockRule{Mode: uint32(a.lock.Mode), Seconds: uint64(a.lock.Period.Seconds() + lock.SkewSeconds)}
 	if rules := reply.GetRules(); len(rules) > 0 {
 		return r.mayLift(rules[0].ByAdmin && lock.Weaker(asked, rules[0].Lock), "default retention")
 	}

@@ -29,6 +29,9 @@ func (c *State) receiveRecord(
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
+	if c.Rebinds(tenant, r) {
+		return messages.LinkVerdict_LINK_NAME_USED, ""
+	}
 	owner, old := c.ReleaseWithKey(tenant, dir, r.Key), c.NamedRelease(tenant, dir, r.Name)
 	if !alone || owner != nil && (owner.Name != r.Name || owner.Id != r.Id) || c.Dropping(tenant, dir, r.Key) {
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""

@@ -252,7 +252,7 @@ func (c *State) ReplaceFile(
 		row.Versioned, row.StoredStamp = old.Versioned, old.StoredStamp
 		row.RestoredFrom, row.Lock = old.RestoredFrom, c.keptLock(e, file, old)
 	default:
-		row.Lock = file.Lock
+		row.Lock = c.guardedLock(e, file)
 		res := c.AddVersion(e, file.Tenant, file.Path, old, row)
 		c.remember(e, file, res)
 		return res

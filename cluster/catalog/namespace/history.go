@@ -277,3 +277,24 @@ func (c *State) NoteEdit(e core.Entry, tenant string) {
 		c.Touch(t)
 	}
 }
+
+// AdminRule returns the deepest rule of an admin at or above a directory, or nil. If it is enabled, it is a guard: no
+// rule that others set at or below it may suspend versioning or weaken the default retention.
+func (c *State) AdminRule(tenant, prefix string) *messages.VersioningRow {
+	rule := c.RuleFor(tenant, prefix)
+	for rule != nil && !rule.ByAdmin {
+		rule = c.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
+	}
+	return rule
+}
+
+// guardedLock returns the lock that a new version requests. One from a link has passed no interface of this cluster, so
+// it may be weaker than an admin's default.
+func (c *State) guardedLock(e core.Entry, file *messages.FileAttributes) *messages.ObjectLock {
+	if file.LinkStamp != nil {
+		if guard := c.AdminRule(file.Tenant, file.Path); guard != nil {
+			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, c.Now(e))
+		}
+	}
+	return file.Lock
+}

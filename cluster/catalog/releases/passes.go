@@ -3,6 +3,7 @@ package releases
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
@@ -129,6 +130,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m, known := a.Request, a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
+		c.restrictEdit(m, known)
 		switch {
 		case known.Deleted:
 			return noRelease(m.Directory, m.Name)
@@ -298,13 +300,18 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		if grows(a) {
 			r.CreatedUnixMs, r.Order = known.CreatedUnixMs, known.Order
 		}
+		release.Restrict(r, a.Request.Undeletable, r.Name)
 		if r.PushedTo != "" {
+			release.SetAuthor(r, r.PushedTo, c.rightsFor(a.Request, r.PushedTo))
 			r.Branches = []string{r.PushedTo}
 		}
-	} else {
+	} else if a.Kind == messages.ActivationRow_UNLINKED {
 		r = known // its keep may have changed between the steps
 	}
-	if created || len(a.Request.Tags) > 0 {
+	if created || len(a.Request.Tags) > 0 || !maps.Equal(r.Undeletable, known.Undeletable) {
+		for _, tag := range a.Request.Tags {
+			release.SetAuthor(r, tag, a.Request.Undeletable)
+		}
 		c.takeRefs(e, a)
 		r.Tags = withTags(r.Tags, a.Request.Tags)
 		c.StoreRecord(e, tenant, r) // keeps the stamp of a replaced record, from which a link derives the next one

@@ -76,13 +76,15 @@ func (c *State) changeRef(e core.Entry, m *messages.ChangeRelease) *messages.Com
 		return refused
 	}
 	ref := release.RefOf(m)
+	rights := c.rightsFor(m, ref)
 	for i, name := range setMember(c.Tagged(m.Tenant, m.Directory, ref), r.GetName(), false) {
 		if i > 1 && c.Exhausted() { // only a faulty peer gives one tag to so many releases
 			return refusal.New("tag_remains", "release", ref)
 		}
 		c.setRef(e, m, c.NamedRelease(m.Tenant, m.Directory, name), ref, false)
 	}
-	if r != nil && !hasRef(r, m) {
+	if r != nil && (!hasRef(r, m) || len(rights) < len(release.Undeletable(r, ref))) {
+		release.SetAuthor(r, ref, rights)
 		c.setRef(e, m, r, ref, true)
 	}
 	return &messages.CommandResult{Version: e.Index, Release: r}
@@ -143,6 +145,9 @@ const maxTakenTags = 2 * model.MaxReleaseTags
 
 // requestedRefs returns the tags and the branch that an activation gives to its release.
 func requestedRefs(a *activation) []string {
+	if a.Kind == messages.ActivationRow_RECEIVED {
+		return release.Refs(a.Release)
+	}
 	if a.Request.Branch == "" {
 		return slices.Clone(a.Request.Tags)
 	}
@@ -174,6 +179,7 @@ func (c *State) takeRefs(e core.Entry, a *activation) {
 }
 
 func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
+	c.restrictEdit(m, r)
 	r.Tags = setMember(r.Tags, tag, has && m.Branch == "")
 	r.Branches = setMember(r.Branches, tag, has && m.Branch != "")
 	c.StoreRecord(e, m.Tenant, r)

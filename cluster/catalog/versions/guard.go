@@ -2,23 +2,12 @@ package versions
 
 import (
 	"cmp"
-	"strings"
 
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/lock"
 	"tiercel/messages"
 )
-
-// adminRule returns the deepest rule of an admin at or above a directory, or nil. If it is enabled, it is a guard: no
-// rule that others set at or below it may suspend versioning or weaken the default retention.
-func (c *State) adminRule(tenant, prefix string) *messages.VersioningRow {
-	rule := c.RuleFor(tenant, prefix)
-	for rule != nil && !rule.ByAdmin {
-		rule = c.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
-	}
-	return rule
-}
 
 // weakens reports whether a rule protects less than a guard. A rule without a lock inherits one.
 func weakens(state messages.VersioningState, own, ofGuard *messages.LockRule) bool {
@@ -28,12 +17,12 @@ func weakens(state messages.VersioningState, own, ofGuard *messages.LockRule) bo
 // checkGuard refuses a change that lifts a guard without an admin, and a new guard that an older rule would override.
 func (c *State) checkGuard(set *messages.SetVersioning) *messages.CommandResult {
 	tenant, prefix := set.Tenant, set.Prefix
-	switch guard := c.adminRule(tenant, prefix); {
+	switch guard := c.AdminRule(tenant, prefix); {
 	case set.ByAdmin && set.State == messages.VersioningState_VERSIONING_ENABLED:
 		wanted := cmp.Or(set.Lock, c.LockRuleFor(tenant, prefix))
 		for _, rule := range c.Rules(tenant, prefix) {
 			if len(rule.Prefix) > len(prefix) && weakens(rule.State, rule.Lock, wanted) &&
-				c.adminRule(tenant, rule.Prefix) == guard {
+				c.AdminRule(tenant, rule.Prefix) == guard {
 				return refusal.New("weaker_rule", "prefix", rule.Prefix)
 			}
 		}

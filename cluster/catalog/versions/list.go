@@ -22,7 +22,7 @@ func (c *State) VersioningRules(tenant string, m *messages.VersioningQuery) *mes
 		rule.KeepSeconds = c.Lifecycle[tenant].For(rule.Prefix).KeepSeconds
 		rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
 		rule.Lock = c.LockRuleFor(tenant, rule.Prefix)
-		rule.ByAdmin = namespace.Enabled(c.adminRule(tenant, rule.Prefix))
+		rule.ByAdmin = namespace.Enabled(c.AdminRule(tenant, rule.Prefix))
 		all.Rules = append(all.Rules, rule)
 	}
 	return all

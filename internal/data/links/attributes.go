@@ -1,6 +1,8 @@
 package links
 
 import (
+	"context"
+
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -31,15 +33,17 @@ func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 }
 
 // importedChange returns a change for the link that ref names, with the entries of an offer imported.
-func importedChange(ref *messages.LinkRef, sent *messages.ChangeLink) (_ *messages.ChangeLink, err error) {
+func (s *Service) importedChange(
+	ctx context.Context, ref *messages.LinkRef, sent *messages.ChangeLink,
+) (_ *messages.ChangeLink, err error) {
 	change := &messages.ChangeLink{Ref: ref, Kind: sent.GetKind()}
 	if offer := sent.GetOffer(); offer != nil {
 		if len(offer.Entries) > link.MaxEntries {
 			return nil, invalid("an offer has at most %d entries", link.MaxEntries)
 		}
-		entries := make([]*messages.LinkEntry, len(offer.Entries))
+		entries, imports := make([]*messages.LinkEntry, len(offer.Entries)), s.importer(ref)
 		for i, e := range offer.Entries {
-			if entries[i], err = imported(e); err != nil {
+			if entries[i], err = imports.entry(ctx, e); err != nil {
 				return nil, err
 			}
 		}

@@ -55,7 +55,7 @@ func (s *Service) read(
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
 		if policies.denyRead(p.Entry.Path) {
-			p.Length, p.Part, p.Error = 0, false, readDenied
+			p = &messages.LinkPiece{Entry: pieces[i].Entry, Error: readDenied} // only what the caller has sent
 		} else if err := r.fill(ctx, p, now.Row); err != nil {
 			p.Body, p.Length, p.Part, p.Error = nil, 0, false, "it cannot be read: "+reason(err)
 		}
@@ -205,9 +205,9 @@ func (s *Service) store(
 	}
 	var puts []*messages.Put
 	var outcomes, written []*messages.LinkPiece
-	locks := s.lockCheck(ref)
+	locks, imports := s.lockCheck(ref), s.importer(ref)
 	for _, p := range pieces {
-		entry, err := imported(p.Entry)
+		entry, err := imports.entry(ctx, p.Entry)
 		if err != nil {
 			return nil, err
 		}

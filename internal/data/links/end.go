@@ -1,6 +1,7 @@
 package links
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -117,14 +118,20 @@ func (s *session) repeat(ctx context.Context, e *end, call *messages.LinkCall) (
 	}
 }
 
-// offer returns the receiver's messages.LinkVerdict for each entry.
+// offer returns the receiver's messages.LinkVerdict for each entry. It does not offer withheld ones.
 func (l *lane) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
-	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}}}
+	offered := slices.DeleteFunc(slices.Clone(entries), (*messages.LinkEntry).GetWithheld)
+	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: offered}}}
 	verdicts, err := l.complete(ctx, l.to, offer)
-	if err == nil && len(verdicts) != len(entries) {
-		err = errMalformed()
+	if err != nil || len(verdicts) != len(offered) {
+		return nil, cmp.Or(err, errMalformed())
 	}
-	return verdicts, err
+	for i, e := range entries {
+		if e.GetWithheld() {
+			verdicts = slices.Insert(verdicts, i, byte(messages.LinkVerdict_LINK_WITHHELD))
+		}
+	}
+	return verdicts, nil
 }
 
 func (e *end) fetch(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {

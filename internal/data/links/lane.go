@@ -114,6 +114,10 @@ func (t *transfer) decided(verdict messages.LinkVerdict) bool {
 		t.done(isCurrent)
 	case messages.LinkVerdict_LINK_BOUND:
 		t.done(isBound)
+	case messages.LinkVerdict_LINK_NAME_USED:
+		t.done(nameUsed)
+	case messages.LinkVerdict_LINK_WITHHELD:
+		t.done(readDenied)
 	default:
 		return false
 	}

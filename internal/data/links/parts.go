@@ -89,6 +89,10 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 	case !link.Replaces(entry.Stamp, local):
 		return 0, conflict("the receiving cluster has this change or a newer one by now")
 	}
+	entry, err := s.importer(ref).entry(ctx, entry)
+	if err != nil {
+		return 0, err
+	}
 	u := s.upload(ref, entry)
 	target := multipart.Target{File: &messages.FileAttributes{Tier: entry.Row.Tier}, Key: entry.Path}
 	if _, err := u.Begin(ctx, target); err != nil {
@@ -112,7 +116,7 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	if _, err := s.linked(ctx, ref, entry); err != nil {
 		return err
 	}
-	entry, err := imported(entry)
+	entry, err := s.importer(ref).entry(ctx, entry)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,9 @@ package links
 
 import (
 	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
@@ -67,4 +70,53 @@ func (d denials) denyChange(e *messages.LinkEntry) bool {
 		return d.deny(access.Write, e.Path)
 	}
 	return d.deny(access.Delete, e.GetPath())
+}
+
+// restrict keeps the refs of an imported record from displacing releases that the link may not delete.
+func (d denials) restrict(e *messages.LinkEntry) {
+	if place, _ := release.Parse(e.GetPath()); e.GetRelease() != nil && d.deny(access.Destroy, place.Directory) {
+		release.Restrict(e.Release, place.Directory, release.Names(e.Release)...)
+	}
+}
+
+// query answers a driver's query, without the attributes of files and releases that the link may not read.
+func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.LinkQuery) (*messages.LinkPage, error) {
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)
+	if of := q.GetOf(); err != nil || len(page.GetEntries()) == 0 ||
+		of == messages.LinkQuery_PATHS || of == messages.LinkQuery_FILES || of == messages.LinkQuery_MISSING {
+		return page, err // these have no attributes
+	}
+	d, err := s.denials(ctx, ref)
+	if err != nil || len(d.policies) == 0 {
+		return page, err
+	}
+	page = proto.CloneOf(page)
+	for i, e := range page.Entries {
+		if denied, err := s.unreadable(ctx, ref, d, e); err != nil {
+			return nil, err
+		} else if denied {
+			page.Entries[i] = &messages.LinkEntry{Path: e.Path, Pending: e.Pending, Withheld: true}
+		}
+	}
+	return page, nil
+}
+
+// unreadable reports whether a policy denies reading the file of an entry, or a file of its release. The digest of a
+// release would confirm a guess of that file.
+func (s *Service) unreadable(
+	ctx context.Context, ref *messages.LinkRef, d denials, e *messages.LinkEntry,
+) (bool, error) {
+	denied := func(f *messages.LinkEntry) bool { return f.Row != nil && d.denyRead(f.Path) }
+	if place, _ := release.Parse(e.Path); e.Release == nil || !d.deny(access.ReadVersion, place.Directory) {
+		return denied(e), nil
+	}
+	for after, more := "", true; more; more = after != "" {
+		files := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{e.Path}, After: after}
+		page, err := s.cfg.Cluster.ReadLink(ctx, ref, files, false)
+		if err != nil || slices.ContainsFunc(page.Entries, denied) {
+			return true, err
+		}
+		after = page.Next
+	}
+	return false, nil
 }

@@ -42,7 +42,7 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 	answer := &messages.LinkAnswer{}
 	switch k := call.Kind.(type) {
 	case *messages.LinkCall_Query:
-		answer.Page, err = s.cfg.Cluster.ReadLink(ctx, call.Ref, k.Query, false)
+		answer.Page, err = s.query(ctx, call.Ref, k.Query)
 	case *messages.LinkCall_Change:
 		answer.Verdicts, err = s.change(ctx, call.Ref, k.Change)
 	case *messages.LinkCall_Fetch:
@@ -75,7 +75,7 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 
 // change applies a change to this cluster's end of a link, and returns the verdicts on an offer.
 func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messages.ChangeLink) ([]byte, error) {
-	change, err := importedChange(ref, sent)
+	change, err := s.importedChange(ctx, ref, sent)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +117,7 @@ func (s *Service) withhold(
 	}
 	locks := s.lockCheck(ref)
 	for i, e := range offer.Entries {
+		policies.restrict(e)
 		switch drops, err := locks.drops(ctx, e); {
 		case err != nil:
 			return nil, err

@@ -74,7 +74,7 @@ func (s Service) change(
 	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
 	switch action {
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
-		messages.ChangeRelease_TAG:
+		messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG, messages.ChangeRelease_SET_KEEP:
 		m.Undeletable = s.undeletable(m.Directory)
 		m.ByMirror, m.AllowListed = s.IsMirror, s.AllowListed != nil && s.AllowListed(m.Directory)
 	}

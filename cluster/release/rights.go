@@ -1,0 +1,53 @@
+package release
+
+import (
+	"slices"
+
+	"tiercel/messages"
+)
+
+// A linked cluster can have had a name that this one has never seen. So a record states what the author of each of its
+// refs may delete, and the receiver judges the ref as if that author had sent it there (invariant 26).
+
+// Names returns the name, the tags and the branches of a release.
+func Names(r *messages.Release) []string { return append(Refs(r), r.Name) }
+
+// Undeletable returns the deepest directory whose releases the author of a ref may not delete, or "".
+func Undeletable(r *messages.Release, ref string) string {
+	return r.Directory[:min(uint32(len(r.Directory)), r.Undeletable[ref])]
+}
+
+// Restrict records that refs of a release must not displace releases of dir, which is at or above its own, or empty.
+func Restrict(r *messages.Release, dir string, refs ...string) {
+	if dir == "" {
+		return
+	}
+	if r.Undeletable == nil {
+		r.Undeletable = map[string]uint32{}
+	}
+	for _, ref := range refs {
+		r.Undeletable[ref] = max(r.Undeletable[ref], uint32(len(dir)))
+	}
+}
+
+// SetAuthor must precede giving a ref to a release. If it has the ref already, the author with more rights counts.
+func SetAuthor(r *messages.Release, ref, undeletable string) {
+	if !slices.Contains(Names(r), ref) || len(undeletable) < len(Undeletable(r, ref)) {
+		delete(r.Undeletable, ref)
+		Restrict(r, undeletable, ref)
+	}
+}
+
+// storedRights returns the entries of Release.undeletable for the refs that a release still has.
+func storedRights(r *messages.Release) map[string]uint32 {
+	if len(r.Undeletable) == 0 {
+		return nil
+	}
+	rights := map[string]uint32{}
+	for _, ref := range Names(r) {
+		if length := r.Undeletable[ref]; length > 0 {
+			rights[ref] = length
+		}
+	}
+	return rights
+}
