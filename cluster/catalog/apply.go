@@ -149,6 +149,7 @@ func (c *Catalog) derive(key, before, after string) {
 	if c.state.OpenSurvey != nil {
 		c.state.Surveyed(key, before, after)
 	}
+	c.state.TrackConfig(key, before, after)
 	c.state.TrackHoldings(key, before, after)
 	if namespace.HoldsExtents(key) {
 		c.state.Account(key, before, after)

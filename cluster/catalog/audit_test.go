@@ -3,6 +3,8 @@ package catalog_test
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,8 +16,12 @@ import (
 
 // recordEffects may add rows to the audit outbox, but neither change nor remove one.
 func (f *frame) recordEffects() {
-	if c := f.cmd; c.GetChangeRelease() != nil || c.GetChangeLink() != nil || c.GetExpire() != nil ||
-		c.GetEvict() != nil {
+	kind, _, _ := strings.Cut(kindOf(f.cmd), "/")
+	if slices.Contains([]string{"change_release", "change_link", "expire", "evict"}, kind) ||
+		f.cmd.Author != nil && slices.Contains([]string{
+			"change_access", "change_bucket", "change_key", "set_versioning", "set_lifecycle", "set_encoding",
+			"set_settings", "set_tier", "set_license", "set_quota", "remove_quota", "set_file_limit",
+		}, kind) {
 		f.mayBelow("4/", "+")
 		f.may("5/", "*")
 	}
@@ -41,7 +47,7 @@ func (r *rig) takeEffects(throttled ...string) (all []string) {
 			if e.Files > 0 {
 				text += fmt.Sprint(" ", e.Files, e.Bytes, " ", row.Directory)
 			}
-			all = append(all, text)
+			all = append(all, strings.Replace(text, "KIND_UNSPECIFIED", row.Tenant, 1))
 		}
 	}
 	r.mustDo(&messages.Command{Kind: &messages.Command_AckAudit{
@@ -86,11 +92,11 @@ func TestAudit_ARuleDeletesInTheNameOfItsAuthor(t *testing.T) {
 	r.published("b", 2)
 	r.mustDo(r.put("/c/d/e/1", 3))
 	r.mustDo(r.put("/c/d/f/2", 4))
-	r.takeEffects("alice")
 	for _, who := range []string{"alice", "repeater"} {
 		r.mustDo(authoredBy(who, setRule(&messages.LifecycleRule{Prefix: "/m/", KeepReleases: 1})))
 	}
 	r.mustDo(authoredBy("bob", expireAfter("/c/", 1)))
+	r.takeEffects("alice")
 	r.pass(time.Minute)
 	assert.ElementsMatch(t, []string{"alice DELETE a " + a + ">", "bob EXPIRE /c/d/e/1 > 2 7 /c/d/"}, r.takeEffects())
 }
@@ -103,4 +109,43 @@ func TestAudit_AnAbandonedPublishKeepsItsAuthor(t *testing.T) {
 	r.finishInBackground()
 	id := r.c.Releases("default", llm)[0].Id
 	assert.Equal(t, []string{"ci PUBLISH a >" + id, "ci MAIN main >" + id}, r.takeEffects())
+}
+
+func TestAudit_ConfigurationIsComparedForEachEntryOfABatch(t *testing.T) {
+	r, _ := linkedRigs(t, false)
+	dial := &messages.ChangeLink{Kind: &messages.ChangeLink_Dial{Dial: &messages.LinkDial{TokenName: "t"}}}
+	r.c.Begin()
+	for _, cmd := range []*messages.Command{
+		setQuota("acme", 1), authoredBy("ann", setQuota("acme", 2)), authoredBy("repeater", setQuota("acme", 2)),
+		authoredBy("bob", removeQuota("acme")), authoredBy("ann", changeLink(dial)),
+		expireAfter("/c/", 1), authoredBy("bob", expireAfter("/c/", 2)),
+	} {
+		require.Empty(t, r.applyAccess(cmd))
+	}
+	r.c.End()
+	assert.Equal(t, []string{
+		`ann acme quota acme {"limit_bytes":1}>{"limit_bytes":2}`,
+		`bob acme quota acme {"limit_bytes":2,"limited":true}>`,
+		`ann  link ` + linkRef.Name + ` {}>{"dial":{"token_name":"t"}}`,
+		`bob default lifecycle /c/ {"expire_after_seconds":1}>{"expire_after_seconds":2}`,
+	}, r.takeEffects())
+}
+
+func TestAudit_ARevocationNeedsNoAllowanceAndShowsNoSecret(t *testing.T) {
+	r, owner := newRig(t), principalRow("acme", "ci", false)
+	r.mustDo(putAccess(owner, tokenRow(owner, "t")))
+	r.takeEffects("ann")
+	r.refusesFor("audit_allowance", authoredBy("ann", changeBucket("b", &messages.BucketRow{}, nil)))
+	r.mustDo(authoredBy("ann", deleteAccess(owner)))
+	effects := r.takeEffects()
+	require.Len(t, effects, 2)
+	assert.Regexp(t, `^ann acme principal ci {.*"role":"read-only".*}>$`, effects[0])
+	assert.Regexp(t, `^ann acme token t {.*"token":{"principal":"ci"},"version":2}>$`, effects[1])
+	assert.NotContains(t, effects[1], `"id"`)
+}
+
+func TestAudit_ALongValueIsTruncated(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(authoredBy("ann", changeBucket("b", &messages.BucketRow{Policy: strings.Repeat("\x01", 8192)}, nil)))
+	assert.Regexp(t, `^ann default bucket b >{.*"policy":"[^"]*…$`, r.takeEffects()[0])
 }

@@ -153,7 +153,7 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 		return refusal.New("no_room")
 	}
 	c.noteClock(e)
-	return r.apply(e)
+	return c.state.ApplyAudited(e, r.apply)
 }
 
 // knownRules is never applied. It only says which commands exist, and who may propose them.

@@ -189,4 +189,11 @@ func TestAudit_AFloodIsRejectedAndItsAuthorCanBeRevoked(t *testing.T) {
 	assert.Equal(t, published, strings.Count(admin.must("audit", "--kind", "change"), " in /m/; "))
 	assert.Positive(t, flood(root, "PUT", "/lifecycle", `{"prefix":"/p%d/","keep_releases":1}`))
 	admin.must("access", "token", "revoke", "ci")
+	assert.Contains(t, admin.must("audit", "--principal", "root", "--action", "; token ci {"), "DELETE /tokens/")
+}
+
+func TestAudit_AChangeThatTheMasterProposesHasItsAuthorAndEffect(t *testing.T) {
+	c := &shell{t: t, environ: []string{"TIERCEL_SERVER=http://" + startNode(t, "--s3", "off")}}
+	c.must("config", "set", "uploads.expire_after_seconds=7200")
+	assert.Regexp(t, `anybody .*; cluster {"settings":{"upload_expiry_seconds":.* -> .*:7200,`, c.must("audit"))
 }

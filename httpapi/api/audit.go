@@ -48,7 +48,7 @@ type AuditRecord struct {
 	Access    string `json:"access,omitempty"`    // of data access: the actions
 	Subject   string `json:"subject,omitempty"`   // path and query
 	Body      string `json:"body,omitempty"`
-	Outcome   string `json:"outcome"` // done, allowed, dropped, or the error code
+	Outcome   string `json:"outcome"` // done, allowed, dropped, unprotected, or the error code
 	Status    int    `json:"status,omitempty"`
 	Detail    string `json:"detail,omitempty"`
 	// Effects are what the entry at LogIndex of the cluster's log has changed.
@@ -59,7 +59,8 @@ type AuditRecord struct {
 	Until    time.Time `json:"until,omitzero"`
 }
 
-// AuditEffect is a change of a release or a ref, or a summary of the files that a rule has deleted.
+// AuditEffect is a change of a release, a ref or configuration, or a summary of the files that a rule has deleted.
+// For configuration, Kind is that of the changed entry, such as token, and Before and After have its changed fields.
 type AuditEffect struct {
 	Kind      string `json:"kind"` // publish, delete, main, tag, branch, keep; expire, expire_versions, evict
 	Directory string `json:"directory"`

@@ -204,7 +204,7 @@ var settings = []setting{
 	{name: "pprof", usage: "`HOST:PORT` on loopback for profiles under /debug/pprof/ (default: off)",
 		parse: func(s *Server, v string) error { return parsePprof(&s.Pprof, v) }},
 	{name: "audit-allowance", value: "auto",
-		usage: "`BYTES` of change records that a principal may cause in a day before it is slowed down; auto: 32MiB",
+		usage: "`BYTES` of change records that a principal may cause in a day before it is slowed down; auto: 64MiB",
 		parse: func(s *Server, v string) error { return parseSize(&s.Audit.AllowanceBytes, v, 1<<10) }},
 	{name: "audit-collector", parse: parseAuditCollector,
 		usage: "`URL` to which audit records are posted as JSON lines, or stdout (default: off)"},

@@ -114,7 +114,8 @@ func (ms *Membership) install(ctx *runtime.Context) {
 			continue
 		}
 		set.IfNewer = w.m.IfNewer
-		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetLicense{SetLicense: set}},
+		ms.Propose(ctx,
+			&messages.Command{Author: w.m.Header.GetAuthor(), Kind: &messages.Command_SetLicense{SetLicense: set}},
 			func(ctx *runtime.Context, o *messages.CommitOutcome) {
 				if err := propose.Failure("install licence", o); err != nil {
 					w.answer(ctx, false, err)

@@ -203,6 +203,7 @@ func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 	} else if m.Remove {
 		cmd.Kind = &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: m.Tenant}}
 	}
+	cmd.Author = m.Header.GetAuthor()
 	q.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if err := propose.Failure("change a quota", o); err != nil {
 			ctx.Send(to, &messages.ChangeQuotaReply{Header: header, Error: messages.FromError(err)})

@@ -18,6 +18,7 @@ func (r *Repair) changeCluster(
 	then func(*runtime.Context, *messages.ChangeClusterReply),
 ) {
 	before := r.lacks()
+	cmd.Author = h.GetAuthor()
 	r.change(ctx, "change the cluster", cmd, func(ctx *runtime.Context, _ uint64, err error) {
 		reply := &messages.ChangeClusterReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)}
 		if err != nil {

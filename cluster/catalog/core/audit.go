@@ -14,10 +14,11 @@ import (
 
 // The audit outbox has the effects of entries until the master's node has written them to its files (decision 94).
 const (
-	// MaxAuditRows is the size of the outbox at which requests may not change releases.
-	MaxAuditRows   = 100_000
-	effectsPerRow  = 32
-	auditPageBytes = 256 << 10
+	// MaxAuditRows is the size of the outbox at which requests may not change releases, buckets or rules.
+	MaxAuditRows      = 100_000
+	effectsPerRow     = 32
+	effectBytesPerRow = 32 << 10 // unless it has only one
+	auditPageBytes    = 256 << 10
 )
 
 func (c *State) outbox() *messages.AuditOutboxRow {
@@ -40,10 +41,17 @@ func (e Entry) AuditRow(tenant, dir string) *messages.AuditRow {
 
 // RecordEffects adds a row to the outbox. It adds none without effects, and several if there are many.
 func (c *State) RecordEffects(row *messages.AuditRow) {
-	for effects := range slices.Chunk(row.Effects, effectsPerRow) {
+	for rest := row.Effects; len(rest) > 0; {
+		n := 1
+		for bytes := proto.Size(rest[0]); n < min(len(rest), effectsPerRow); n++ {
+			bytes += proto.Size(rest[n])
+			if bytes > effectBytesPerRow {
+				break
+			}
+		}
 		box := c.outbox()
 		box.Last++
-		row.Id, row.Effects = box.Last, effects
+		row.Id, row.Effects, rest = box.Last, rest[:n], rest[n:]
 		table.AuditRows.Put(c, table.Hex(row.Id, 16), row)
 		table.AuditOutbox.Put(c, "", box)
 	}

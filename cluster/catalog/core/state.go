@@ -16,6 +16,8 @@ type State struct {
 	ClockChanged bool   // the row in the index is behind
 	NoRoom       bool   // as in the command that is being applied
 	Principal    string // likewise
+
+	configChanges map[string]rowChange // by key; nil outside of ApplyAudited
 }
 
 // New returns the state of an index, before any row is loaded.

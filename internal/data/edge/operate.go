@@ -11,7 +11,9 @@ import (
 // Ask sends an operator's request (messages.OperatorRequest) to the master. It returns the reply, or the error in it. A
 // request without a header gets one.
 func (c *Client) Ask(ctx context.Context, request messages.Headed) (messages.Answer, error) {
-	return consult[messages.Answer](ctx, c, messages.OperatorRequestOf(request).GetDoes(), messages.WithHeader(request))
+	request = messages.WithHeader(request)
+	request.GetHeader().Author = messages.AuthorOf(ctx)
+	return consult[messages.Answer](ctx, c, messages.OperatorRequestOf(request).GetDoes(), request)
 }
 
 // consult is ask, and also returns the error in the reply.

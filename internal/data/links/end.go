@@ -41,7 +41,7 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 }
 
 func (s *Service) answerDriver(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
-	if call.GetChange().GetOffer() != nil {
+	if m := call.GetChange(); m.GetOffer() != nil || m.GetMerge() != nil && messages.AuthorOf(ctx) == nil {
 		ctx = audit.WithAuthor(ctx, api.AuditRecord{
 			Name: "node", Route: "link", Affected: call.Ref.GetTenant(), Detail: "link " + call.Ref.GetName(),
 		})

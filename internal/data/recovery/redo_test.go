@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -211,3 +212,33 @@ func TestRedo_RenamesEachOfSeveralFilesWithTheSameCRC(t *testing.T) {
 
 // unplayed has the methods that these tests never reach.
 type unplayed = Cluster
+
+// withoutContent has lost the content of all its files.
+type withoutContent struct{ *playedCluster }
+
+func (withoutContent) Extents(context.Context, string, string, *messages.FileRow) ([]*messages.Extent, error) {
+	return nil, model.Errorf(model.CodeCorrupt, "read", "a piece is lost")
+}
+
+func TestRedo_RefillsAHashedFileFromALinkOnlyIfTheHashesAreEqual(t *testing.T) {
+	declaredEqual := func(version uint64, hash []byte) *messages.FileRow {
+		return &messages.FileRow{
+			Version: version, SizeBytes: 3, Crc32C: 7, LinkStamp: &messages.LinkStamp{Content: 9},
+			Digests: &messages.Digests{Sha256: hash},
+		}
+	}
+	a, b := bytes.Repeat([]byte("a"), 32), bytes.Repeat([]byte("b"), 32)
+	for name, tc := range map[string]struct {
+		stored, kept []byte
+		refills      int
+	}{
+		"equal hashes": {a, a, 1}, "another hash": {a, b, 0}, "no proof": {a, nil, 0}, "no stored hash": {nil, b, 1},
+	} {
+		c := &playedCluster{files: map[string]*messages.FileRow{"/f": declaredEqual(150, tc.stored)}}
+		r, puts := &redoing{cluster: withoutContent{c}, gap: archive.Gap{From: 100, Common: 100}}, 0
+		kept := &messages.LostFile{Tenant: "t", Path: "/f", Row: declaredEqual(120, tc.kept)}
+		require.NoError(t, r.store(t.Context(), kept, true, func(*model.PutRequest) error { puts++; return nil }))
+		assert.Equal(t, tc.refills, puts, name)
+		assert.Equal(t, Redone{Refilled: tc.refills}, r.done, name)
+	}
+}

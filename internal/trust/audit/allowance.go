@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	defaultAllowance = 32 << 20
-	// watchedAllowances is how many times larger the allowance for watched data access is.
-	watchedAllowances = 4
+	defaultAllowance = 64 << 20
+	// watchedAllowances is how many times larger the allowances for watched data access are.
+	watchedAllowances = 2
+	// watchedReads names the allowance for the reads of the class watched, so that reads cannot delay writes.
+	watchedReads class = "watched reads"
 	// Usage decays exponentially with this time constant. So a principal can use its allowance at once, and from then
 	// on once in each period.
 	decayPeriod = 24 * time.Hour
@@ -123,7 +125,7 @@ func (w *allowance) decay(now time.Time) {
 // Write.
 func (l *Log) SetAllowance(bytes int64) {
 	l.allowances = map[class]*allowance{}
-	for c, times := range map[class]int64{changes: 1, watched: watchedAllowances} {
+	for c, times := range map[class]int64{changes: 1, watched: watchedAllowances, watchedReads: watchedAllowances} {
 		l.allowances[c] = &allowance{
 			bytes:    float64(times) * float64(cmp.Or(bytes, defaultAllowance)),
 			accounts: map[string]float64{}, groups: map[string]float64{}, decayed: l.env.Now(),
@@ -132,7 +134,11 @@ func (l *Log) SetAllowance(bytes int64) {
 }
 
 // Admit returns overloaded if the log cannot keep another such record of that caller. Call it before the action.
+// It admits all reads: watching a prefix must not stop the servers that load from it.
 func (l *Log) Admit(a api.AuditRecord) error {
+	if isRead(&a) {
+		return nil
+	}
 	k := l.keyFor(&a)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -141,11 +147,13 @@ func (l *Log) Admit(a api.AuditRecord) error {
 			"you have used up your allowance of audit records; slow down, or ask the operator to raise "+
 				"--audit-allowance").With(model.DetailReason, "audit_allowance")
 	}
-	if q := l.queues[k]; k.class == watched && q != nil && len(q.records) >= maxQueued/2 {
+	if q := l.queues[k]; k.class == watched && q != nil && len(q.records) >= maxQueuedForWrites {
 		return model.Errorf(model.CodeOverloaded, "audit", "the audit log of this node is behind; try again")
 	}
 	return nil
 }
+
+func isRead(a *api.AuditRecord) bool { return a.Access == model.ActionRead.String() }
 
 // keyFor is keyOf, but also applies the operator's rules.
 func (l *Log) keyFor(a *api.AuditRecord) key {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/access"
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -116,16 +117,23 @@ func recordOf(row *messages.AuditRow) (a api.AuditRecord) {
 	if json.Unmarshal(row.Author.GetCaller(), &a) != nil { // no request has caused the change
 		a = api.AuditRecord{Name: "node"}
 	}
-	a.At, a.LogIndex, a.Affected = time.UnixMilli(row.AtUnixMs).UTC(), row.Index, row.Tenant
+	a.At, a.LogIndex, a.Affected = time.UnixMilli(row.AtUnixMs).UTC(), row.Index, cmp.Or(row.Tenant, a.Affected)
 	a.Kind, a.Outcome, a.Route = api.AuditChange, api.AuditDone, cmp.Or(a.Route, "change")
 	if row.ByRule {
 		a.Method, a.Operation, a.Route, a.Subject = "", "", "lifecycle rule", row.Rule
 	}
 	for _, e := range row.Effects {
-		a.Effects = append(a.Effects, api.AuditEffect{
+		effect := api.AuditEffect{
 			Kind: strings.ToLower(e.Kind.String()), Directory: row.Directory, Name: e.Name, Release: e.Release,
 			Before: e.Before, After: e.After, Files: e.Files, Bytes: e.Bytes,
-		})
+		}
+		if e.Kind == messages.AuditEffect_KIND_UNSPECIFIED { // of configuration, into which a user may paste a secret
+			effect.Kind, effect.Name, _ = strings.Cut(e.Name, " ")
+			for _, text := range []*string{&effect.Name, &effect.Before, &effect.After} {
+				*text = access.ForLog(*text, api.MaxJSONBytes)
+			}
+		}
+		a.Effects = append(a.Effects, effect)
 		if e.Files > 0 { // no allowance limits how often files are written and expire
 			a.Kind = api.AuditRoutine
 		}

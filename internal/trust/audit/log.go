@@ -52,7 +52,7 @@ type Log struct {
 	queued     int               // data records in all queues
 	problems   map[string]string // the current error of each activity
 	lostAt     time.Time
-	allowances map[class]*allowance // of the protected classes
+	allowances map[class]*allowance // of the protected classes, and of watchedReads
 }
 
 // Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
@@ -158,8 +158,9 @@ func (l *Log) count(s *series, a *api.AuditRecord) (repeated bool) {
 func (l *Log) store(s *series, records []api.AuditRecord) ([][]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now := l.env.Now()
 	l.mu.Lock()
-	first := max(l.sequence+1, l.env.Now().UnixMicro())
+	first := max(l.sequence+1, now.UnixMicro())
 	last := first + int64(len(records)) - 1
 	l.sequence = last
 	l.mu.Unlock()

@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"tiercel/httpapi/api"
@@ -14,6 +15,9 @@ const (
 	minQueued    = 256
 	maxQueued    = 16 << 10
 	maxAllQueued = 64 << 10
+	// In a queue of the class watched, reads leave room for writes, and writes for the requests in flight.
+	maxQueuedForReads  = maxQueued / 2
+	maxQueuedForWrites = maxQueued * 3 / 4
 )
 
 // sumEvery is how often Run checks for refusal windows that have ended.
@@ -21,6 +25,9 @@ const sumEvery = 5 * time.Second
 
 // dropped is the outcome of a record that stands for lost ones.
 const dropped = "dropped"
+
+// unprotected is the outcome of a record that stands for watched access whose records have the class data.
+const unprotected = "unprotected"
 
 // queue holds what a series gets in the background.
 type queue struct {
@@ -52,8 +59,6 @@ func (l *Log) Refuse(a api.AuditRecord) {
 }
 
 func (l *Log) queueData(a api.AuditRecord) {
-	// Admit stops a caller at a load of 1. Only denied requests and links, which it cannot stop, get this far.
-	const maxLoad = 2
 	k, bytes := l.keyFor(&a), 0
 	clean(&a)
 	if k.class == watched {
@@ -61,9 +66,7 @@ func (l *Log) queueData(a api.AuditRecord) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w := l.allowances[watched]; k.class == watched && w.load(accountOf(&a)) < maxLoad {
-		w.charge(accountOf(&a), float64(bytes))
-	} else {
+	if k.class == watched && !l.protect(l.queueOf(k), &a, bytes) {
 		k.class = data
 	}
 	q := l.queueOf(k)
@@ -73,6 +76,28 @@ func (l *Log) queueData(a api.AuditRecord) {
 	}
 	l.queued++
 	l.enqueue(q, a)
+}
+
+// protect charges a watched access to its allowance, and reports whether q takes its record. Otherwise q counts it, in
+// one line for each credential and Window. It needs l.mu.
+func (l *Log) protect(q *queue, a *api.AuditRecord, bytes int) bool {
+	// Admit stops a writer at a load of 1. Only denied requests and links, which it cannot stop, reach 2.
+	w, maxLoad, room := l.allowances[watched], 2.0, maxQueued
+	if isRead(a) {
+		w, maxLoad, room = l.allowances[watchedReads], 1, maxQueuedForReads
+	}
+	if account := accountOf(a); w.load(account) < maxLoad && len(q.records) < room {
+		w.charge(account, float64(bytes))
+		return true
+	}
+	count := api.AuditRecord{
+		At: a.At, Principal: a.Principal, Name: a.Name, Tenant: a.Tenant, CreatedBy: a.CreatedBy, Affected: a.Affected,
+		Route: "record data access", Outcome: unprotected,
+	}
+	if q.note(&count) {
+		l.enqueue(q, count)
+	}
+	return false
 }
 
 func (l *Log) enqueue(q *queue, a api.AuditRecord) {
@@ -114,22 +139,40 @@ func (l *Log) Flush(now time.Time) {
 }
 
 func (l *Log) flush(sums func(*refusals) []api.AuditRecord) {
-	due, shrunk := l.takeQueued(sums)
+	due := map[key][]api.AuditRecord{}
+	defer l.requeue(due)
+	shrunk := l.takeQueued(due, sums)
 	for k, records := range due {
 		if len(records) > 0 {
 			l.write(l.seriesOf(k), records...)
 		}
+		delete(due, k)
 	}
 	for _, s := range shrunk {
 		l.trim(s)
 	}
 }
 
-// takeQueued empties the queues. It also returns the series to be trimmed.
-func (l *Log) takeQueued(sums func(*refusals) []api.AuditRecord) (map[key][]api.AuditRecord, []*series) {
+// requeue keeps the records that a panic has left unwritten for the next flush.
+func (l *Log) requeue(due map[key][]api.AuditRecord) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	due, shrunk := map[key][]api.AuditRecord{}, l.shrunk
+	for k, records := range due {
+		q := l.queueOf(k)
+		l.queued += len(records)
+		q.records = slices.Concat(records, q.records)
+		for i := maxQueued; i < len(q.records); i++ {
+			l.drop(q, &q.records[i])
+		}
+		q.records = q.records[:min(len(q.records), maxQueued)]
+	}
+}
+
+// takeQueued moves the content of the queues into due, and returns the series to be trimmed.
+func (l *Log) takeQueued(due map[key][]api.AuditRecord, sums func(*refusals) []api.AuditRecord) []*series {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	shrunk := l.shrunk
 	for k, q := range l.queues {
 		due[k], q.records = append(q.records, sums(&q.refusals)...), nil
 		if q.lost.Repeated > 0 {
@@ -140,7 +183,7 @@ func (l *Log) takeQueued(sums func(*refusals) []api.AuditRecord) (map[key][]api.
 		}
 	}
 	l.queued, l.shrunk = 0, nil
-	return due, shrunk
+	return shrunk
 }
 
 func (l *Log) trim(s *series) {

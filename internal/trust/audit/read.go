@@ -43,11 +43,11 @@ const basePath = "/api/v1/storage"
 func Summary(a *api.AuditRecord) string {
 	what := causeOf(a)
 	for i, e := range a.Effects {
-		if i == 0 {
+		if i == 0 && e.Directory != "" {
 			what += " in " + e.Directory
 		}
 		what += "; " + e.Kind
-		if e.Kind != "main" { // its name is also "main"
+		if e.Kind != "main" && e.Name != "" { // the name of main is also "main"
 			what += " " + e.Name
 		}
 		if e.Files > 0 {

@@ -58,7 +58,7 @@ func weight(a *api.AuditRecord) int {
 		bytes += len(person)
 	}
 	for _, e := range a.Effects {
-		bytes += 150 + len(e.Directory) + len(e.Name) + len(e.Release)
+		bytes += 70 + len(e.Directory) + len(e.Name) + len(e.Release) + len(e.Before) + len(e.After)
 	}
 	return bytes
 }

@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/env"
 )
 
 // by returns a record of a tenant's principal.
@@ -115,7 +116,7 @@ func TestClean_MasksSecretsAndNothingAfterThem(t *testing.T) {
 func TestRetention_AFloodPushesOutNothingThatTheOperatorHadRecorded(t *testing.T) {
 	l := openLog(t, t.TempDir(), io.Discard)
 	l.unit = 1 << 8
-	l.SetAllowance(10_000)
+	l.SetAllowance(20_000)
 	l.Required = func(a *api.AuditRecord) bool { return a.Principal != "unwatched" }
 	assert.InDelta(t, 100, flood(l, by("acme", "thief", api.AuditData, 1)), 2)
 	assert.Equal(t, floodLimit, flood(l, by("acme", "unwatched", api.AuditData, 2)))
@@ -127,6 +128,57 @@ func TestRetention_AFloodPushesOutNothingThatTheOperatorHadRecorded(t *testing.T
 	kept, _ := read(t, Filter{Action: "/r/1"}, 0, []string{l.dir})
 	assert.InDelta(t, 100, len(kept), 2)
 	assert.Less(t, bytesOf(t, l, "watched-*"), int64(120_000))
+}
+
+func TestAllowance_WatchedReadsAreNeverRejectedAndDelayNoWrite(t *testing.T) {
+	for _, limit := range []string{"allowance", "queue"} {
+		l := openLog(t, t.TempDir(), io.Discard)
+		l.Required = func(*api.AuditRecord) bool { return true }
+		a, protected := by("acme", "fleet", api.AuditData, 1), maxQueuedForReads
+		a.Access = "read"
+		if limit == "allowance" {
+			protected = 5 * watchedAllowances
+			l.SetAllowance(int64(5 * cost(&a)))
+		}
+		for range protected + 30 {
+			require.NoError(t, l.Admit(a), limit)
+			l.Write(a)
+		}
+		a.Access = "publish"
+		assert.NoError(t, l.Admit(a), limit)
+		l.Close()
+		assert.Len(t, lines(t, filepath.Join(l.dir, "data-acme.log")), 30, limit)
+		counts := lines(t, filepath.Join(l.dir, "watched-acme.log"))[protected:]
+		require.Len(t, counts, 2, limit)
+		assert.Equal(t, "fleet unprotected 29",
+			fmt.Sprint(counts[1].Principal, " ", counts[1].Outcome, " ", counts[1].Repeated))
+	}
+}
+
+// panickingClock panics at one of its readings.
+type panickingClock struct {
+	env.Env
+	left int
+}
+
+func (c *panickingClock) Now() time.Time {
+	c.left--
+	if c.left == 0 {
+		panic("planted")
+	}
+	return c.Env.Now()
+}
+
+func TestFlush_APanicLosesAndRepeatsNoRecord(t *testing.T) {
+	l := openLog(t, t.TempDir(), io.Discard)
+	for n := range 3 {
+		l.Write(by(fmt.Sprint("t", n), "p", api.AuditData, n))
+	}
+	l.env = &panickingClock{Env: l.env, left: 2} // while the second series is written
+	require.Panics(t, func() { l.Flush(at(0)) })
+	l.Flush(at(0))
+	kept, _ := read(t, Filter{}, 0, []string{l.dir})
+	assert.Len(t, kept, 3)
 }
 
 const floodLimit = 1000
