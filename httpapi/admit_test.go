@@ -252,9 +252,12 @@ func TestAdmission_AnonymousRequestsHaveASmallShareOfTheirOwn(t *testing.T) {
 }
 
 // revocable is Tokens until it is revoked.
-type revocable struct{ revoked atomic.Bool }
+type revocable struct{ revoked, panics atomic.Bool }
 
 func (r *revocable) Identify(secret string, now time.Time) (*model.Principal, error) {
+	if r.panics.Swap(false) {
+		panic("a bug")
+	}
 	if r.revoked.Load() {
 		secret = ""
 	}
@@ -288,6 +291,21 @@ func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
 	err = readReply(t, br, "GET").err
 	assert.Error(t, err)
 	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+}
+
+func TestRevocation_APanicEndsOnlyItsOwnRequest(t *testing.T) {
+	tokens := new(revocable)
+	w := overTCP(t, Config{Tokens: tokens, RecheckInterval: 5 * time.Millisecond})
+	w.stored("/big", pattern(20<<20))
+	for range 2 {
+		_, br := w.send(withToken("GET", request.FilesPrefix+"big", "all-ro")+"\r\n", false)
+		_, err := br.Peek(1)
+		require.NoError(t, err)
+	}
+	tokens.panics.Store(true)
+	require.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 1 }, longEnough, time.Millisecond)
+	tokens.revoked.Store(true)
+	require.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 }
 
 // stuckLinks serves a call until its context is canceled, and reports why it has ended.

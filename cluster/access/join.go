@@ -128,3 +128,17 @@ func (d *Delegator) CreateJoinToken(
 	row.CreatedBy, change.Put = lineage(d.who), append(change.Put, row)
 	return change, nil
 }
+
+// FormerHolders returns the removed nodes that were members while one of the authorities existed, and so had its key.
+func FormerHolders(authorities []*messages.AccessRow, status *messages.ClusterStatusReply) (nodes []string) {
+	for i, w := range status.Workers {
+		if w.State != messages.WorkerState_LEFT || len(w.Transitions) == 0 {
+			continue
+		}
+		left := w.Transitions[len(w.Transitions)-1].AtUnixMs
+		if slices.ContainsFunc(authorities, func(a *messages.AccessRow) bool { return a.CreatedUnixMs <= left }) {
+			nodes = append(nodes, status.WorkerNodes[i])
+		}
+	}
+	return nodes
+}

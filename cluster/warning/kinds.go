@@ -38,6 +38,7 @@ var (
 	CertificateExpiring = declare("certificate_expiring", Warning, "tiercel certs node --help")
 	CertificateExpired  = declare("certificate_expired", Critical, "tiercel certs node --help")
 	RenewalFailing      = declare("renewal_failing", Warning, "tiercel access ca show")
+	AuthorityExposed    = declare("ca_exposed", Warning, "tiercel access ca rotate --withdraw")
 	KeyReadable         = declare("key_readable", Warning, "chmod o-r FILE")
 	KeyMissing          = declare("key_missing", Critical, "tiercel keyring ls")
 	SealingKeyMissing   = declare("sealing_key_missing", Critical, "tiercel access key --help")

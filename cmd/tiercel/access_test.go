@@ -229,3 +229,29 @@ func TestLogin_ARequestWithoutATokenNamesTheOtherLogins(t *testing.T) {
 	assert.Contains(t, c.run("whoami").stderr, "signed in only with --server https://a:8880,")
 	assert.NotContains(t, c.run("whoami", "--token", "x").stderr, "signed in")
 }
+
+func TestLogin_StartsOnlyForTheServerToWhichTheUserHasBoundTheClient(t *testing.T) {
+	issuer := httptest.NewServer(http.NotFoundHandler())
+	defer issuer.Close()
+	offer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"issuers":[{"name":"corp","client_id":"cli","url":"` + issuer.URL + `"}]}`))
+	})
+	own, other := httptest.NewServer(offer), httptest.NewServer(offer)
+	defer own.Close()
+	defer other.Close()
+	c := &shell{t: t, environ: []string{"HOME=" + t.TempDir()}}
+	const started, unknown, taken = "the issuer's configuration", "--trust", "--same-cluster"
+	for _, step := range []struct{ server, flag, want string }{
+		{own.URL, "--device", unknown},
+		{own.URL, "--trust=another@" + issuer.URL, unknown},
+		{own.URL, "--trust=cli@" + issuer.URL, started},
+		{own.URL, "--device", started},
+		{other.URL, "--trust=cli@" + issuer.URL, taken},
+		{own.URL + "," + other.URL, "--device", taken},
+		{other.URL, "--same-cluster=" + other.URL, taken},
+		{other.URL, "--same-cluster=" + own.URL, started},
+	} {
+		assert.Contains(t, c.run("login", "--server", step.server, step.flag).stderr, step.want, "%v", step)
+		c.run("logout", "--server", step.server)
+	}
+}

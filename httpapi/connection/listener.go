@@ -15,6 +15,7 @@ import (
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/meters"
+	"tiercel/internal/env"
 )
 
 // Listener enforces the limits on connections. At a limit it evicts a connection that is not in use. If
@@ -283,22 +284,22 @@ func Of(c net.Conn) *Conn {
 // Recheck stops abandoned uploads and requests with invalid credentials. Calls must not overlap.
 func (l *Listener) Recheck(now time.Time) {
 	for _, c := range l.conns() {
-		l.recheck(c, now)
+		// A panic ends only its connection. Failing the task would delay the checks of all others by its backoff.
+		if p := env.Catch(func() { l.recheck(c, now) }); p != nil {
+			_ = c.Conn.Close()
+			l.limits.Logger.Error("the check of a request panicked", "reason", p.Value, "stack", string(p.Stack))
+		}
 	}
 }
 
 func (l *Listener) recheck(c *Conn, now time.Time) {
-	verdict := admission.Disconnect // after a panic, so that one connection cannot keep the others from their check
-	defer func() {
-		// The connection's own goroutine meets any error of these calls.
-		switch verdict {
-		case admission.Interrupt:
-			l.met.RefusedRequests.WithLabelValues("revoked").Inc()
-			_ = c.Conn.SetReadDeadline(now)
-		case admission.Disconnect:
-			_ = c.Conn.Close()
-		}
-	}()
 	c.cancelAbandoned(now)
-	verdict = c.Session.Recheck(now)
+	// The connection's own goroutine meets any error of these calls.
+	switch c.Session.Recheck(now) {
+	case admission.Interrupt:
+		l.met.RefusedRequests.WithLabelValues("revoked").Inc()
+		_ = c.Conn.SetReadDeadline(now)
+	case admission.Disconnect:
+		_ = c.Conn.Close()
+	}
 }

@@ -25,7 +25,7 @@ func (s *serving) authenticates() bool { return s.secrets.tokens != nil || s.cfg
 func (s *serving) openIdentity() {
 	cfg := identity.Config{Cluster: s.client, Env: s.env}
 	if s.secrets.tokens != nil {
-		cfg.File = s.secrets.tokens.Table
+		cfg.File, cfg.FileStale = s.secrets.tokens.Table, s.secrets.tokenWatch.Stale
 	}
 	s.identity = identity.New(cfg)
 	s.issuers = issuers.New(s.env, s.identity)

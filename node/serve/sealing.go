@@ -8,6 +8,7 @@ import (
 	"tiercel/internal/services"
 	"tiercel/internal/trust/audit"
 	"tiercel/internal/trust/sealing"
+	"tiercel/messages"
 )
 
 // openSealing creates the node's services and its sealer.
@@ -32,9 +33,16 @@ func (s *serving) RotateSealingKey(ctx context.Context) (api.SealingRotation, er
 	return api.SealingRotation(done), err
 }
 
-// excludeRemoved tells the network which nodes were removed, until ctx ends.
+// excludeRemoved tells the network and the managed authority which nodes were removed, until ctx ends.
 func (s *serving) excludeRemoved(ctx context.Context, e env.Env) error {
-	services.FollowRemovals(ctx, e, s.client.Cluster, s.node.Exclude)
+	read := func(ctx context.Context) (*messages.ClusterStatusReply, error) {
+		status, err := s.client.Cluster(ctx)
+		if err == nil && s.secrets.managed != nil {
+			s.secrets.managed.NoteRemovals(status, s.identity.Last())
+		}
+		return status, err
+	}
+	services.FollowRemovals(ctx, e, read, s.node.Exclude)
 	return nil
 }
 

@@ -39,6 +39,8 @@ type secrets struct {
 	peers   *peer.Dialer
 	keys    *keyring.Live
 	reloads []task.Task // one for each watched file
+
+	tokenWatch *watch.Watch // of the token file
 }
 
 // openSecrets reads the files; the error lists everything that is wrong with all of them.
@@ -47,10 +49,10 @@ func (s *serving) openSecrets() error {
 	var problems []error
 	var err error
 	if path := s.cfg.AuthTokens; path != "" {
-		files := watch.Files(path)
+		sec.tokenWatch = watch.Files(path)
 		sec.tokens, err = tokens.Open(path)
 		problems = append(problems, err)
-		s.watch(files, "tokens", path, func() (string, error) {
+		s.watch(sec.tokenWatch, "tokens", path, func() (string, error) {
 			changes, err := sec.tokens.Reload()
 			return changes.String(), err
 		})

@@ -16,6 +16,9 @@ func (s *serving) ownWarnings() []*messages.Warning {
 	if s.identity != nil { // nil early in the start
 		out = append(out, s.identity.Warnings()...)
 	}
+	if m := s.secrets.managed; m != nil {
+		out = append(out, m.Exposure()...)
+	}
 	return out
 }
 

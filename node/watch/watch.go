@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -16,10 +17,14 @@ type Watch struct {
 	paths []string
 	last  string
 	due   bool // a signal has arrived
+	stale atomic.Bool
 }
 
 // Files records the current state of files. Call it before reading them.
 func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerprint(paths)} }
+
+// Stale reports whether the last attempt to handle a change has panicked. A slow attempt does not count.
+func (w *Watch) Stale() bool { return w.stale.Load() }
 
 // Run polls the files until ctx ends. It calls changed when a file has changed, and for each signal on now.
 func (w *Watch) Run(ctx context.Context, e env.Env, every time.Duration, now <-chan os.Signal, changed func()) {
@@ -34,10 +39,12 @@ func (w *Watch) Run(ctx context.Context, e env.Env, every time.Duration, now <-c
 		if ctx.Err() != nil {
 			return
 		}
-		// Take the state before reading, so that the next check sees a concurrent change. Record it afterwards, so that
-		// the next Run repeats a call that has panicked.
-		if seen := fingerprint(w.paths); w.due || seen != w.last {
-			changed()
+		// Take the state before reading, so that the next check sees a concurrent change.
+		if seen := fingerprint(w.paths); w.due || w.Stale() || seen != w.last {
+			failure := env.Catch(changed)
+			if w.stale.Store(failure != nil); failure != nil {
+				panic(failure)
+			}
 			w.last, w.due = seen, false
 		}
 	}

@@ -69,7 +69,9 @@ func TestRun_RepeatsACallThatHasPanicked(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		assert.Panics(t, func() { files.Run(ctx, env.Live{}, time.Second, nil, func() { panic("bug") }) })
+		assert.True(t, files.Stale())
 		files.Run(ctx, env.Live{}, time.Second, nil, func() { calls++ })
 		assert.Equal(t, 1, calls)
+		assert.False(t, files.Stale())
 	})
 }

@@ -126,7 +126,7 @@ func TestManaged_TheAuthorityIsRotatedAndWithdrawnOnline(t *testing.T) {
 	assert.NotContains(t, first.must("access", "join-token", "list"), "first")
 
 	absent.kill()
-	first.soon("access", "rotate-sealing-key")
+	first.put("/models/without")
 	first.must("access", "ca", "rotate", "--withdraw", "--force")
 	for _, n := range nodes[:2] {
 		n.await("the withdrawal", func() bool { return !strings.Contains(string(n.file(managedCA)), newCA) })
@@ -136,6 +136,23 @@ func TestManaged_TheAuthorityIsRotatedAndWithdrawnOnline(t *testing.T) {
 	first.put("/models/later")
 	absent.start(first.invite("--rejoin")...).ready().hasFile()
 	absent.restart().ready()
+}
+
+func TestManaged_TheStatusWarnsUntilTheKeysOfARemovedNodeAreReplaced(t *testing.T) {
+	nodes := managedCluster(t, 3)
+	first, removed := nodes[0], nodes[2]
+	warns := func() bool {
+		out, _ := first.try("status", "-o", "json")
+		return strings.Contains(out, "ca_exposed")
+	}
+	removed.kill()
+	assert.False(t, warns())
+	first.soon("workers", "remove", removed.host, "--force")
+	first.soon("access", "ca", "rotate")
+	assert.NotEqual(t, removed.file("sealing.keys"), first.file("sealing.keys"))
+	first.restart().ready().await("the warning, because the old CA is still trusted", warns)
+	first.soon("access", "ca", "withdraw")
+	first.await("the end of the warning", func() bool { return !warns() })
 }
 
 func TestManaged_ASingleNodeSwitchesAndStaysSecure(t *testing.T) {

@@ -54,6 +54,7 @@ func newLaptop(t *testing.T) *laptop {
 // login runs `tiercel login`, and submits the provider's forms as the user.
 func (l *laptop) login(user string, flags ...string) (output string, err error) {
 	t, out := l.t, &said{}
+	flags = append(flags, "--trust", "tiercel@"+l.issuer.url)
 	cmd := exec.CommandContext(t.Context(), build(t), append([]string{"login"}, flags...)...)
 	cmd.Stdout, cmd.Stderr = out, out
 	require.NoError(t, cmd.Start())

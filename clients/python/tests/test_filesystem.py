@@ -51,6 +51,14 @@ class Reading(Case):
             self.fs.get(self.d + "/f", local + "/a/")  # the user has named this link
             self.assertEqual(os.listdir(outside), ["f"])
 
+    def test_get_follows_no_symbolic_link_that_appears_meanwhile(self) -> None:
+        self.write("a/b/c")
+        with tempfile.TemporaryDirectory() as local, tempfile.TemporaryDirectory() as outside:
+            plant = mock.Mock(set_size=lambda _: os.symlink(outside, local + "/a"))
+            with mock.patch("tiercel._root._reject_link"), self.assertRaises(OSError):
+                self.fs.get(self.d + "/", local, recursive=True, callback=plant)
+            self.assertEqual(os.listdir(outside), [])
+
     def test_directories_and_files(self) -> None:
         fs, d = self.fs, self.d
         self.write("a/b.csv", "c.csv")

@@ -4,6 +4,7 @@ import io
 import os
 import base64
 import pathlib
+import shutil
 import tempfile
 import threading
 import time
@@ -12,7 +13,7 @@ from unittest import mock
 
 import rig
 import tiercel
-from tiercel import _download
+from tiercel import _download, _root
 from tiercel._crc32c import Checksum
 
 V1 = {"config": b"{}", "weights": b"one", "old/notes": b"x", "empty": b""}
@@ -241,12 +242,12 @@ class Downloads(WithDirectory):
     def test_a_crash_between_two_renames_leaves_no_mix(self) -> None:
         self.download()
         self.publish("v2", V2)
-        replace = pathlib.Path.replace
+        replace = os.replace
 
-        def crash(part, to):
-            return 1 / 0 if to.name == "weights" else replace(part, to)
+        def crash(part, to, **at):
+            return 1 / 0 if to == "weights" else replace(part, to, **at)
 
-        with mock.patch.object(pathlib.Path, "replace", crash), self.assertRaises(ZeroDivisionError):
+        with mock.patch.object(os, "replace", crash), self.assertRaises(ZeroDivisionError):
             self.download()
         self.assertEqual(self.files(), {name: V2[name] for name in ("config", "empty", "old")})
         self.download("v1")
@@ -282,13 +283,29 @@ class Downloads(WithDirectory):
     def test_a_symbolic_link_in_the_bookkeeping_is_not_followed(self) -> None:
         outside = self.local.parent / "outside"
         outside.mkdir()
-        for name, to in {"": "", "parts": "", "lock": "f", "files.new": "f"}.items():
+        for name, to in {"": "", "lock": "f", "parts": "", "files.new": "f"}.items():
             link = self.local / ".tiercel" / name
             link.parent.mkdir(exist_ok=True)
             link.symlink_to(outside / to)
             self.assertRaisesRegex(tiercel.Conflict, "symbolic link", self.download)
             self.assertEqual(list(outside.iterdir()), [])
             link.unlink()
+
+    def test_a_symbolic_link_that_appears_after_each_check_is_not_followed(self) -> None:
+        outside = self.local.parent / "outside"
+        outside.mkdir()
+        for name, to in {".tiercel/files.new": "f", "old": ""}.items():
+            link = self.local / name
+            shutil.rmtree(self.local, ignore_errors=True)
+            with mock.patch.object(_root, "_reject_link"), self.assertRaises(OSError):
+                self.download(before=lambda _: link.is_symlink() or link.symlink_to(outside / to))
+            self.assertEqual(list(outside.iterdir()), [])
+
+    def test_a_system_without_dir_fd_checks_each_path(self) -> None:
+        with mock.patch.object(_root, "HAS_DIR_FD", False):
+            self.test_a_symbolic_link_in_the_bookkeeping_is_not_followed()
+            shutil.rmtree(self.local)
+            self.test_only_files_that_differ_are_transferred()
 
     def test_a_hidden_symbolic_link_is_not_followed(self) -> None:
         outside = self.local.parent / "outside"

@@ -9,10 +9,8 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import itertools
 import json
 import os
-import shutil
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -22,19 +20,21 @@ from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Optional
 from . import _download, _manifest
 from ._calls import Calls
 from ._manifest import Entry
+from ._root import Root
 from .errors import Conflict, InvalidArgument
 from .types import Release
 
 STATE = ".tiercel"
+PARTS, RECORD = STATE + "/parts", STATE + "/files"
 
 
 def checkout(calls: Calls, release: Release, local: str, threads: Optional[int]) -> None:
-    files, root = _list(calls, release), Path(local)
-    parts, record = root / STATE / "parts", root / STATE / "files"
-    _reject_links(root / STATE)
-    with _locked(root / STATE), _locked_against_cli(root):
-        written = set(json.loads(record.read_text()) if record.exists() else ())
-        others = set(_walk(root)) - files.keys()
+    files = _list(calls, release)
+    with contextlib.closing(Root(local)) as root, _locked(root), _locked_against_cli(root.path):
+        written = set()
+        with contextlib.suppress(FileNotFoundError), root.open(RECORD, "r") as record:
+            written = set(json.load(record))
+        others = set(_walk(root.path)) - files.keys()
         # Hidden files may stay, unless the release needs a directory there: a symbolic link would lead out of the root.
         needed = {parent.as_posix() for name in files for parent in PurePath(name).parents}
         foreign = sorted(name for name in others - written if "/." not in "/" + name or name in needed)
@@ -44,25 +44,18 @@ def checkout(calls: Calls, release: Release, local: str, threads: Optional[int])
                 f"{foreign[0]}; remove them, download into an empty directory, "
                 "or use 'tiercel get --release --delete'"
             )
-        parts.mkdir(exist_ok=True)
-        fetch = _Fetch(calls, release, root, parts)
+        root.makedirs(PARTS)
+        fetch = _Fetch(calls, release, root)
         fetched = fetch.all(files, _default_threads(release) if threads is None else threads)
-        _save(record, written | fetched.keys())
+        _save(root, written | fetched.keys())
         for name in others & written | fetched.keys():
             _remove(root, name)
         for name, part in fetched.items():
-            (root / name).parent.mkdir(parents=True, exist_ok=True)
-            part.replace(root / name)
-        _save(record, files)
-        shutil.rmtree(parts)
-
-
-def _reject_links(state: Path) -> None:
-    """Raises Conflict if our own directory is or has a symbolic link, which a write would follow."""
-    below = (Path(top, name) for top, directories, files in os.walk(state) for name in directories + files)
-    for path in itertools.chain([state], below):
-        if path.is_symlink():
-            raise Conflict(f"{path} is a symbolic link; remove it")
+            root.replace(part, name)
+        _save(root, files)
+        for name in os.listdir(root.path / PARTS):
+            root.unlink(f"{PARTS}/{name}")
+        root.rmdir(PARTS)
 
 
 def _default_threads(release: Release) -> int:
@@ -85,12 +78,12 @@ def _list(calls: Calls, release: Release) -> Dict[str, Entry]:
 class _Fetch:
     """Downloads the files that differ. Complete parts of an interrupted download are used again."""
 
-    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path) -> None:
-        self._calls, self._release, self._root, self._parts = calls, release, root, parts
+    def __init__(self, calls: Calls, release: Release, root: Root) -> None:
+        self._calls, self._release, self._root = calls, release, root
         self._stopped = threading.Event()
-        self._fetched: Dict[str, Path] = {}
+        self._fetched: Dict[str, str] = {}
 
-    def all(self, files: Dict[str, Entry], threads: int) -> Dict[str, Path]:
+    def all(self, files: Dict[str, Entry], threads: int) -> Dict[str, str]:
         """Returns the parts by relative path."""
         pool = ThreadPoolExecutor(threads, thread_name_prefix="tiercel-download")
         try:
@@ -103,16 +96,17 @@ class _Fetch:
         return self._fetched
 
     def _one(self, name: str, entry: Entry) -> None:
-        if self._intact(self._root / name, entry):
+        if self._intact(name, entry):
             return
-        path, part = self._release.directory + name, self._parts / hashlib.sha256(name.encode()).hexdigest()
+        path, part = self._release.directory + name, PARTS + "/" + hashlib.sha256(name.encode()).hexdigest()
         if not self._intact(part, entry):
-            with open(part, "wb") as file:
+            with self._root.open(part, "wb") as file:
                 sink: Any = _Stoppable(file, self._stopped)
                 _download.to_file(self._calls, path, "/files" + path, sink, self._release.id, entry.sha256)
         self._fetched[name] = part
 
-    def _intact(self, local: Path, entry: Entry) -> bool:
+    def _intact(self, name: str, entry: Entry) -> bool:
+        local = self._root.path / name
         if local.is_symlink() or not local.is_file() or local.stat().st_size != entry.size_bytes:
             return False
         return _manifest.entry_of(local, self._stopped.is_set) == entry
@@ -131,10 +125,9 @@ class _Stoppable:
 
 
 @contextlib.contextmanager
-def _locked(state: Path) -> Iterator[None]:
+def _locked(root: Root) -> Iterator[None]:
     """Makes processes take turns, such as the ranks of one machine that all load the same model."""
-    state.mkdir(parents=True, exist_ok=True)
-    with open(state / "lock", "wb") as file:
+    with root.open(STATE + "/lock", "wb") as file:
         if sys.platform == "win32":
             yield
             return
@@ -173,16 +166,17 @@ def _walk(directory: Path, prefix: str = "") -> List[str]:
     return found
 
 
-def _remove(root: Path, name: str) -> None:
+def _remove(root: Root, name: str) -> None:
     """Removes a file if it exists, and the directories that become empty."""
-    path = root / name
+    path = root.path / name
     if path.is_symlink() or path.is_file():
-        path.unlink()
+        root.unlink(name)
         with contextlib.suppress(OSError):
-            os.removedirs(path.parent)  # stops at the root, which holds STATE
+            while name := os.path.dirname(name):
+                root.rmdir(name)
 
 
-def _save(record: Path, names: Iterable[str]) -> None:
-    new = record.with_suffix(".new")
-    new.write_text(json.dumps(sorted(names)))
-    new.replace(record)
+def _save(root: Root, names: Iterable[str]) -> None:
+    with root.open(RECORD + ".new", "w") as file:
+        json.dump(sorted(names), file)
+    root.replace(RECORD + ".new", RECORD)

@@ -78,13 +78,19 @@ def pairs(fs: Any, source: Any, target_fs: Any, target: Any, recursive: bool, ma
     return [Pair(name, root + name[len(base.rstrip("/")) :], found[name]) for name in sorted(found)]
 
 
-def check_inside(root: str, found: List[Pair]) -> None:
-    """Raises Conflict if a symbolic link below a download's target leads out of it. A link to a file is replaced."""
-    real = Path(root).resolve()
-    below = [pair for pair in found if Path(pair.target) != Path(root)]
-    for directory in sorted({pair.target if pair.is_directory else os.path.dirname(pair.target) for pair in below}):
-        if not Path(directory).resolve().is_relative_to(real):
+def relative_to(root: str, found: List[Pair]) -> List[Pair]:
+    """Makes a download's targets relative to root, and resolves their directories. A link to a file is replaced.
+
+    Raises Conflict if a symbolic link leads out of root.
+    """
+    real, relative = Path(root).resolve(), []
+    for pair in found:
+        directory, name = (pair.target, "") if pair.is_directory else os.path.split(pair.target)
+        resolved = Path(directory).resolve()
+        if not resolved.is_relative_to(real):
             raise Conflict(f"{directory} leads out of {root} through a symbolic link; remove the link")
+        relative.append(pair._replace(target=str(resolved.relative_to(real) / name)))
+    return relative
 
 
 def goes_inside(source: Any, target_fs: Any, target: Any) -> bool:

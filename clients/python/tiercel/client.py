@@ -282,6 +282,11 @@ class Client(Releases):
                 return _download.spooled(self._calls, path, _file(path), to, release, sha256)
             return _download.to_file(self._calls, path, _file(path), to, release, sha256)
 
+    def _download_part(self, path: str, part: BinaryIO, release: Optional[str]) -> None:
+        """Downloads without spooling, into a file that the caller discards after an error."""
+        with self._expecting(path, release) as sha256:
+            _download.to_file(self._calls, path, _file(path), part, release, sha256)
+
     def open(self, path: str, mode: str = "rb", **options: Any) -> Any:
         """Opens a file as a seekable binary stream. "rb" reads by range requests, and takes `release`; "wb" stores
         the file when it is closed, and takes the options of put."""

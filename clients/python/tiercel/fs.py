@@ -22,12 +22,13 @@ from fsspec.implementations.local import LocalFileSystem
 from ._fs_address import Addresses, View
 from ._fs_file import Compressed, PartWriter, Reader, Text, exists_error
 from ._fs_local import Sources, check_sources
-from ._fs_paths import Pair, check_inside, goes_inside, is_list, pairs, select
+from ._fs_paths import Pair, goes_inside, is_list, pairs, relative_to, select
 from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree, VerifiedTree
+from ._root import Paths, Root
 from .aio import AsyncFile
 from .client import Client
-from .errors import InvalidArgument, NotFound, PermissionDenied, TooLarge
+from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied, TooLarge
 
 THREADS = 8  # files that one call transfers at a time, unless the option batch_size is set
 PIECE = 1 << 20
@@ -197,19 +198,32 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
         fs = self._for_one_call()
         tree = VerifiedTree.of(fs)
         found = pairs(tree, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
-        if not is_list(lpath):
-            check_inside(LocalFileSystem._strip_protocol(lpath), found)
+        local, root = Paths(), "" if is_list(lpath) else LocalFileSystem._strip_protocol(lpath)
+        if root and any(p.target != root.rstrip("/") for p in found):  # otherwise the user has named each target
+            found, local = relative_to(root, found), Root(root)
         # The files of a release that an id names are installed only when all are verified.
-        pinned = [p for p in found if not p.is_directory and tree.pinned(p.source)[1]]
-        parts = {p: os.path.join(os.path.dirname(p.target), f".{uuid.uuid4().hex}.part") for p in pinned}
+        parts: Dict[str, str] = {}  # the targets of the parts that are not installed yet
+
+        def fetch(p: Pair) -> None:
+            if p.is_directory:
+                return local.makedirs(p.target)
+            name, part = tree.info(p.source)["name"], os.path.join(os.path.dirname(p.target), f".{uuid.uuid4()}.part")
+            parts[part] = p.target
+            with fs._view(name) as view, local.open(part, "xb") as file:
+                fs.client._download_part(view.real(name), file, view.release)
+            if not tree.pinned(p.source)[1]:
+                local.replace(part, p.target)
+                del parts[part]
+
         try:
-            self._each(lambda p: fs.get_file(p.source, parts.get(p, p.target)), found, callback)
-            for p, part in parts.items():
-                os.replace(part, p.target)
+            self._each(fetch, found, callback)
+            for part, target in parts.items():
+                local.replace(part, target)
         finally:
-            for part in parts.values():
-                with contextlib.suppress(OSError):
-                    os.unlink(part)
+            for part in parts:
+                with contextlib.suppress(OSError, Conflict):
+                    local.unlink(part)
+            local.close()
 
     def copy(
         self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, on_error: Any = None, **_: Any

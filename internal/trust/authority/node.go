@@ -55,7 +55,8 @@ type Node struct {
 	cluster Cluster
 	serving atomic.Bool // Run has called started
 	state   atomic.Pointer[state]
-	problem atomic.Pointer[error] // of a maintenance that keeps failing
+	problem atomic.Pointer[error]    // of a maintenance that keeps failing
+	exposed atomic.Pointer[[]string] // the removed nodes that had the key of a trusted authority
 	// provisional has signed the certificate of a node that has started without one. It is never stored, unless it
 	// becomes the cluster's authority.
 	provisional *certs.Authority

@@ -78,9 +78,16 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 	if err != nil {
 		return err
 	}
-	signer := proto.CloneOf(signerOf(rows))
-	if signer == nil { // a new one would revive the authorities of a backup
+	if signerOf(rows) == nil { // a new one would revive the authorities of a backup
 		return errNoAuthority
+	}
+	// A holder of the old key also has the sealing key, which would decrypt the new one and forge STS sessions.
+	if _, err := n.cluster.Sealer.Rotate(ctx); err != nil {
+		return err
+	}
+	signer := proto.CloneOf(signerOf(n.authorities(ctx))) // resealing has changed its version
+	if signer.GetId() != signerOf(rows).Id {
+		return model.Errorf(model.CodeConflict, op, "the authority or the master has changed meanwhile; try again")
 	}
 	signer.GetAuthority().Signs = false
 	change.Put = append(change.Put, signer)
@@ -141,6 +148,22 @@ func (n *Node) checkCutOff(ctx context.Context, late []string, signer string, fo
 	}
 	return model.Errorf(model.CodeConflict, "withdraw authorities", "these nodes have shown no certificate of %s: "+
 		"%s; %s", signer, warning.NamedOf(late[:min(len(late), 8)], len(late)), advice)
+}
+
+// NoteRemovals updates the result of Exposure.
+func (n *Node) NoteRemovals(status *messages.ClusterStatusReply, table *access.Table) {
+	n.exposed.Store(new(access.FormerHolders(authoritiesOf(table), status)))
+}
+
+// Exposure returns a warning while the cluster trusts an authority whose key a removed node had.
+func (n *Node) Exposure() []*messages.Warning {
+	nodes := n.exposed.Load()
+	if nodes == nil || len(*nodes) == 0 {
+		return nil
+	}
+	return []*messages.Warning{warning.AuthorityExposed.Newf("removed nodes (%s) had the key of a trusted CA, which "+
+		"gives full control of the cluster; rotate and withdraw it. After a takeover or a compromise, first read "+
+		"docs/operations/trust.md", warning.NamedOf((*nodes)[:min(len(*nodes), 8)], len(*nodes)))}
 }
 
 // Describe implements backend.Authority.

@@ -25,6 +25,8 @@ type Config struct {
 	Cluster Cluster
 	File    func() *access.Table // the current token file; nil: there is none
 	Env     env.Env
+	// FileStale, if not nil, reports whether the node has failed to follow a change of the token file.
+	FileStale func() bool
 }
 
 // Bearer identifies another kind of bearer token. It returns nil and no error for a token that is not of its kind.
@@ -62,6 +64,15 @@ func (d *Directory) File() *access.Table {
 	return d.cfg.File()
 }
 
+// checkFile returns unavailable while the credentials of File may have been revoked.
+func (d *Directory) checkFile() error {
+	if d.cfg.FileStale != nil && d.cfg.FileStale() {
+		return model.Errorf(model.CodeUnavailable, "authenticate",
+			"this node fails to reload its token file; use another node, and see this node's log")
+	}
+	return nil
+}
+
 // Identify returns the principal of a bearer token that was presented at now. It returns unauthenticated, or
 // unavailable if this node cannot tell whether the token is valid.
 func (d *Directory) Identify(secret string, now time.Time) (*model.Principal, error) {
@@ -75,6 +86,9 @@ func (d *Directory) Identify(secret string, now time.Time) (*model.Principal, er
 		return nil, model.Errorf(model.CodeUnauthenticated, "authenticate", "%s", err.(*model.Error).Message)
 	}
 	if file := d.File(); file.HasToken(hash) {
+		if err := d.checkFile(); err != nil {
+			return nil, err
+		}
 		return file.Token(hash, now)
 	}
 	return d.find(now, func(t *access.Table) (*model.Principal, error) { return t.Token(hash, now) })
@@ -83,6 +97,9 @@ func (d *Directory) Identify(secret string, now time.Time) (*model.Principal, er
 // Key returns the secret key and the principal of an access key. Its errors are those of Identify.
 func (d *Directory) Key(accessKey string, now time.Time) (secret string, who *model.Principal, err error) {
 	if file := d.File(); file.HasKey(accessKey) {
+		if err := d.checkFile(); err != nil {
+			return "", nil, err
+		}
 		return file.Key(accessKey, now)
 	}
 	who, err = d.find(now, func(t *access.Table) (who *model.Principal, err error) {

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -83,6 +86,28 @@ func TestUnknownCredentials_OnlySomeWaitAndTheOthersAreToldToRetry(t *testing.T)
 			}
 			all.Wait()
 			assert.EqualValues(t, 256, waiters.Load())
+		}
+	})
+}
+
+func TestAStaleTokenFile_MakesOnlyItsOwnCredentialsUnavailable(t *testing.T) {
+	secret, _ := access.NewSecret(rand.Reader)
+	hash, _ := access.HashOf(secret)
+	key := access.Key{Entry: access.Entry{Name: "job", Role: model.RoleReadWrite, Tenant: "acme"}}
+	key.Access, key.Secret, _ = access.NewKey(rand.Reader)
+	file, problems := access.NewTable([]access.Entry{{Name: "ops", Hash: hash, Role: key.Role, Tenant: "acme"}}, key)
+	require.Empty(t, problems)
+	withDirectory(t, func(t *testing.T, d *Directory, _ *emptyCluster) {
+		for _, stale := range []bool{true, false} {
+			d.cfg.File, d.cfg.FileStale = func() *access.Table { return file }, func() bool { return stale }
+			_, ofToken := d.Identify(secret, time.Now())
+			_, _, ofKey := d.Key(key.Access, time.Now())
+			for _, err := range []error{ofToken, ofKey} {
+				assert.Equal(t, stale, model.CodeOf(err) == model.CodeUnavailable)
+				assert.Equal(t, stale, err != nil)
+			}
+			code, _ := tryUnknownKey(d)
+			assert.Equal(t, model.CodeUnauthenticated, code, "the cluster's table still decides the others")
 		}
 	})
 }

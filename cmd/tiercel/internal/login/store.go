@@ -70,35 +70,43 @@ func split(all []*Login, servers string) (matching, others []*Login) {
 
 func (l *Login) covers(origin string) bool { return slices.Contains(l.Servers, origin) }
 
-func (s Store) read() (all []*Login, err error) {
-	text, err := os.ReadFile(string(s))
+var errNoStore = errors.New("there is no directory for logins; set HOME or XDG_CONFIG_HOME")
+
+func (s Store) read() ([]*Login, error) { return readList[Login](string(s)) }
+
+func (s Store) edit(change func([]*Login) []*Login) error {
+	if s == "" {
+		return errNoStore
+	}
+	return editList(string(s), change)
+}
+
+func readList[T any](file string) (all []*T, err error) {
+	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
 	if err == nil && (json.Unmarshal(text, &all) != nil || slices.Contains(all, nil)) {
-		return nil, fmt.Errorf("%s is damaged; delete it, and run 'tiercel login'", s)
+		return nil, fmt.Errorf("%s is damaged; delete it, and run 'tiercel login'", file)
 	}
 	return all, err
 }
 
-// edit replaces the file while it holds a lock against other processes.
-func (s Store) edit(change func([]*Login) []*Login) error {
-	if s == "" {
-		return errors.New("there is no directory for logins; set HOME or XDG_CONFIG_HOME")
-	}
-	if err := os.MkdirAll(filepath.Dir(string(s)), 0o700); err != nil {
+// editList replaces a file while it holds a lock against other processes.
+func editList[T any](file string, change func([]*T) []*T) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	path, unlock, err := atomicfile.Lock(string(s))
+	path, unlock, err := atomicfile.Lock(file)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	all, err := s.read()
+	all, err := readList[T](file)
 	if err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(change(all), "", "  ") //nolint:gosec // the file is private, and meant for tokens
+	text, err := json.MarshalIndent(change(all), "", "  ")
 	if err != nil {
 		return err
 	}

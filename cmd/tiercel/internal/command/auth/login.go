@@ -23,6 +23,7 @@ const signInTimeout = 15 * time.Minute
 type loginFlags struct {
 	device, printToken bool
 	port               uint16
+	consent            login.Consent
 }
 
 func loginCommand() *cli.Command {
@@ -33,16 +34,22 @@ func loginCommand() *cli.Command {
 		Long: `Signs you in with a browser, and saves the login in ~/.config/tiercel/logins.json. Later commands
 for the same --server use it and refresh it. ISSUER is needed only if the cluster has several.
 
+The first login needs --trust with the client that your organization has registered for the server.
+Tokens of that client then go to no other server.
+
 On a machine without a browser, it shows a code to enter on another device. The variable BROWSER
 names the program that opens the page.`,
-		Example: "  tiercel login --server https://store.example.com:8880\n  tiercel login corp --device\n" +
-			"  tiercel login --print-token",
+		Example: "  tiercel login --server https://store.example.com:8880 --trust tiercel@https://id.example.com\n" +
+			"  tiercel login corp --device\n  tiercel login --print-token",
 	}, func(c *cli.Call) error {
 		if f.printToken {
 			return printToken(c)
 		}
 		return f.run(c)
 	})
+	cmd.Flags().StringVar(&f.consent.Client, "trust", "", "the server's `CLIENT`, as CLIENT_ID@ISSUER_URL")
+	cmd.Flags().StringVar(&f.consent.SameCluster, "same-cluster", "",
+		"`URL` of an earlier login, if --server is another address of that cluster")
 	cmd.Flags().BoolVar(&f.device, "device", false, "sign in on another device (default: if there is no browser)")
 	cmd.Flags().Uint16Var(&f.port, "port", 0, "local `PORT` to which the browser returns (default: any)")
 	cmd.Flags().BoolVar(&f.printToken, "print-token", false,
@@ -62,6 +69,9 @@ func (f *loginFlags) run(c *cli.Call) error {
 	defer conn.Close()
 	issuer, err := chooseIssuer(c, conn)
 	if err != nil {
+		return err
+	}
+	if err := c.Logins().Bind(o.Server, issuer.URL, issuer.ClientID, f.consent); err != nil {
 		return err
 	}
 	made, err := f.signIn(c, issuer)
