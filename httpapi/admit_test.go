@@ -58,7 +58,7 @@ func (w *world) readsBodies() <-chan struct{} {
 
 func TestAdmission_AFullUploadQueueRejectsBeforeTheBody(t *testing.T) {
 	w := overTCP(t, Config{Tokens: fixtures.Tokens, ExpectPut: func(owner string, _ int64) error {
-		assert.Equal(t, "acme", owner)
+		assert.Regexp(t, "^acme\x00.", owner, "a principal of the tenant")
 		return model.Errorf(model.CodeOverloaded, "admit upload", "full")
 	}})
 	r, _ := w.exchange("PUT "+request.FilesPrefix+"a HTTP/1.1\r\nHost: t\r\nAuthorization: Bearer acme-rw\r\n"+

@@ -87,6 +87,10 @@ func TestGrants_EachPrincipalHasItsOwnIdempotencyKeys(t *testing.T) {
 	}
 	assert.Equal(t, w.gw.puts[0].IdempotencyKey, w.gw.puts[1].IdempotencyKey)
 	assert.NotEqual(t, w.gw.puts[0].IdempotencyKey, w.gw.puts[2].IdempotencyKey)
+	w.put("/a/1", nil, asJob, "Idempotency-Key: another")
+	owner := func(put int) string { return strings.Fields(w.gw.puts[put].IdempotencyKey)[0] }
+	assert.Equal(t, owner(0), owner(3))
+	assert.NotEqual(t, owner(0), owner(2))
 }
 
 func TestGrants_NoResponseNamesAnotherDirectory(t *testing.T) {

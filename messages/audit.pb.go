@@ -462,7 +462,7 @@ func (x *AckAudit) GetThrottled() []string {
 	return nil
 }
 
-// The oldest audit rows. With as_master, it fails at once unless this node is the master.
+// The oldest audit rows. With as_master, it fails immediately unless this node is the master.
 type AuditOutboxQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AsMaster      bool                   `protobuf:"varint,1,opt,name=as_master,json=asMaster,proto3" json:"as_master,omitempty"`

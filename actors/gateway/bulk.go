@@ -24,8 +24,28 @@ func bulkLane(tenant string) string { return lane(tenant, "\x00bulk") }
 func (g *Gateway) joinBulkLane(o *op) {
 	if o.bulkLane != "" && !slices.Contains(o.lanes, o.bulkLane) && g.firstInLanes(o) {
 		o.lanes = append(o.lanes, o.bulkLane)
-		g.lanes[o.bulkLane] = append(g.lanes[o.bulkLane], o)
+		queue := g.lanes[o.bulkLane]
+		g.lanes[o.bulkLane] = slices.Insert(queue, fairPosition(queue, o.principal), o)
 	}
+}
+
+// fairPosition returns where a command joins a bulk lane, so that principals take turns: a principal's first command
+// precedes the second of any other, and so on. It overtakes neither the head nor a command of the same principal.
+func fairPosition(queue []*op, principal string) int {
+	own, afterOwn := 0, 0
+	for i, o := range queue {
+		if o.principal == principal {
+			own, afterOwn = own+1, i+1
+		}
+	}
+	earlier := map[string]int{}
+	for i, o := range queue {
+		if i >= afterOwn && earlier[o.principal] > own {
+			return i
+		}
+		earlier[o.principal]++
+	}
+	return len(queue)
 }
 
 func (g *Gateway) pauseLane(ctx *runtime.Context, lane string, pause time.Duration) {

@@ -14,12 +14,16 @@ import (
 func patient() *messages.Header { return &messages.Header{Request: 8, BudgetMs: 30_000} }
 
 // complete sends a bulk command that changes one path.
-func (r *writeRig) complete(path string) {
+func (r *writeRig) complete(path string) { r.completeAs("", path) }
+
+func (r *writeRig) completeAs(principal, path string) {
+	h := patient()
+	h.Principal = principal
 	m := &messages.ComposeFile{File: file(path, 3)}
 	for range 101 {
 		m.Parts = append(m.Parts, &messages.ComposePart{})
 	}
-	r.send(&messages.Compose{Header: patient(), Compose: m})
+	r.send(&messages.Compose{Header: h, Compose: m})
 	r.world.Run(100 * time.Millisecond)
 }
 
@@ -75,4 +79,14 @@ func TestBulk_OverloadRejectsOnlyCommandsThatHaveNotBegun(t *testing.T) {
 	require.Len(t, r.received, 1)
 	r.applyNewest()
 	assert.NotEmpty(t, r.commits[len(r.commits)-1].GetChangeRelease().GetContinues())
+}
+
+func TestBulk_PrincipalsTakeTurns(t *testing.T) {
+	r := newWriteRig(t)
+	for _, path := range []string{"/a1", "/a2", "/a3", "/b1", "/b2", "/c1"} {
+		r.completeAs(path[1:2], path)
+	}
+	for _, want := range []string{"/a1", "/b1", "/c1", "/a2", "/b2", "/a3"} {
+		assert.Equal(t, want, r.applyNewest())
+	}
 }

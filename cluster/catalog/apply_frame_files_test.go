@@ -292,16 +292,18 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	t.store(file.Path, want, except)
 }
 
-// rememberKey may add an idempotency key, and evict the oldest of its queue while that is at its limit. It returns
-// false if the key is known.
+// rememberKey may add an idempotency key, and evict the oldest of its owner or queue while that is at its limit. It
+// returns false if the key is known.
 func (t tree) rememberKey(key string) bool {
 	queue, item := t.key("i/", "p"), uint32(0)
 	if strings.HasPrefix(key, model.BatchKeyMark) {
 		queue, key, item = t.key("i/", "b"), key[:len(key)-1], uint32(key[len(key)-1])
 	}
 	rows, held := rowsBefore[*messages.IdempotencyRow](t.frame, queue), 0
+	owned, owner := map[string]int{}, func(key string) string { return key[:strings.LastIndex(key, " ")+1] }
 	for name, row := range rows {
 		held += len(row.Writes)
+		owned[owner(row.Key)] += len(row.Writes)
 		if row.Key != key {
 			continue
 		}
@@ -312,11 +314,14 @@ func (t tree) rememberKey(key string) bool {
 	}
 	t.may("t/"+t.tenant, "idempotency_keys batch_keys")
 	t.may(queue+hex16(t.index), "+")
+	most := int(t.cluster().IdempotencyKeysPerTenant)
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
-		if held >= int(t.cluster().IdempotencyKeysPerTenant) {
+		row := rows[name]
+		if held >= 2*most || owner(row.Key) == owner(key) && owned[owner(key)] >= most {
 			t.may(queue+name, "-")
 		}
-		held -= len(rows[name].Writes)
+		held -= len(row.Writes)
+		owned[owner(row.Key)] -= len(row.Writes)
 	}
 	return true
 }

@@ -121,6 +121,8 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		if !c.state.UseOf(tenant).AddRow(c.state.Scratch) {
 			c.state.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", prefix+rest)
 		}
+	case table.PrefixIdempotency:
+		c.state.LoadKeyRow(prefix+rest, value)
 	case table.PrefixScan:
 		c.state.Scans++
 	case table.PrefixLifecycle:

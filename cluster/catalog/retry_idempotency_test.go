@@ -161,3 +161,18 @@ func TestIdempotencyKey_OfEqualQueuesTheFirstByNameIsTrimmed(t *testing.T) {
 		require.Zero(t, r.ix.count("i/default"))
 	}
 }
+
+func TestIdempotencyKey_APrincipalDisplacesItsOwnKeysFirst(t *testing.T) {
+	for _, mark := range []string{"", model.BatchKeyMark} {
+		r := newRig(t) // keeps 3 of a principal, and 6 in a queue
+		r.useKeys(mark+"ann ", "123")
+		r.useKeys(mark+"bob ", "1234")
+		r.c = catalog.New(r.ix)
+		r.useKeys(mark+"bob ", "56789")
+		r.refusesFor("key_reused", keyed(mark+"ann 1A", r.put("/other", 10)))
+		r.useKeys(mark+"cy ", "1234")
+		assert.Equal(t, 6, r.ix.count("i/"))
+		r.refusesFor("key_reused", keyed(mark+"bob 7A", r.put("/other", 10)))
+		r.mustDo(keyed(mark+"ann 3A", r.put("/other", 10)))
+	}
+}

@@ -108,7 +108,7 @@ func TestFileLimit_CannotBePassedBySuspendingVersioning(t *testing.T) {
 	r.refuses(model.CodeQuotaExceeded, r.put("/a")) // it replaces the null version, and could be deleted again
 }
 
-func TestLinks_OneTenantCannotTakeAll(t *testing.T) {
+func TestLinks_OneTenantOrPrincipalCannotTakeAll(t *testing.T) {
 	r, _ := linkedRigs(t, false)
 	create := func(tenant string, n int) *messages.Command {
 		name := fmt.Sprint("l", n)
@@ -121,5 +121,10 @@ func TestLinks_OneTenantCannotTakeAll(t *testing.T) {
 	}
 	r.refuses(model.CodeConflict, create("greedy", 50))
 	r.mustDo(create("greedy", 0)) // a repeat
-	r.mustDo(create("other", 50))
+	for n := range 12 {
+		r.mustDo(sentBy("ann", create("other", 20+n)))
+	}
+	r.refusesFor("held_rows", sentBy("ann", create("other", 50)))
+	r.mustDo(sentBy("ann", create("other", 20))) // a repeat
+	r.mustDo(sentBy("bob", create("other", 50)))
 }

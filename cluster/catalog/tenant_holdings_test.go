@@ -85,3 +85,37 @@ func TestLink_HoldsNewPathsWhileItRemembersTooManyDeletions(t *testing.T) {
 		b.applyInFrame(offer(entries...)).res.Verdicts)
 	assert.EqualValues(t, model.CodeQuotaExceeded, b.applyInFrame(b.incoming(entries[0])).res.Code)
 }
+
+func TestMirrored_ResumedWorkCountsAgainstTheFirstReader(t *testing.T) {
+	r, ann := newRig(t), namespace.HoldingKey("default", "8/", "ann")
+	r.mustDo(sentBy("ann", r.fetched(1, model.MirrorListing)))
+	r.mustDo(r.fetched(2, "a"))
+	assert.Equal(t, hex16(uint64(r.ix.count("8/"))), r.ix.rows[ann])
+	last := r.fetched(2, "b")
+	r.ix.Set(ann, hex16(2_000_000))
+	assert.Equal(t, "principal", r.applyInFrame(last).res.Details["scope"])
+	assert.Zero(t, r.applyInFrame(sentBy("bob", last)).res.Code)
+}
+
+func TestSetEncoding_APrincipalLeavesAQuarterOfEachLimit(t *testing.T) {
+	for most, rule := range map[int]func(n int) *messages.Command{
+		750: func(n int) *messages.Command { return setScheme(fmt.Sprint("/", n), 0, 0) },
+		384: func(n int) *messages.Command { return setScheme(fmt.Sprintf("/%0254d/", n), 0, 0) }, // 96 KiB
+		3:   func(n int) *messages.Command { return setScheme(fmt.Sprint("/", n), 2+n, 2) },
+	} {
+		r := newRig(t)
+		for i, host := range "abcdefg" {
+			r.mustDo(register(fmt.Sprint("w-", i), func(w *messages.WorkerRow) {
+				w.RaftId, w.Host = uint64(i+1), string(host)
+			}))
+		}
+		r.load(most, func(n int) *messages.Command { return sentBy("ann", rule(n)) })
+		r.refusesFor("held_rows", sentBy("ann", rule(most)))
+		r.mustDo(sentBy("bob", rule(most)))
+		remove := rule(0)
+		remove.GetSetEncoding().Remove = true
+		r.mustDo(sentBy("bob", remove))
+		assert.Equal(t, most, r.ix.count("7/"))
+		r.mustDo(sentBy("ann", rule(0)))
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -289,7 +290,8 @@ func (a *audit) caches() {
 	if !maps.EqualFunc(c.state.Encodings, fresh.state.Encodings, table.SameRow) {
 		a.problem("the encoding rules differ from their rows")
 	}
-	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) || c.state.KeysHeld != fresh.state.KeysHeld {
+	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) || c.state.KeysHeld != fresh.state.KeysHeld ||
+		!reflect.DeepEqual(c.state.KeyShares, fresh.state.KeyShares) {
 		a.problem("the tenants with a limit or the count of idempotency keys differ from the rows")
 	}
 	if !maps.EqualFunc(c.state.WorkerByNode, fresh.state.WorkerByNode, table.SameRow) {

@@ -8,6 +8,7 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/catalog/uploads"
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -91,11 +92,20 @@ func (a *audit) xetTotalsRow(key, tenant, value string) {
 // holdings checks that each holder has its row, and that the holdings are the sums of the rows.
 func (a *audit) holdings(key, value string) {
 	s := &a.c.state
-	if held, isHolder := strings.CutPrefix(key, table.PrefixHolder); isHolder && !s.Exists(held) {
+	if held, isHolder := strings.CutPrefix(key, table.PrefixHolder); isHolder && !a.heldExists(held) {
 		a.problem("row %q is gone, but has a holder", held)
 	}
 	if strings.HasPrefix(key, table.PrefixHolding) {
 		a.tally.add(pairHolding, key, -s.Holding(key))
 	}
 	s.HoldingsOf(key, value, func(holding string, amount int64) { a.tally.add(pairHolding, holding, amount) })
+}
+
+// heldExists reports whether the row or the encoding rule of a holder exists.
+func (a *audit) heldExists(key string) bool {
+	if rule, isRule := strings.CutPrefix(key, table.Encodings.Prefix); isRule {
+		tenant, prefix, _ := strings.Cut(rule, "\x00")
+		return encoding.At(a.c.state.Encodings[tenant].GetRules(), prefix) != nil
+	}
+	return a.c.state.Exists(key)
 }

@@ -232,7 +232,7 @@ func aRollbackEndsEveryLoad(t *testing.T, p pusher) {
 		return response.Header.Get("X-Repo-Commit")
 	}
 	publish := func(w string) string { return p.commit(200, "", smallLine("config.json", ""), smallLine("w", w)) }
-	release := func(verb, id string) { p.admin.must("release", verb, "/models/acme/rollback", id, "--tenant", p.name) }
+	release := func(cmd, id string) { p.admin.must("release", cmd, "/models/acme/rollback", id, "--tenant", p.name) }
 	first, second := publish("1"), publish("2")
 	assert.Equal(t, second, served("config.json"))
 	release("activate", first)

@@ -29,8 +29,8 @@ func readBatchOptions(c *request.Call, q map[string]string, req *batchRequest) e
 		return err
 	}
 	if key != "" {
-		sum := sha256.Sum256([]byte(c.OwnKey(key)))
-		req.key = model.BatchKeyMark + base64.RawStdEncoding.EncodeToString(sum[:16])
+		sum := sha256.Sum256([]byte(key))
+		req.key = model.BatchKeyMark + c.HeldKey(base64.RawStdEncoding.EncodeToString(sum[:16]))
 	}
 	if c.Headers.Checksum != nil {
 		sum, err := parse.Checksum(c.Headers.Checksum)

@@ -30,7 +30,7 @@ func Put(c *request.Call) error {
 	req.MustNotExist, req.MustExist = cond.mustNotExist, cond.mustExist
 	req.Versions, req.IfMatch = cond.versions, len(cond.versions) > 0
 	b := c.OpenBody(req.Size)
-	req.Body, req.Principal = b, c.Principal()
+	req.Body, req.Principal, req.IdempotencyKey = b, c.Principal(), c.HeldKey(req.IdempotencyKey)
 	reply, err := c.Env.Gateway.Put(ctx, req)
 	b.Close()
 	if err = messages.PutError(reply, err); err != nil {
@@ -106,7 +106,6 @@ func ReadAttributes(c *request.Call, req *model.PutRequest) (err error) {
 	if req.IdempotencyKey, err = parse.IdempotencyKey(c.Headers.IdempotencyKey); err != nil {
 		return err
 	}
-	req.IdempotencyKey = c.OwnKey(req.IdempotencyKey)
 	if c.Headers.Checksum != nil {
 		sum, err := parse.Checksum(c.Headers.Checksum)
 		if err != nil {

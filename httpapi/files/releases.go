@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -291,7 +292,9 @@ func ListStagings(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	areas = slices.DeleteFunc(areas, func(area string) bool { return !c.May(access.Stage, access.Tree, area) })
+	areas = slices.DeleteFunc(areas, func(area string) bool {
+		return pending.IsIndexArea(area) || !c.May(access.Stage, access.Tree, area)
+	})
 	if err := c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)}); err != nil {
 		return err
 	}

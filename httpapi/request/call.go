@@ -101,7 +101,7 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 		err = rt.Expect(c)
 	}
 	if err == nil && ctx.IsPut() && s.Config.ExpectPut != nil {
-		err = s.Config.ExpectPut(c.owner, int64(ctx.Request.Header.ContentLength()))
+		err = s.Config.ExpectPut(c.Owner(), int64(ctx.Request.Header.ContentLength()))
 	}
 	if err == nil {
 		c.withdrawn = true

@@ -114,12 +114,22 @@ func (c *Call) hideOthers(e *model.Error) *model.Error {
 		With(model.DetailReason, busy)
 }
 
-// OwnKey returns the form in which an idempotency key is stored. A principal that cannot write everywhere has keys of
-// its own, so that it can neither probe nor occupy those of others.
+// OwnKey returns the form in which an idempotency key names an upload. A principal that cannot write everywhere has
+// separate keys, so that it can neither probe nor occupy those of others.
 func (c *Call) OwnKey(key string) string {
 	if key == "" || access.Holds(c.Who, model.ActionWrite) {
 		return key
 	}
 	sum := sha256.Sum256([]byte(c.Who.Tenant + "\x00" + c.Who.Name + "\x00" + key))
 	return base64.RawURLEncoding.EncodeToString(sum[:18])
+}
+
+// HeldKey returns the form in which the catalog remembers an idempotency key: hashes of the principal and of the key,
+// separated by a space. The catalog limits the keys of each principal by the first.
+func (c *Call) HeldKey(key string) string {
+	if key == "" || c.principal == "" {
+		return key
+	}
+	owner, sum := sha256.Sum256([]byte(c.Who.Tenant+"\x00"+c.principal)), sha256.Sum256([]byte(key))
+	return base64.RawURLEncoding.EncodeToString(owner[:12]) + " " + base64.RawURLEncoding.EncodeToString(sum[:15])
 }

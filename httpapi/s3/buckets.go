@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/data/pending"
 	"tiercel/messages"
 )
 
@@ -238,10 +239,11 @@ func (r *request) checkNoReleases() error {
 // the caller may lack the right to delete them.
 func (r *request) checkNoStaging() error {
 	page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.StagingsQuery{Prefix: "/" + r.bucket + "/"})
-	if err != nil || len(page.Areas) == 0 {
+	areas := slices.DeleteFunc(page.GetAreas(), pending.IsIndexArea)
+	if err != nil || len(areas) == 0 {
 		return err
 	}
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
 		"A release is being staged; discard it with DELETE /api/v1/storage/releases/staging?path=%s",
-		page.Areas[0]).With("BucketName", r.bucket)
+		areas[0]).With("BucketName", r.bucket)
 }

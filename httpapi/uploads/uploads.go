@@ -108,7 +108,7 @@ func Begin(c *request.Call) error {
 		return err
 	}
 	ctx := c.Context()
-	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
+	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(c.OwnKey(req.IdempotencyKey), rand.Text())))
 	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
 	if req.Tier == model.TierUnset {
 		status, err := c.Env.Gateway.Cluster(ctx)

@@ -157,8 +157,8 @@ class Verification(WithLocal):
     def test_nothing_is_installed_if_the_server_lies(self) -> None:
         good, evil = (hashlib.sha256(data).hexdigest().encode() for data in (self.GOOD, self.EVIL))
         content = {self.GOOD: self.EVIL}
-        for lie in content, {**content, b": " + good: b": " + evil}, {**content, good: evil}:
-            for read in self.reads(self.pin[:8], lie)[:-2] + self.reads(self.pin, lie):
+        for forged in content, {**content, b": " + good: b": " + evil}, {**content, good: evil}:
+            for read in self.reads(self.pin[:8], forged)[:-2] + self.reads(self.pin, forged):
                 self.assertRaises(tiercel.Corrupt, read)
             self.assertEqual((self.installed(), self.stream.getvalue()), ([], b""))
         self.assertRaises(tiercel.Corrupt, self.reads("v1", content)[0])

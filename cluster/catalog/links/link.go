@@ -83,6 +83,17 @@ func (c *State) linksOf(tenant string) (n int) {
 	return n
 }
 
+// checkLinkShare rejects a link if the command's principal holds too many others in that tenant.
+func (c *State) checkLinkShare(scope *messages.LinkScope) *messages.CommandResult {
+	held := 1
+	for _, l := range c.Links {
+		if s := l.Row.Scope; s.Tenant == scope.Tenant && s.Name != scope.Name && c.Holder(l.Key()) == c.Principal {
+			held++
+		}
+	}
+	return c.CheckShare("links", held, link.MaxLinksPerTenant)
+}
+
 // linkOrigin returns the origin of the changes that are made now.
 func (c *State) linkOrigin() uint64 {
 	if c.originOf != c.ClusterRow {
@@ -181,6 +192,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	if busy == nil && old != nil {
 		busy = c.CheckIdle(old.Row.Scope.Tenant, old.Row.Scope.Prefixes...)
 	}
+	tooMany := c.checkLinkShare(scope)
 	switch {
 	case old != nil && proto.Equal(old.Row.Scope, scope):
 		return &messages.CommandResult{Version: e.Index}
@@ -194,6 +206,8 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 		return refusal.New("link_overlaps", "link", other.Row.Scope.Name)
 	case busy != nil: // its remaining steps would not be queued
 		return busy
+	case tooMany != nil:
+		return tooMany
 	case old != nil:
 		c.removeLink(old)
 	case len(c.Links) >= link.MaxLinks:
@@ -211,6 +225,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	for range len(messages.LinkQueue_name) {
 		l.Row.Queues = append(l.Row.Queues, &messages.LinkBacklog{})
 	}
+	c.SetHolder(l.Key(), c.Principal)
 	c.Links = append(c.Links, l)
 	slices.SortFunc(c.Links, func(a, b *End) int { return strings.Compare(a.Key(), b.Key()) })
 	c.Touch(l)
@@ -223,6 +238,7 @@ func (c *State) removeLink(l *End) {
 	c.dropAllIncomplete(l)
 	l.Gone = true
 	c.Remove(l.Key())
+	c.SetHolder(l.Key(), "")
 	c.Links = slices.DeleteFunc(c.Links, func(other *End) bool { return other == l })
 	c.Clock.Unlinked, c.ClockChanged = true, true
 	c.scanLinked(l)

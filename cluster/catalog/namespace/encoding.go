@@ -40,13 +40,16 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 	if encoding.At(old, set.Rule.Prefix) != nil {
 		result.Id = 1
 	}
-	switch {
-	case slices.EqualFunc(old, next.Rules, table.SameRow):
+	if slices.EqualFunc(old, next.Rules, table.SameRow) {
 		return result
-	case len(next.Rules) == 0:
+	}
+	if refused := c.holdEncoding(set, next.Rules); refused != nil {
+		return refused
+	}
+	if len(next.Rules) == 0 {
 		delete(c.Encodings, set.Tenant)
 		table.Encodings.Delete(c, set.Tenant)
-	default:
+	} else {
 		c.Encodings[set.Tenant] = next
 		table.Encodings.Put(c, set.Tenant, next)
 	}
@@ -56,6 +59,33 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 	}
 	c.RecordEvent(e, messages.EventRow_ENCODING_CHANGED, &core.Event{Subject: set.Tenant})
 	return result
+}
+
+// holdEncoding makes the command's principal the holder of the rule that it changes, unless that exceeds its share. The
+// rules of a tenant are one row, so the key of a holder is that of the row, followed by the rule's prefix.
+func (c *State) holdEncoding(set *messages.SetEncoding, next []*messages.EncodingRule) *messages.CommandResult {
+	root, changed := table.Encodings.Prefix+set.Tenant+"\x00", encoding.At(next, set.Rule.Prefix)
+	if changed == nil {
+		c.SetHolder(root+set.Rule.Prefix, "")
+		return nil
+	}
+	held := []*messages.EncodingRule{changed}
+	c.Ascend(table.PrefixHolder+root, func(prefix, holder string) bool {
+		if r := encoding.At(next, prefix); holder == c.Principal && r != nil && r != changed {
+			held = append(held, r)
+		}
+		return true
+	})
+	refused := cmp.Or(c.CheckShare("encoding rules", len(held), encoding.MaxRules),
+		c.CheckShare("bytes of prefixes and key names in encoding rules", encoding.Bytes(held), encoding.MaxRuleBytes))
+	if refused == nil && changed.Erasure != 0 && !set.OnlyEncryption {
+		chosen := slices.DeleteFunc(held, (*messages.EncodingRule).GetInherits)
+		refused = c.CheckShare("erasure schemes", len(encoding.Schemes(chosen)), encoding.MaxSchemes)
+	}
+	if refused == nil {
+		c.SetHolder(root+changed.Prefix, c.Principal)
+	}
+	return refused
 }
 
 // PreviewEncoding answers an EncodingPreviewQuery.

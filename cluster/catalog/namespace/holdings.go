@@ -67,6 +67,24 @@ func (c *State) Holder(key string) string {
 	return principal
 }
 
+// SetHolder records who holds something that is not in Resources, such as a link. With "", nobody does.
+func (c *State) SetHolder(key, principal string) {
+	if principal == "" {
+		c.Remove(table.PrefixHolder + key)
+	} else {
+		c.Set(table.PrefixHolder+key, principal)
+	}
+}
+
+// CheckShare rejects a command after which its principal would hold more than 3/4 of a tenant's limit. It is for
+// things so few that the caller can count them by their holders.
+func (c *State) CheckShare(what string, held, perTenant int) *messages.CommandResult {
+	if limit := perTenant * 3 / 4; c.Principal != "" && held > limit {
+		return refusal.New("held_rows", "scope", "principal", "limit", refusal.Signed(int64(limit)), "what", what)
+	}
+	return nil
+}
+
 // HoldingsOf calls add with each HoldingKey to which a row adds an amount.
 func (c *State) HoldingsOf(key, value string, add func(holding string, amount int64)) {
 	var tenant, holder string

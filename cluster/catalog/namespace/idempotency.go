@@ -3,6 +3,7 @@ package namespace
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -18,10 +19,13 @@ import (
 
 // Each tenant has two queues of idempotency keys, so that batches cannot evict the keys of PUTs. The rows are in
 // memory, and are found by the index over their values.
+//
+// Writes carry no principal, so a key names its owner: the text before its last space. The cluster's limit on keys
+// applies to each owner in a queue. All keys without an owner count as those of one.
 
 const (
-	// fullQueues bounds the memory of all tenants together, in multiples of the limit of one queue.
-	fullQueues = 25
+	// sharesPerQueue bounds a queue, and sharesPerCluster all of them, in multiples of the limit of one owner.
+	sharesPerQueue, sharesPerCluster = 2, 25
 	// trimmedRows is how many rows the longest queue loses at that bound. Finding that queue reads all tenants.
 	trimmedRows = 256
 )
@@ -35,6 +39,42 @@ type keyRow struct {
 
 func (k *keyRow) Key() string                   { return k.name }
 func (k *keyRow) Encoded(c *table.State) string { return c.Encode(&k.row) }
+
+// keyOwner identifies an owner within a queue.
+type keyOwner struct{ queue, name string }
+
+// keyShare is what an owner has in a queue. It is derived from the rows, so it costs a write no further row.
+type keyShare struct {
+	keys uint64
+	rows []string // their names, the oldest first; never empty
+}
+
+// ownerOfRow returns the owner of the row with a name and an idempotency key.
+func ownerOfRow(name, key string) keyOwner {
+	const indexDigits = 16
+	return keyOwner{name[:max(0, len(name)-indexDigits)], key[:max(0, strings.LastIndexByte(key, ' '))]}
+}
+
+// addToShare counts more keys of a row against its owner, and returns that owner's share.
+func (c *State) addToShare(name, key string, keys int) *keyShare {
+	owner := ownerOfRow(name, key)
+	share := c.KeyShares[owner]
+	if share == nil {
+		share = new(keyShare)
+		c.KeyShares[owner] = share
+	}
+	if at, found := slices.BinarySearch(share.rows, name); !found {
+		share.rows = slices.Insert(share.rows, at, name)
+	}
+	share.keys += uint64(keys)
+	return share
+}
+
+// LoadKeyRow derives the cached data of a row of idempotency keys.
+func (c *State) LoadKeyRow(name, value string) {
+	key, writes := c.skimKeyRow(value)
+	c.addToShare(name, key, writes)
+}
 
 // splitKey returns the part of an idempotency key that names its row, and the item within that row.
 func splitKey(key string) (shared string, item uint32, batch bool) {
@@ -110,13 +150,19 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 	})
 	c.countKeys(t, batch, 1)
 	if k.name != "" {
+		c.addToShare(k.name, shared, 1)
 		c.Touch(k)
 		return
 	}
 	k.name = table.IDKey(table.PrefixIdempotency+KeyQueue(file.Tenant, batch), e.Index)
 	c.SetRow(k.name, &k.row)
-	c.trimKeys(t, batch, most)
-	if c.KeysHeld > fullQueues*most {
+	share := c.addToShare(k.name, shared, 1)
+	for rows := 0; rows < trimmedRows && share.keys > most; rows++ {
+		value, _ := c.Value(share.rows[0])
+		c.forgetKeyRow(t, batch, share.rows[0], value)
+	}
+	c.trimKeys(t, batch, sharesPerQueue*most)
+	if c.KeysHeld > sharesPerCluster*most {
 		t, batch = c.longestQueue()
 		c.trimKeys(t, batch, t.keys(batch)/2)
 		c.forgetEmpty(t)
@@ -144,28 +190,44 @@ func (c *State) trimKeys(t *Tenant, batch bool, keep uint64) {
 	prefix := table.PrefixIdempotency + KeyQueue(t.Name, batch)
 	for rows := 0; rows < trimmedRows && t.keys(batch) > keep; rows++ {
 		name, value := c.First(prefix)
-		if name == "" {
-			c.Halt(model.CodeCorrupt, "tenant %q counts idempotency keys that are not there", t.Name)
-			return
-		}
-		if c.lastKey != nil && c.lastKey.name == name {
-			c.lastKey = nil // it was just stored, so it has no unwritten change
-		}
-		c.countKeys(t, batch, -c.writesIn(value))
-		c.Remove(name)
+		c.forgetKeyRow(t, batch, name, value)
 	}
 }
 
-// writesIn counts the writes of an encoded row without decoding them.
-func (c *State) writesIn(value string) (n int) {
-	const fieldWrites = 3
+// forgetKeyRow removes a row that is the oldest of its owner.
+func (c *State) forgetKeyRow(t *Tenant, batch bool, name, value string) {
+	key, writes := c.skimKeyRow(value)
+	owner := ownerOfRow(name, key)
+	share := c.KeyShares[owner]
+	if value == "" || share == nil {
+		c.Halt(model.CodeCorrupt, "tenant %q counts idempotency keys that are not there", t.Name)
+		return
+	}
+	if c.lastKey != nil && c.lastKey.name == name {
+		c.lastKey = nil // it was just stored, so it has no unwritten change
+	}
+	share.rows[0] = "" // frees the name
+	share.keys, share.rows = share.keys-uint64(writes), share.rows[1:]
+	if len(share.rows) == 0 {
+		delete(c.KeyShares, owner)
+	}
+	c.countKeys(t, batch, -writes)
+	c.Remove(name)
+}
+
+// skimKeyRow returns the key of an encoded row, and counts its writes without decoding them.
+func (c *State) skimKeyRow(value string) (key string, writes int) {
+	const fieldKey, fieldWrites = 1, 3
 	c.Scratch = append(c.Scratch[:0], value...)
-	table.EachField(c.Scratch, func(number protowire.Number, _ uint64, _ []byte) {
-		if number == fieldWrites {
-			n++
+	table.EachField(c.Scratch, func(number protowire.Number, _ uint64, field []byte) {
+		switch number {
+		case fieldKey:
+			key = string(field)
+		case fieldWrites:
+			writes++
 		}
 	})
-	return n
+	return key, writes
 }
 
 // longestQueue returns the queue with the most keys. Among equal ones it returns the first by name.

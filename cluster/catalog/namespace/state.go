@@ -27,6 +27,7 @@ type State struct {
 	OpenSurvey     *Survey                  // or nil; not part of the state
 	Garbage        int                      // rows under table.PrefixGarbage
 	KeysHeld       uint64                   // idempotency keys of all tenants
+	KeyShares      map[keyOwner]*keyShare   // those of each owner
 	// LastRemoval is the index of the newest command that deleted or renamed a client's file, or the index at which
 	// this catalog was loaded. It is not part of the state.
 	LastRemoval uint64
@@ -54,6 +55,7 @@ func New(ix kv.Index) State {
 		Versioning:     map[string]map[string]*messages.VersioningRow{},
 		Lifecycle:      map[string]lifecycle.Rules{},
 		Encodings:      map[string]*messages.EncodingRules{},
+		KeyShares:      map[keyOwner]*keyShare{},
 		file:           &messages.FileRow{},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -15,6 +16,9 @@ import (
 func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	if release.CheckChange(m) != nil {
 		return refusal.BadField("release")
+	}
+	if m.ByMirror && c.Principal == "" { // resumed work counts against the first reader of the commit
+		c.Principal = c.Holder(table.Bindings.Prefix + bindingName(m.Tenant, m.Directory, m.Name))
 	}
 	if refused := c.checkOrigin(m); refused != nil {
 		return refused

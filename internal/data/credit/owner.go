@@ -30,6 +30,12 @@ func WithPrincipal(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, principalKey{}, name)
 }
 
+// WithOwner is WithPrincipal for the principal of an owner.
+func WithOwner(ctx context.Context, owner string) context.Context {
+	_, principal, _ := strings.Cut(owner, ownerSeparator)
+	return WithPrincipal(ctx, principal)
+}
+
 // PrincipalOf returns the principal of a context, or "".
 func PrincipalOf(ctx context.Context) string {
 	name, _ := ctx.Value(principalKey{}).(string)

@@ -32,8 +32,8 @@ func (c *Client) Put(ctx context.Context, req *model.PutRequest) (*messages.PutR
 	return c.put(ctx, req, 0, credit.For(c.weigh(req.Size)))
 }
 
-// ExpectPut returns overloaded if the node has no room for a body of size bytes to wait. owner is the tenant, or
-// PutRequest.MemoryOwner.
+// ExpectPut returns overloaded if the node has no room for a body of size bytes to wait. owner is a credit.Owner of the
+// tenant, or of PutRequest.MemoryOwner.
 func (c *Client) ExpectPut(owner string, size int64) error {
 	if c.weigh(size) <= placement.LargeWriteBytes {
 		return nil

@@ -68,7 +68,7 @@ func (p *putting) smoothBytes() int64 {
 // awaitTurn waits until the node's backlog has room for the next part.
 func (p *putting) awaitTurn(ctx context.Context) error {
 	if p.turns == nil {
-		p.turns = p.client.backlog.Open(p.owner(), p.client.weigh(p.req.Size))
+		p.turns = p.client.backlog.Open(p.holder, p.client.weigh(p.req.Size))
 	}
 	defer p.client.waitFor(pace.UploadTurn)()
 	bytes, err := p.turns.Await(ctx, int64(classes[p.partClass(p.size)]))

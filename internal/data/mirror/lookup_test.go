@@ -189,3 +189,16 @@ func TestPool_APrincipalLeavesJobsForOthers(t *testing.T) {
 		pass(time.Second)
 	})
 }
+
+func TestLookup_PublishesAndTagsCountAgainstTheReader(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.commit("v1", "weights")
+		req := Request{Tenant: tenant, Repo: repo, Revision: "v1", Owner: credit.Owner(tenant, "ann")}
+		require.NoError(t, w.start().Ensure(t.Context(), req))
+		pass(time.Second)
+		for _, action := range []string{"PUBLISH", "TAG"} {
+			sender, _ := w.senders.Load(action)
+			assert.Equal(t, "ann", sender, action)
+		}
+	})
+}

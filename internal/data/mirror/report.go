@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 
@@ -60,8 +61,9 @@ func (m *Mirror) Warnings() []*messages.Warning {
 }
 
 // authored returns a context whose changes of releases are audited in the name of the client that caused them.
+// Their permanent rows count against it.
 func (r Request) authored(ctx context.Context) context.Context {
-	return messages.WithAuthor(ctx, r.Author)
+	return messages.WithAuthor(credit.WithOwner(ctx, r.Owner), r.Author)
 }
 
 // record audits a step of a fetch in the name of the client that caused it.

@@ -22,6 +22,7 @@ import (
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
@@ -50,8 +51,9 @@ type world struct {
 	settings Settings // of the next mirror
 	clock    clock    // of the next mirror
 
-	stalls sync.Map // for a text in the paths of upstream requests, the channel for which they wait
-	faults sync.Map // for the name of a call, a func() error that precedes its next use
+	stalls  sync.Map // for a text in the paths of upstream requests, the channel for which they wait
+	faults  sync.Map // for the name of a call, a func() error that precedes its next use
+	senders sync.Map // for an action on releases, the principal that has last sent it
 }
 
 // clock runs ahead of the cluster's.
@@ -194,6 +196,7 @@ func (w *world) Compose(ctx context.Context, m *messages.ComposeFile) (*messages
 }
 
 func (w *world) ChangeRelease(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	w.senders.Store(m.Action.String(), credit.PrincipalOf(ctx))
 	if err := w.fault(m.Action.String()); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"strings"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
@@ -69,6 +70,16 @@ type Objects struct {
 func Of(store Store, e env.Env, tenant, dir string, who *model.Principal) Objects {
 	return Objects{Store: store, Env: e, Tenant: tenant, Area: model.ObjectStaging(dir, 0, access.StagingOwner(who))}
 }
+
+// IndexArea returns the area in which Xet caches chunk lists for the repository at a path. All repositories of a kind
+// share it, because areas are limited.
+func IndexArea(path string) string {
+	kind, _, _ := strings.Cut(path[1:], "/")
+	return model.ObjectStaging("/"+kind+"/", 0)
+}
+
+// IsIndexArea reports whether an area is such a cache. It belongs to no push, so clients do not see it.
+func IsIndexArea(area string) bool { return area == IndexArea(area) }
 
 // Path returns where an object is stored.
 func (o Objects) Path(id OID) string { return o.Area + id.String() }

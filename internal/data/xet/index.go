@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/commit"
@@ -34,15 +33,14 @@ const (
 // missing entry costs only a transfer. Clients state chunk hashes that nobody verifies, so principals share no entries.
 type Index struct {
 	objects pending.Objects // of the principal
-	lists   pending.Objects // the chunk lists; all repositories of a kind share one area, because areas are limited
+	lists   pending.Objects // the chunk lists
 	owner   string          // begins the names of the entries
 }
 
 // IndexOf returns the index of the principal and the repository to which objects belong.
 func IndexOf(objects pending.Objects) Index {
 	x := Index{objects: objects, lists: objects, owner: fmt.Sprintf("%.16x", sha256.Sum256([]byte(objects.Area)))}
-	kind, _, _ := strings.Cut(objects.Area[1:], "/")
-	x.lists.Area = model.ObjectStaging("/"+kind+"/", 0)
+	x.lists.Area = pending.IndexArea(objects.Area)
 	return x
 }
 

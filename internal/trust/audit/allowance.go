@@ -20,8 +20,8 @@ const (
 	watchedAllowances = 2
 	// watchedReads names the allowance for the reads of the class watched, so that reads cannot delay writes.
 	watchedReads class = "watched reads"
-	// Usage decays exponentially with this time constant. So a principal can use its allowance at once, and from then
-	// on once in each period.
+	// Usage decays exponentially with this time constant. So a principal can use its allowance immediately, and
+	// then once in each period.
 	decayPeriod = 24 * time.Hour
 	decayEvery  = 5 * time.Second
 )

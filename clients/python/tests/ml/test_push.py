@@ -31,9 +31,8 @@ def test_every_call_with_a_token(tmp_path, transfer):
     with contextlib.closing(rig.Node("--auth-tokens", file)) as node:
         server = "http://" + node.http
         run(tmp_path, server, transfer, "commits branches rejections concurrent_commits folders libraries", token)
-        if transfer == "lfs":  # Xet also uploads unchanged files, which no commit names
-            url = server + "/api/v1/storage/releases/staging"
-            assert httpx.get(url, headers={"Authorization": "Bearer " + admin}).json()["paths"] == []
+        url = server + "/api/v1/storage/releases/staging"
+        assert httpx.get(url, headers={"Authorization": "Bearer " + admin}).json()["paths"] == []
 
 
 @pytest.mark.parametrize(

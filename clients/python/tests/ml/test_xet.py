@@ -143,4 +143,4 @@ def test_a_repeated_push_sends_no_finished_file_and_leaves_nothing(hub, tmp_path
     assert hub.client.wait() < 0 and hub.sent > 85 * MIB
     hub.client = hub.kill_at = None
     assert hub.push(tmp_path, files) < MIB
-    assert b"/acme/" not in subprocess.check_output([rig.BINARY, "uploads", "--server", hub.cluster.servers[0]])
+    assert b".staging" not in subprocess.check_output([rig.BINARY, "uploads", "--server", hub.cluster.servers[0]])

@@ -9,13 +9,13 @@ import { Action, Badge, Card, Field, Loaded, Table, type Question } from "../ui"
 type Release = Schema<"Release">;
 
 /** Activates the release only if the current one is still the one that the user saw. */
-const activate = (tenant: string, verb: string, { directory, name, files }: Release, current?: Release): Question => ({
-  title: `${verb}: ${name}`,
+const activate = (tenant: string, label: string, { directory, name, files }: Release, current?: Release): Question => ({
+  title: `${label}: ${name}`,
   text:
     `Readers of "latest" get ${name}${current ? ` instead of ${current.name}` : ""}, and its ${plural(files, "file")} ` +
     `replace the content of ${visible(directory)}. Changes that are in no release can be restored only if the ` +
     "directory keeps versions.",
-  confirmLabel: verb,
+  confirmLabel: label,
   danger: true,
   async run() {
     await call("post", "/releases/activate", { tenant, body: { directory, name, if_current: current?.name ?? "" } });
@@ -48,11 +48,11 @@ export function RefActions({ tenant, release, releases }: { tenant: string; rele
   if (!may.at(release.directory, "publish")) return null;
   const current = releases.find((other) => other.current);
   const older = current && !release.branches && releases.indexOf(release) > releases.indexOf(current);
-  const verb = older ? "Roll back" : "Promote";
+  const label = older ? "Roll back" : "Promote";
   return (
     <>
       <Action run={() => addTag(tenant, release, releases)}>Tag</Action>
-      {!release.current && <Action run={() => activate(tenant, verb, release, current)}>{verb}</Action>}
+      {!release.current && <Action run={() => activate(tenant, label, release, current)}>{label}</Action>}
     </>
   );
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/env"
 )
 
@@ -17,7 +18,7 @@ type Backlog struct {
 	ready func() (bool, string)
 
 	mu     sync.Mutex
-	queues map[string]*queue // by owner; each has an upload
+	queues map[string]*queue // by tenant; each has an upload
 	pace   storePace
 }
 
@@ -29,7 +30,7 @@ func New(e env.Env, ready func() (ok bool, reason string)) *Backlog {
 // Upload is one body. Its reader calls Await and Send for each part, and then Close.
 type Upload struct {
 	backlog    *Backlog
-	owner      string
+	owner      string // a credit.Owner
 	queue      *queue
 	size, sent int64     // size is -1 if unknown
 	admittedAt time.Time // zero before the first part
@@ -69,37 +70,40 @@ func (b *Backlog) full(q *queue) bool {
 	return waiting >= maxWaiting
 }
 
-// Expect returns overloaded if the owner's queue is full. It is for a client that has not sent its body yet.
+// Expect returns overloaded if the owner has used its share of a full queue. It is for a client that has not sent its
+// body yet.
 func (b *Backlog) Expect(owner string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if q := b.queues[owner]; q != nil && b.full(q) {
+	if q := b.queues[credit.TenantOf(owner)]; q != nil && b.full(q) && q.heavyOwners()[owner] {
 		q.arrive(b.env.Now())
 		return errFull()
 	}
 	return nil
 }
 
-// Overloaded reports whether the owner's uploads arrive faster than they complete.
-func (b *Backlog) Overloaded(owner string) bool {
+// Overloaded reports whether a tenant's uploads arrive faster than they complete.
+func (b *Backlog) Overloaded(tenant string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	q := b.queues[owner]
+	q := b.queues[tenant]
 	return q != nil && q.overloaded(b.env.Now())
 }
 
-// Open adds an upload of size bytes (-1 if unknown). A full queue rejects its oldest upload, whose client has most
-// likely left. The new client might send its whole body before it reads a rejection.
+// Open adds an upload of size bytes (-1 if unknown). A full queue rejects the oldest upload of its heavy owners, whose
+// client has most likely left. The new client might send its whole body before it reads a rejection.
 func (b *Backlog) Open(owner string, size int64) *Upload {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	q := b.queues[owner]
+	q := b.queues[credit.TenantOf(owner)]
 	if q == nil {
 		q = new(queue)
-		b.queues[owner] = q
+		b.queues[credit.TenantOf(owner)] = q
 	}
 	for b.full(q) {
-		q.fresh[0].endWait(errFull())
+		heavy := q.heavyOwners()
+		oldest := slices.IndexFunc(q.fresh, func(u *Upload) bool { return heavy[u.owner] })
+		q.fresh[oldest].endWait(errFull())
 	}
 	q.uploads++
 	q.arrive(b.env.Now())
@@ -170,7 +174,7 @@ func (u *Upload) Close(completed bool) {
 			q.grewAt = now // the clients of other old uploads may have left, too
 		}
 		if q.uploads == 0 {
-			delete(u.backlog.queues, u.owner)
+			delete(u.backlog.queues, credit.TenantOf(u.owner))
 		}
 	})
 }
@@ -194,7 +198,7 @@ func (u *Upload) change(f func(now time.Time)) {
 		case room <= 0:
 			return
 		}
-		q.next(now, window).grant(now, max(leastPartBytes, window/partsInWindow, room/int64(q.uploads)))
+		q.takeTurn(now, window).grant(now, max(leastPartBytes, window/partsInWindow, room/int64(q.uploads)))
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package backlog decides which large upload of a node may read its next part from its client (docs/decisions/0054).
 //
-// The backlog of an owner is the content that is being read or stored. A window limits it to what was stored in the
+// The backlog of a tenant is the content that is being read or stored. A window limits it to what was stored in the
 // last second, plus a constant. Other uploads are not read, so TCP stops their clients. The package holds no content,
 // and does not limit memory.
 //

@@ -3,7 +3,7 @@ package backlog
 import "time"
 
 const (
-	// baseBytes is the window before anything was stored. The owners divide it.
+	// baseBytes is the window before anything was stored. The tenants divide it.
 	baseBytes = 8 << 20
 	// targetDelay is how long stored bytes widen the window.
 	targetDelay = time.Second
@@ -30,6 +30,8 @@ const (
 	standingDelay = 2 * time.Second
 	// maxWaiting limits the new uploads that wait on a node to half of its default request slots.
 	maxWaiting = 1024
+	// maxStreak gives a principal at most 3/4 of the turns of its tenant while another one waits.
+	maxStreak = 3
 	// recheckEvery is how often a waiting upload checks whether it may bypass the window. It outlasts a failover.
 	recheckEvery = 5 * time.Second
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// queue holds the uploads of one owner.
+// queue holds the uploads of one tenant.
 type queue struct {
 	uploads        int
 	fresh, started []*Upload // waiting for their first part; for a later one. The longest wait is first.
@@ -17,6 +17,9 @@ type queue struct {
 	admittedAt time.Time // of the last first part
 	vacancies  int       // completed uploads that no arrival has replaced
 	grewAt     time.Time // of the last arrival without a vacancy, or the last failure
+
+	served string // the owner that has had the last turn
+	streak int    // its consecutive turns
 }
 
 // drain adds bytes that have left the backlog. It returns about the sum of the last targetDelay.
@@ -41,6 +44,46 @@ func (q *queue) arrive(now time.Time) {
 // cause that, however long they wait.
 func (q *queue) overloaded(now time.Time) bool {
 	return now.Sub(q.grewAt) < growthPeriod && len(q.fresh) > 0 && now.Sub(q.fresh[0].since) >= standingDelay
+}
+
+// heavyOwners returns the owners that have at least an equal share of the new uploads that wait.
+func (q *queue) heavyOwners() map[string]bool {
+	waiting, heavy := map[string]int{}, map[string]bool{}
+	for _, u := range q.fresh {
+		waiting[u.owner]++
+	}
+	for owner, n := range waiting {
+		heavy[owner] = n*len(waiting) >= len(q.fresh)
+	}
+	return heavy
+}
+
+// takeTurn is next, but skips an owner that has had maxStreak consecutive turns if another one waits. Equal turns would
+// spread the window over all principals, and under overload none of them would finish.
+func (q *queue) takeTurn(now time.Time, window int64) *Upload {
+	eligible := *q
+	if q.streak >= maxStreak {
+		eligible.fresh, eligible.started = without(q.served, q.fresh), without(q.served, q.started)
+	}
+	if eligible.waiting() == 0 {
+		eligible = *q
+	}
+	u := eligible.next(now, window)
+	if u.owner != q.served {
+		q.served, q.streak = u.owner, 0
+	}
+	q.streak++
+	return u
+}
+
+// without returns the uploads of all other owners.
+func without(owner string, uploads []*Upload) (others []*Upload) {
+	for _, u := range uploads {
+		if u.owner != owner {
+			others = append(others, u)
+		}
+	}
+	return others
 }
 
 // next returns the waiting upload that is served next. Finishing uploads go first, in the order of their admission.

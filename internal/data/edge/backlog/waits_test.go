@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/env"
 )
 
@@ -66,6 +67,25 @@ func TestAFloodOfOneOwnerRejectsNoUploadOfAnother(t *testing.T) {
 		assert.NoError(t, n.Expect("modest"))
 		n.crowd(1, modest)
 		assert.Equal(t, 21, n.queues["modest"].uploads)
+	})
+}
+
+func TestAFloodOfOnePrincipalLeavesRoomAndTurnsForAnother(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		greedy := client{owner: credit.Owner("acme", "greedy"), size: mib}
+		modest := client{owner: credit.Owner("acme", "modest"), size: mib, timeout: 10 * time.Second}
+		n.crowd(200, greedy)
+		completed := make(chan bool)
+		go func() { completed <- n.put(modest) }()
+		synctest.Wait()
+		n.crowd(maxWaiting+20, greedy)
+		assert.Error(t, n.Expect(greedy.owner))
+		assert.NoError(t, n.Expect(modest.owner))
+		assert.True(t, <-completed)
+		go func() { completed <- n.put(modest) }()
+		synctest.Wait()
+		n.crowd(200, greedy)
+		assert.True(t, <-completed, "neither the oldest nor the newest")
 	})
 }
 

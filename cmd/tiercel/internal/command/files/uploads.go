@@ -70,11 +70,8 @@ func listUploads(c *cli.Call) error {
 
 // stagedContent describes the files of a staging area.
 func stagedContent(area string) string {
-	switch {
-	case !model.InPrivateStaging(area):
+	if !model.InPrivateStaging(area) {
 		return "an unpublished release or import"
-	case strings.Count(model.Destination(area), "/") == 2: // above all repositories
-		return "chunk hashes of recent pushes (a small cache)"
 	}
 	return "an unfinished push"
 }
