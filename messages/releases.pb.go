@@ -558,7 +558,7 @@ func (x *ReleaseDirectoryRow) GetServedOrder() uint64 {
 }
 
 // binding row: 8/<tenant>\0<ref>\0<directory>. The directory has had this id, name or tag. The row is never removed.
-// cluster/catalog/releases/mirrored.go adds refs that begin with "/".
+// cluster/catalog/releases adds refs that begin with "/".
 type BindingRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`                                      // of an id or an upstream commit: the only content that it can mean
@@ -973,6 +973,7 @@ type ChangeRelease struct {
 	UpstreamFiles uint64 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // of the mirror's PUBLISH: as in Release
 	ByMirror      bool   `protobuf:"varint,61,opt,name=by_mirror,json=byMirror,proto3" json:"by_mirror,omitempty"`                // the mirror is the sender
 	AllowListed   bool   `protobuf:"varint,62,opt,name=allow_listed,json=allowListed,proto3" json:"allow_listed,omitempty"`       // the sender's node may mirror the directory
+	ByAdmin       bool   `protobuf:"varint,63,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                   // the sender is an admin of the tenant
 	Branch        string `protobuf:"bytes,41,opt,name=branch,proto3" json:"branch,omitempty"`                                     // of an inactive PUBLISH: the release becomes its head. Of TAG and UNTAG: replaces `tag`
 	ExpectDigest  string `protobuf:"bytes,42,opt,name=expect_digest,json=expectDigest,proto3" json:"expect_digest,omitempty"`     // of PUBLISH; empty: any
 	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
@@ -1183,6 +1184,13 @@ func (x *ChangeRelease) GetByMirror() bool {
 func (x *ChangeRelease) GetAllowListed() bool {
 	if x != nil {
 		return x.AllowListed
+	}
+	return false
+}
+
+func (x *ChangeRelease) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
 	}
 	return false
 }
@@ -1405,7 +1413,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xab\b\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xc6\b\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -1434,7 +1442,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\breplaces\x18\x14 \x01(\tR\breplaces\x12%\n" +
 	"\x0eupstream_files\x18< \x01(\x04R\rupstreamFiles\x12\x1b\n" +
 	"\tby_mirror\x18= \x01(\bR\bbyMirror\x12!\n" +
-	"\fallow_listed\x18> \x01(\bR\vallowListed\x12\x16\n" +
+	"\fallow_listed\x18> \x01(\bR\vallowListed\x12\x19\n" +
+	"\bby_admin\x18? \x01(\bR\abyAdmin\x12\x16\n" +
 	"\x06branch\x18) \x01(\tR\x06branch\x12#\n" +
 	"\rexpect_digest\x18* \x01(\tR\fexpectDigest\x12 \n" +
 	"\vundeletable\x18+ \x01(\tR\vundeletable\x12,\n" +

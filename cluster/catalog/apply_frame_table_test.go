@@ -127,6 +127,7 @@ var frames = map[string]func(*frame){
 	"change_link/create": frameFor(func(f *frame, m *messages.ChangeLink) {
 		scope := m.GetCreate().Scope
 		f.may("l/"+scope.Name, "+")
+		f.may(f.tree(scope.Tenant).bindingKey("/", "/linked"), "+")
 		if old := rowBefore[*messages.LinkRow](f, "l/"+scope.Name); old != nil && f.res.Created {
 			f.link(old).remove("*")
 		}

@@ -115,6 +115,22 @@ func TestReleaseName_IsUsedAgainOnlyWithTheRightToDelete(t *testing.T) {
 	r.mustDo(mayNotDelete("/m/", publishFrom("", llm, "v1")))
 }
 
+func TestImport_NeedsAnAdminWhereBindingsCanBeMissing(t *testing.T) {
+	pin, restored := newRig(t).published("lost", 1).Id, newRig(t)
+	restored.mustDo(&messages.Command{Kind: &messages.Command_RaiseGeneration{
+		RaiseGeneration: &messages.RaiseGeneration{Generation: 2, Fork: "f"},
+	}})
+	linked, unlinked := releaseRigs(t, true)
+	unlinked.mustDo(removeLink())
+	for _, r := range []*rig{restored, linked, unlinked} {
+		r.mustDo(r.put(llm+"w", 2))
+		r.refusesFor("import_needs_admin", publishFrom("", llm, pin))
+		r.mustDo(publishFrom("", llm, pin, func(m *messages.ChangeRelease) { m.ByAdmin = true }))
+		r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, pin))
+		r.mustDo(publishFrom("", llm, pin)) // it is bound now
+	}
+}
+
 func TestLinkRelease_APeerCannotGiveAnIDOtherContent(t *testing.T) {
 	for _, asName := range []bool{false, true} {
 		_, b := releaseRigs(t, true)

@@ -119,14 +119,16 @@ func TestMirrored_AnOuterReleaseCannotTakeAnUpstreamTag(t *testing.T) {
 	r.mustDo(tag)
 }
 
-func TestMirrored_APeerCannotAddAFileToACommitThatWasListedHere(t *testing.T) {
-	a, b := releaseRigs(t, true)
-	a.mustDo(a.fetched(1, model.MirrorListing))
-	shipReleases(a, b)
-	b.mustDo(b.fetched(2, "planted"))
-	record := b.fresh(0).Entries[0]
-	sendFilesOf(record, b, a)
-	assert.Equal(t, messages.LinkVerdict_LINK_BOUND, a.verdictOn(record))
+func TestMirrored_AnUpstreamTagCannotReuseTheNameOfADeletedRelease(t *testing.T) {
+	for _, dir := range []string{"/m/", llm + "inner/"} {
+		r := newRig(t)
+		r.mustDo(publishFrom(r.areaWith(dir, 1, "llm/w"), dir, "v1", onBranch("b")))
+		r.mustDo(changeRelease(messages.ChangeRelease_DELETE, dir, "v1"))
+		r.mustDo(r.fetched(1, model.MirrorListing))
+		tag := tagRelease(llm, mirroredCommit, "v1", false)
+		tag.GetChangeRelease().ByMirror = true
+		r.refusesFor("upstream_tag_used", tag)
+	}
 }
 
 func TestMirrored_AnUpstreamTagCannotHideAnOuterRelease(t *testing.T) {

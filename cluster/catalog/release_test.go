@@ -203,8 +203,11 @@ func TestResolve_NoReleaseShadowsAnotherOfItsName(t *testing.T) {
 	assert.Equal(t, "/m/c", resolve("c"))
 	assert.Equal(t, "ambiguous_release", resolve("a"), "the inner directory had the name first")
 	assert.Equal(t, "/m/a", resolve(ask(r, &messages.ReleaseQuery{Directory: "/m/", Ref: "a"}).Id))
-	assert.Equal(t, llm+"b", resolve("latest"))
+	assert.Equal(t, "ambiguous_release", resolve("latest"))
+	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, "/m/", "c"))
+	assert.Equal(t, "ambiguous_release", resolve("latest"), "the outer directory has no current release")
 	path = llm
+	assert.Equal(t, llm+"b", resolve("latest"))
 	assert.Equal(t, llm+"a", resolve("a"), "the exact directory")
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "b"))
 	assert.Equal(t, model.ReasonNoRelease, resolve("latest"))

@@ -188,7 +188,7 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
 		Tags: m.Tags, Move: m.Move, Continues: continues, Undeletable: m.Undeletable,
-		ByMirror: m.ByMirror, AllowListed: m.AllowListed,
+		ByMirror: m.ByMirror, AllowListed: m.AllowListed, ByAdmin: m.ByAdmin,
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
 		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces

@@ -121,6 +121,26 @@ func TestMirror(t *testing.T) {
 	assert.Empty(t, hub.Requests("of-the-client"))
 }
 
+func TestMirror_ALinkCarriesEachFetchedFile(t *testing.T) {
+	t.Parallel()
+	hub, c := upstreamtest.New(t), &mirrorShell{repo: "org/m"}
+	c.t = t
+	license := c.write(fileTree{"license": c.must("license", "issue", "--level", "enterprise")}) + "/license"
+	west := startNode(t, "--license", license)
+	c.node = startNode(t, "--license", license,
+		"--hub-upstream", hub.URL, "--hub-allow", "org/*", "--hub-redirect-hosts", hub.CDNHost)
+	c.environ = []string{"TIERCEL_SERVER=" + c.node}
+	c.await(func() bool { return c.run("link", "add", "dr", "--endpoints", "http://"+west).status == 0 })
+	files := fileTree{"a": "has a SHA-1", "w.bin": "has a SHA-256", "unused": "x"}
+	commit, reader := hub.Commit(c.repo, "main", files), *c
+	reader.node = west
+	for _, path := range []string{"a", "w.bin"} {
+		require.Equal(t, files[path], c.load(commit, path))
+		c.await(func() bool { return reader.load(commit, path) == files[path] })
+	}
+	c.must("put", c.write(files), "/models/imported/m", "--release", commit) // an admin can still import
+}
+
 func (c *mirrorShell) streams() {
 	content, id := c.weights(1 << 20)
 	commit := c.hub.Commit(c.repo, "main", fileTree{"w.bin": content, "a/b/c": "small", "empty": ""})

@@ -138,7 +138,8 @@ func withCRC(content string) string {
 func (c *releaseShell) onlyChanged() {
 	first := fileTree{"same": "same", "d/chunk": withCRC("one")}
 	second := fileTree{"same": "same", "d/chunk": withCRC("two"), "new": ""}
-	c.publish("first", first)
+	id := c.publish("first", first).Release.ID
+	assert.Contains(c.t, c.must("put", c.write(first), c.dir, "--release", "first"), "\nid: "+id+"\n")
 	collision := c.run("put", c.write(fileTree{"same": "same", "d/chunk": withCRC("two")}), c.dir, "--release", "first")
 	assert.Contains(c.t, collision.stderr, "exists with other content")
 	sum := c.publish("second", second)

@@ -25,6 +25,7 @@ func Releases(c *request.Call) releases.Service {
 		HashTurns: c.Env.ScanTurns, Hashes: &c.Env.Hashes,
 		AllowListed: func(dir string) bool { return c.Env.Config.Mirror.Allows(c.Tenant(), mirroring.RepoAt(dir)) },
 		MayDelete:   func(dir string) bool { return c.May(access.Destroy, access.Tree, dir) },
+		IsAdmin:     func() bool { return access.Holds(c.Who, model.ActionAdmin) },
 	}
 }
 

@@ -229,6 +229,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	c.Links = append(c.Links, l)
 	slices.SortFunc(c.Links, func(a, b *End) int { return strings.Compare(a.Key(), b.Key()) })
 	c.Touch(l)
+	c.NoteLinked(scope.Tenant)
 	c.RecordEvent(e, messages.EventRow_LINK_ADDED, &core.Event{Subject: scope.Name})
 	return &messages.CommandResult{Version: e.Index, Created: true}
 }

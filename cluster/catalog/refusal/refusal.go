@@ -190,6 +190,11 @@ var refusals = map[Reason]refusal{
 		"{release} is a release id of this cluster, so it cannot be a name; choose another one"},
 	"not_an_import": {model.CodePermissionDenied,
 		"{release} looks like an upstream commit, and importing one needs the right to delete; choose another name"},
+	"import_needs_admin": {model.CodePermissionDenied,
+		"{release} may be the id of a release that a recovery has lost, or that only a linked cluster has; " +
+			"ask an admin of the tenant to import it"},
+	"upstream_tag_used": {model.CodePermissionDenied,
+		"{release} has meant a local release above or below this directory, so it is not mirrored; use its commit"},
 	model.ReasonIDBound: {model.CodeConflict,
 		"{release} stands for other content in this directory, or in one above or below it, and that cannot change"},
 	model.ReasonNameUsed: {model.CodeConflict,

@@ -105,19 +105,44 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 	return c.CheckHolding(tenant, table.Bindings.Prefix, 2) // the id and the name
 }
 
-// checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete. An upstream
-// commit means a release elsewhere, so binding it needs the same right.
+// checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete.
 func (c *State) checkReuse(m *messages.ChangeRelease, ref string) *messages.CommandResult {
 	dir, own := m.Undeletable, m.Undeletable == m.Directory
 	switch {
+	case m.ByMirror:
+		return c.checkUpstreamTag(m, ref)
 	case dir == "":
 		return nil
-	case own && model.IsReleaseID(ref):
-		return refusal.New("not_an_import", "release", ref)
 	case c.Binding(m.Tenant, dir, ref) != nil, c.boundAbove(m.Tenant, dir, ref),
 		own && c.boundBelow(m.Tenant, dir, ref),
 		model.IsShortID(ref) && c.completions(m.Tenant, m.Directory, ref) != nil:
 		return refusal.New(model.ReasonNameUsed, "release", ref)
+	}
+	return nil
+}
+
+// linkedRef is the ref of the binding in "/" that records that a tenant has had a link.
+const linkedRef = "/linked"
+
+// NoteLinked records that another cluster can publish for a tenant. The record outlives the link, because a site that
+// is lost may have had ids that never arrived.
+func (c *State) NoteLinked(tenant string) {
+	table.Bindings.Put(c, bindingName(tenant, "/", linkedRef), &messages.BindingRow{Name: true})
+}
+
+// checkImport rejects a name of 40 hex digits unless the sender may decide what that commit means. Nothing proves the
+// content of an import, and only a binding tells a new commit from a pinned id. So an unknown one needs an admin
+// wherever bindings can be missing: after a restore, a recovery or a takeover, and with a link.
+func (c *State) checkImport(m *messages.ChangeRelease) *messages.CommandResult {
+	switch {
+	case !model.IsReleaseID(m.Name) || m.ByMirror:
+		return nil
+	case m.Undeletable == m.Directory:
+		return refusal.New("not_an_import", "release", m.Name)
+	case m.ByAdmin || c.boundNear(m.Tenant, m.Directory, m.Name): // CheckBindings decides
+		return nil
+	case c.ClusterRow.Generation > 1 || c.Binding(m.Tenant, "/", linkedRef) != nil:
+		return refusal.New("import_needs_admin", "release", m.Name)
 	}
 	return nil
 }

@@ -69,6 +69,19 @@ func (c *State) checkOutside(
 	return nil
 }
 
+// checkUpstreamTag rejects a tag of the mirror that has meant a local release for the same paths. An outer release that
+// still exists is newer than the mirrored directory, so its names never applied there, and must not block the tag.
+func (c *State) checkUpstreamTag(m *messages.ChangeRelease, ref string) *messages.CommandResult {
+	if model.IsReleaseID(ref) { // CheckBindings decides
+		return nil
+	}
+	if c.boundBelow(m.Tenant, m.Directory, ref) ||
+		c.boundAbove(m.Tenant, m.Directory, ref) && c.directoryAbove(m.Tenant, m.Directory, ref) == "" {
+		return refusal.New("upstream_tag_used", "release", ref)
+	}
+	return nil
+}
+
 // grows reports whether an activation adds files to a mirrored release. Other downloads continue in its staging area,
 // so it neither seals nor ends that, and leaves the files that arrive after it has begun.
 func grows(a *activation) bool { return a.Request.ByMirror && a.Request.Replaces != "" }
@@ -78,33 +91,23 @@ func fileBindingName(a *activation, f *messages.ListedFile) string {
 }
 
 // checkFileBinding rejects a file of a mirrored commit that has had other content, or has been complete without it.
-// Only the mirror checks files against the listing, so a link cannot add one to a commit that this cluster has listed.
+// The node that has fetched or received the file has compared it with the listing.
 func (c *State) checkFileBinding(a *activation, f *messages.ListedFile) *messages.CommandResult {
 	if !a.Release.Mirrored() {
 		return nil
 	}
 	switch row := table.Bindings.Get(c, fileBindingName(a, f)); {
 	case row != nil && row.Digest != hex.EncodeToString(f.Row.SHA256()),
-		row == nil && a.Kind == messages.ActivationRow_RECEIVED && c.listedHere(a),
 		row == nil && c.Binding(a.Request.Tenant, a.Request.Directory, a.Release.Name).GetDigest() != "":
 		return refusal.New(model.ReasonIDBound, "release", a.Release.Name)
 	}
 	return nil
 }
 
-func (c *State) listedHere(a *activation) bool {
-	listing := table.Bindings.Get(c, fileBindingName(a, &messages.ListedFile{Path: model.MirrorListing}))
-	return listing.GetOrigin() == messages.Origin_ORIGIN_MIRROR
-}
-
 // writeMirrored is the pass WRITE for a file of a mirrored release. It binds the file even if the release is inactive.
 func (c *State) writeMirrored(e core.Entry, a *activation, f *messages.ListedFile) {
 	if name := fileBindingName(a, f); table.Bindings.Get(c, name) == nil {
-		row := &messages.BindingRow{Digest: hex.EncodeToString(f.Row.SHA256())}
-		if a.Request.ByMirror {
-			row.Origin = messages.Origin_ORIGIN_MIRROR
-		}
-		table.Bindings.Put(c, name, row)
+		table.Bindings.Put(c, name, &messages.BindingRow{Digest: hex.EncodeToString(f.Row.SHA256())})
 	}
 	if !skipsPass(a) {
 		c.writeFile(e, a, f)

@@ -13,7 +13,8 @@ import (
 
 // checkNewName returns a refusal unless the directory of a command can get a further release with its name.
 func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult {
-	if refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never), c.checkReuse(m, m.Name)); refused != nil {
+	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never), c.checkImport(m), c.checkReuse(m, m.Name))
+	if refused != nil {
 		return refused
 	}
 	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {

@@ -50,9 +50,10 @@ type Config struct {
 
 // Service is the part of a node that deals with links. It is safe for concurrent use.
 type Service struct {
-	cfg    Config
-	opened openFiles
-	hashes download.Hashes
+	cfg     Config
+	opened  openFiles
+	hashes  download.Hashes
+	matches matches
 }
 
 // New returns a service. The master supervises its sessions (package actors/master/link).

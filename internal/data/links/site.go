@@ -80,6 +80,9 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 		return nil, err
 	}
 	withheld, err := s.withhold(ctx, ref, change.GetOffer())
+	if errors.Is(err, errHashing) {
+		return busy, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,8 +106,8 @@ type rejection struct {
 	verdict  messages.LinkVerdict
 }
 
-// withhold removes the entries that a policy denies, or whose lock would be dropped, from an offer, which may be nil.
-// It returns them in ascending order.
+// withhold removes entries from an offer, which may be nil: those that a policy denies, whose lock would be dropped, or
+// that contradict their listing. It returns them in ascending order.
 func (s *Service) withhold(
 	ctx context.Context, ref *messages.LinkRef, offer *messages.LinkEntries,
 ) (withheld []rejection, _ error) {
@@ -118,11 +121,17 @@ func (s *Service) withhold(
 	locks := s.lockCheck(ref)
 	for i, e := range offer.Entries {
 		policies.restrict(e)
+		unlisted, err := s.checkMirrored(ctx, ref.Tenant, e, len(offer.Entries) == 1)
+		if err != nil {
+			return nil, err
+		}
 		switch drops, err := locks.drops(ctx, e); {
 		case err != nil:
 			return nil, err
 		case policies.denyChange(e):
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_DENIED})
+		case unlisted:
+			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_BOUND})
 		case drops:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_NO_LOCK})
 		}

@@ -78,12 +78,7 @@ func (m *Mirror) readListing(ctx context.Context, req Request, r *messages.Relea
 }
 
 // File returns the file at a relative path, and reports whether the commit has it.
-func (c *Commit) File(path string) (upstream.File, bool) {
-	if found := upstream.WithPrefix(c.Files, path); len(found) > 0 && found[0].Path == path {
-		return found[0], true
-	}
-	return upstream.File{}, false
-}
+func (c *Commit) File(path string) (upstream.File, bool) { return upstream.Find(c.Files, path) }
 
 // SizeBytes returns the size of the whole tree.
 func (c *Commit) SizeBytes() (sum int64) {

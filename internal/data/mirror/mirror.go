@@ -24,7 +24,7 @@ import (
 const (
 	op = "mirror"
 
-	maxFiles = 10_000 // of a commit
+	maxFiles = upstream.MaxListedFiles // of a commit
 
 	// The jobs that a node runs at a time.
 	maxLookups   = 16

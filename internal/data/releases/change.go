@@ -40,6 +40,8 @@ type Service struct {
 	AllowListed func(dir string) bool
 	// IsMirror is set if the mirror is the caller.
 	IsMirror bool
+	// IsAdmin reports whether the caller is an admin of the tenant. nil: no.
+	IsAdmin func() bool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
 	// Env provides the clock and randomness. nil: the real ones.
@@ -75,7 +77,7 @@ func (s Service) change(
 	switch action {
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
 		messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG, messages.ChangeRelease_SET_KEEP:
-		m.Undeletable = s.undeletable(m.Directory)
+		m.Undeletable, m.ByAdmin = s.undeletable(m.Directory), s.IsAdmin != nil && s.IsAdmin()
 		m.ByMirror, m.AllowListed = s.IsMirror, s.AllowListed != nil && s.AllowListed(m.Directory)
 	}
 	res, err := s.step(ctx, m)

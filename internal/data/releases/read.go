@@ -65,7 +65,7 @@ func (s Service) WithKey(ctx context.Context, dir, key string) (*messages.Releas
 
 // Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
 // "/models/llm/" includes that directory, and "/models/llm" does not. It returns conflict if two of them have a release
-// of this name, unless path is the inner one.
+// of this name, or any releases if ref is model.LatestRelease, unless path is the inner one.
 func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
 	return s.find(ctx, &messages.ReleaseQuery{Prefix: path, Ref: ref})
 }

@@ -139,6 +139,9 @@ func (f File) check(repo mirroring.Repo) error {
 	return nil
 }
 
+// MaxListedFiles limits the files of a mirrored commit.
+const MaxListedFiles = 10_000
+
 // Listing returns the stored form of the result of Files: a line of JSON for each file. A commit is bound to these
 // bytes, so equal files must always give the same ones.
 func Listing(files []File) (listing []byte) {
@@ -231,4 +234,12 @@ func WithPrefix(files []File, prefix string) []File {
 	from, _ := slices.BinarySearchFunc(files, prefix, byPath)
 	to, _ := slices.BinarySearchFunc(files, prefix+"\xff", byPath)
 	return files[from:to]
+}
+
+// Find returns the file at a path among sorted files, and reports whether there is one.
+func Find(files []File, path string) (File, bool) {
+	if found := WithPrefix(files, path); len(found) > 0 && found[0].Path == path {
+		return found[0], true
+	}
+	return File{}, false
 }

@@ -60,7 +60,8 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 			noteHashing(c, p)
 		})
 		if request.Inactive && !release.Current {
-			return c.Result(release, err, "published %s, which is not current\n", releaseText(release))
+			return c.Result(release, err, "published %s, which is not current\nid: %s\n", releaseText(release),
+				release.ID)
 		}
 		return c.Result(release, err, "%s\n", publishedText(release))
 	})
@@ -93,19 +94,21 @@ func releaseText(r api.Release) string {
 	return fmt.Sprintf("%s of %s (%s, %s)", r.Name, r.Directory, cli.Count(r.Files, "file"), cli.Bytes(r.SizeBytes))
 }
 
+// publishedText describes the result of a publish, with the id that a deployment pins.
 func publishedText(r api.Release) string {
-	warning := ""
+	text := "published " + releaseText(r)
+	switch {
+	case r.Current:
+	case len(r.Branches) > 0:
+		text += " on the branch " + strings.Join(r.Branches, ", ")
+	default:
+		text = releaseText(r) + " was published earlier and is not current; see 'tiercel release activate --help'"
+	}
+	text += "\nid: " + r.ID
 	if r.Warning != "" {
-		warning = "\nwarning: " + r.Warning
+		text += "\nwarning: " + r.Warning
 	}
-	if r.Current {
-		return "published " + releaseText(r) + warning
-	}
-	if len(r.Branches) > 0 {
-		return "published " + releaseText(r) + " on the branch " + strings.Join(r.Branches, ", ") + warning
-	}
-	return fmt.Sprintf("%s was published earlier and is not current; see 'tiercel release activate --help'",
-		releaseText(r))
+	return text
 }
 
 func listReleasesCommand() *cli.Command {
