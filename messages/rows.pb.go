@@ -5263,7 +5263,7 @@ type CommandResult struct {
 	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry. Of a Restore: likewise
 	Release        *Release               `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
 	VersionOffset  uint64                 `protobuf:"varint,15,opt,name=version_offset,json=versionOffset,proto3" json:"version_offset,omitempty"` // as in ClusterRow
-	Refusal        *CommandResult         `protobuf:"bytes,16,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // of a Restore: why its last entry was refused
+	Refusal        *CommandResult_Refusal `protobuf:"bytes,16,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // of a Restore: why its last entry was refused
 	Unfinished     string                 `protobuf:"bytes,90,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                             // not empty: send the ChangeRelease again, with this as `continues`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -5404,7 +5404,7 @@ func (x *CommandResult) GetVersionOffset() uint64 {
 	return 0
 }
 
-func (x *CommandResult) GetRefusal() *CommandResult {
+func (x *CommandResult) GetRefusal() *CommandResult_Refusal {
 	if x != nil {
 		return x.Refusal
 	}
@@ -6080,6 +6080,58 @@ func (x *IdempotencyRow_Write) GetFingerprint() uint64 {
 	return 0
 }
 
+type CommandResult_Refusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Details       map[string]string      `protobuf:"bytes,2,rep,name=details,proto3" json:"details,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandResult_Refusal) Reset() {
+	*x = CommandResult_Refusal{}
+	mi := &file_messages_rows_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandResult_Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandResult_Refusal) ProtoMessage() {}
+
+func (x *CommandResult_Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandResult_Refusal.ProtoReflect.Descriptor instead.
+func (*CommandResult_Refusal) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{48, 1}
+}
+
+func (x *CommandResult_Refusal) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *CommandResult_Refusal) GetDetails() map[string]string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -6630,7 +6682,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xff\x04\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xad\x06\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -6649,11 +6701,17 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x12\x1a\n" +
 	"\bverdicts\x18\r \x01(\fR\bverdicts\x12-\n" +
 	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12%\n" +
-	"\x0eversion_offset\x18\x0f \x01(\x04R\rversionOffset\x123\n" +
-	"\arefusal\x18\x10 \x01(\v2\x19.tiercel.v1.CommandResultR\arefusal\x12\x1e\n" +
+	"\x0eversion_offset\x18\x0f \x01(\x04R\rversionOffset\x12;\n" +
+	"\arefusal\x18\x10 \x01(\v2!.tiercel.v1.CommandResult.RefusalR\arefusal\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18Z \x01(\tR\n" +
 	"unfinished\x1a:\n" +
+	"\fDetailsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\xa3\x01\n" +
+	"\aRefusal\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12H\n" +
+	"\adetails\x18\x02 \x03(\v2..tiercel.v1.CommandResult.Refusal.DetailsEntryR\adetails\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x01\n" +
@@ -6790,88 +6848,90 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_messages_rows_proto_goTypes = []any{
-	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
-	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
-	(DiskState)(0),               // 2: tiercel.v1.DiskState
-	(WorkerState)(0),             // 3: tiercel.v1.WorkerState
-	(JobKind)(0),                 // 4: tiercel.v1.JobKind
-	(JobState)(0),                // 5: tiercel.v1.JobState
-	(StagingRow_State)(0),        // 6: tiercel.v1.StagingRow.State
-	(ActivationRow_Pass)(0),      // 7: tiercel.v1.ActivationRow.Pass
-	(ActivationRow_Kind)(0),      // 8: tiercel.v1.ActivationRow.Kind
-	(*BucketRow)(nil),            // 9: tiercel.v1.BucketRow
-	(*NamedBucket)(nil),          // 10: tiercel.v1.NamedBucket
-	(*MultipartRow)(nil),         // 11: tiercel.v1.MultipartRow
-	(*Assembly)(nil),             // 12: tiercel.v1.Assembly
-	(*MultipartRef)(nil),         // 13: tiercel.v1.MultipartRef
-	(*ListedUpload)(nil),         // 14: tiercel.v1.ListedUpload
-	(*UploadLeaseRow)(nil),       // 15: tiercel.v1.UploadLeaseRow
-	(*XetEntryRow)(nil),          // 16: tiercel.v1.XetEntryRow
-	(*XetTotalsRow)(nil),         // 17: tiercel.v1.XetTotalsRow
-	(*Extent)(nil),               // 18: tiercel.v1.Extent
-	(*FileRow)(nil),              // 19: tiercel.v1.FileRow
-	(*ListedFile)(nil),           // 20: tiercel.v1.ListedFile
-	(*Digests)(nil),              // 21: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 22: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 23: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 24: tiercel.v1.LinkStamp
-	(*ReleaseRow)(nil),           // 25: tiercel.v1.ReleaseRow
-	(*ListedRelease)(nil),        // 26: tiercel.v1.ListedRelease
-	(*ManifestRow)(nil),          // 27: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 28: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 29: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 30: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 31: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 32: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 33: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 34: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 35: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 36: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 37: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 38: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 39: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 40: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 41: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 42: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),              // 43: tiercel.v1.DiskRow
-	(*WorkerTransition)(nil),     // 44: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 45: tiercel.v1.ClusterRow
-	(*PausedRules)(nil),          // 46: tiercel.v1.PausedRules
-	(*MaintenanceRow)(nil),       // 47: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 48: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 49: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 50: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 51: tiercel.v1.Settings
-	(*JobRow)(nil),               // 52: tiercel.v1.JobRow
-	(*JobWalk)(nil),              // 53: tiercel.v1.JobWalk
-	(*JobQuarantine)(nil),        // 54: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 55: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 56: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 57: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 58: tiercel.v1.StagingRow
-	(*ActivationRow)(nil),        // 59: tiercel.v1.ActivationRow
-	(*Survival)(nil),             // 60: tiercel.v1.Survival
-	(*Faults)(nil),               // 61: tiercel.v1.Faults
-	(*HeldFile)(nil),             // 62: tiercel.v1.HeldFile
-	nil,                          // 63: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 64: tiercel.v1.LinkStamp.Seen
-	nil,                          // 65: tiercel.v1.VolumeRow.ConvertBytesEntry
-	(*ExpiredRow_Gap)(nil),       // 66: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 67: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 68: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 69: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 70: tiercel.v1.Encryption
-	(*Release)(nil),              // 71: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 72: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 73: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 74: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),           // 75: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),            // 76: tiercel.v1.BackupPin
-	(*SavedBackup)(nil),          // 77: tiercel.v1.SavedBackup
-	(*AuditAuthor)(nil),          // 78: tiercel.v1.AuditAuthor
-	(*ChangeRelease)(nil),        // 79: tiercel.v1.ChangeRelease
+	(VolumeState)(0),              // 0: tiercel.v1.VolumeState
+	(VersioningState)(0),          // 1: tiercel.v1.VersioningState
+	(DiskState)(0),                // 2: tiercel.v1.DiskState
+	(WorkerState)(0),              // 3: tiercel.v1.WorkerState
+	(JobKind)(0),                  // 4: tiercel.v1.JobKind
+	(JobState)(0),                 // 5: tiercel.v1.JobState
+	(StagingRow_State)(0),         // 6: tiercel.v1.StagingRow.State
+	(ActivationRow_Pass)(0),       // 7: tiercel.v1.ActivationRow.Pass
+	(ActivationRow_Kind)(0),       // 8: tiercel.v1.ActivationRow.Kind
+	(*BucketRow)(nil),             // 9: tiercel.v1.BucketRow
+	(*NamedBucket)(nil),           // 10: tiercel.v1.NamedBucket
+	(*MultipartRow)(nil),          // 11: tiercel.v1.MultipartRow
+	(*Assembly)(nil),              // 12: tiercel.v1.Assembly
+	(*MultipartRef)(nil),          // 13: tiercel.v1.MultipartRef
+	(*ListedUpload)(nil),          // 14: tiercel.v1.ListedUpload
+	(*UploadLeaseRow)(nil),        // 15: tiercel.v1.UploadLeaseRow
+	(*XetEntryRow)(nil),           // 16: tiercel.v1.XetEntryRow
+	(*XetTotalsRow)(nil),          // 17: tiercel.v1.XetTotalsRow
+	(*Extent)(nil),                // 18: tiercel.v1.Extent
+	(*FileRow)(nil),               // 19: tiercel.v1.FileRow
+	(*ListedFile)(nil),            // 20: tiercel.v1.ListedFile
+	(*Digests)(nil),               // 21: tiercel.v1.Digests
+	(*ObjectLock)(nil),            // 22: tiercel.v1.ObjectLock
+	(*LockRule)(nil),              // 23: tiercel.v1.LockRule
+	(*LinkStamp)(nil),             // 24: tiercel.v1.LinkStamp
+	(*ReleaseRow)(nil),            // 25: tiercel.v1.ReleaseRow
+	(*ListedRelease)(nil),         // 26: tiercel.v1.ListedRelease
+	(*ManifestRow)(nil),           // 27: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),          // 28: tiercel.v1.VolumeMember
+	(*LostRange)(nil),             // 29: tiercel.v1.LostRange
+	(*VolumeRow)(nil),             // 30: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),             // 31: tiercel.v1.TenantRow
+	(*FileLimit)(nil),             // 32: tiercel.v1.FileLimit
+	(*VersionClock)(nil),          // 33: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),             // 34: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),         // 35: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),            // 36: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),             // 37: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),            // 38: tiercel.v1.SessionRow
+	(*SessionResult)(nil),         // 39: tiercel.v1.SessionResult
+	(*UploadRow)(nil),             // 40: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),        // 41: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),             // 42: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),               // 43: tiercel.v1.DiskRow
+	(*WorkerTransition)(nil),      // 44: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),            // 45: tiercel.v1.ClusterRow
+	(*PausedRules)(nil),           // 46: tiercel.v1.PausedRules
+	(*MaintenanceRow)(nil),        // 47: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),             // 48: tiercel.v1.TermStart
+	(*LicenseRow)(nil),            // 49: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),           // 50: tiercel.v1.VolumeRange
+	(*Settings)(nil),              // 51: tiercel.v1.Settings
+	(*JobRow)(nil),                // 52: tiercel.v1.JobRow
+	(*JobWalk)(nil),               // 53: tiercel.v1.JobWalk
+	(*JobQuarantine)(nil),         // 54: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),            // 55: tiercel.v1.StormBrake
+	(*TierRow)(nil),               // 56: tiercel.v1.TierRow
+	(*CommandResult)(nil),         // 57: tiercel.v1.CommandResult
+	(*StagingRow)(nil),            // 58: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),         // 59: tiercel.v1.ActivationRow
+	(*Survival)(nil),              // 60: tiercel.v1.Survival
+	(*Faults)(nil),                // 61: tiercel.v1.Faults
+	(*HeldFile)(nil),              // 62: tiercel.v1.HeldFile
+	nil,                           // 63: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),        // 64: tiercel.v1.LinkStamp.Seen
+	nil,                           // 65: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),        // 66: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil),  // 67: tiercel.v1.IdempotencyRow.Write
+	nil,                           // 68: tiercel.v1.CommandResult.DetailsEntry
+	(*CommandResult_Refusal)(nil), // 69: tiercel.v1.CommandResult.Refusal
+	nil,                           // 70: tiercel.v1.CommandResult.Refusal.DetailsEntry
+	(*Encoding)(nil),              // 71: tiercel.v1.Encoding
+	(*Encryption)(nil),            // 72: tiercel.v1.Encryption
+	(*Release)(nil),               // 73: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),   // 74: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),          // 75: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),       // 76: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),            // 77: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),             // 78: tiercel.v1.BackupPin
+	(*SavedBackup)(nil),           // 79: tiercel.v1.SavedBackup
+	(*AuditAuthor)(nil),           // 80: tiercel.v1.AuditAuthor
+	(*ChangeRelease)(nil),         // 81: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -6879,25 +6939,25 @@ var file_messages_rows_proto_depIdxs = []int32{
 	12, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	13, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	11, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	69, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	71, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
 	18, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
 	63, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	21, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	24, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	22, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	70, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	72, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
 	19, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	64, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	24, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	71, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	73, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
 	24, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	25, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	72, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	74, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
 	18, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	28, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	29, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	73, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	75, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
 	50, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
 	50, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
 	65, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
@@ -6908,8 +6968,8 @@ var file_messages_rows_proto_depIdxs = []int32{
 	23, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
 	66, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	34, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	74, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	74, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	76, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	76, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	39, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
 	57, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
 	67, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
@@ -6926,34 +6986,35 @@ var file_messages_rows_proto_depIdxs = []int32{
 	50, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	48, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	50, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	75, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	76, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	77, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	78, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
 	47, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	46, // 55: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
-	77, // 56: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
+	79, // 56: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
 	4,  // 57: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	5,  // 58: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
 	54, // 59: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
 	53, // 60: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
 	68, // 61: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	71, // 62: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	57, // 63: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult
+	73, // 62: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	69, // 63: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult.Refusal
 	6,  // 64: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	78, // 65: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
-	79, // 66: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	71, // 67: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	80, // 65: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
+	81, // 66: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	73, // 67: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
 	7,  // 68: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
 	8,  // 69: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
 	24, // 70: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
 	24, // 71: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
 	24, // 72: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	71, // 73: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	73, // 73: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
 	60, // 74: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	70, // 75: tiercel.v1.CommandResult.Refusal.details:type_name -> tiercel.v1.CommandResult.Refusal.DetailsEntry
+	76, // [76:76] is the sub-list for method output_type
+	76, // [76:76] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -6975,7 +7036,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   60,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

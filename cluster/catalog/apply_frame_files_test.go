@@ -87,6 +87,18 @@ func (t tree) rules(path string) (rule *messages.VersioningRow, locks *messages.
 	return rule, locks
 }
 
+// requestedLock returns the lock of a write. That of a link is at least the default of the deepest rule of an admin.
+func (t tree) requestedLock(file *messages.FileAttributes) *messages.ObjectLock {
+	var guard *messages.LockRule
+	for i := range file.Path {
+		if dir := file.Path[:i+1]; file.LinkStamp != nil &&
+			rowBefore[*messages.VersioningRow](t.frame, t.key("p/", dir)).GetByAdmin() {
+			_, guard = t.rules(dir)
+		}
+	}
+	return lock.AtLeast(guard, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
+}
+
 // editVersion allows changes of one version, which may be nil.
 func (t tree) editVersion(path string, row *messages.FileRow, fields ...string) {
 	if row != nil {
@@ -267,7 +279,7 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 		except += " " + restamped(want)
 	}
 	if !inPlace {
-		t.addWritten(file.Path, want, file.Lock, except)
+		t.addWritten(file.Path, want, t.requestedLock(file), except)
 		return
 	}
 	rule, locks := t.rules(file.Path)
@@ -283,16 +295,18 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	t.store(file.Path, want, except)
 }
 
-// rememberKey may add an idempotency key, and evict the oldest of its queue while that is at its limit. It returns
-// false if the key is known.
+// rememberKey may add an idempotency key, and evict the oldest of its owner or queue while that is at its limit. It
+// returns false if the key is known.
 func (t tree) rememberKey(key string) bool {
 	queue, item := t.key("i/", "p"), uint32(0)
 	if strings.HasPrefix(key, model.BatchKeyMark) {
 		queue, key, item = t.key("i/", "b"), key[:len(key)-1], uint32(key[len(key)-1])
 	}
 	rows, held := rowsBefore[*messages.IdempotencyRow](t.frame, queue), 0
+	owned, owner := map[string]int{}, func(key string) string { return key[:strings.LastIndex(key, " ")+1] }
 	for name, row := range rows {
 		held += len(row.Writes)
+		owned[owner(row.Key)] += len(row.Writes)
 		if row.Key != key {
 			continue
 		}
@@ -303,11 +317,14 @@ func (t tree) rememberKey(key string) bool {
 	}
 	t.may("t/"+t.tenant, "idempotency_keys batch_keys")
 	t.may(queue+hex16(t.index), "+")
+	most := int(t.cluster().IdempotencyKeysPerTenant)
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
-		if held >= int(t.cluster().IdempotencyKeysPerTenant) {
+		row := rows[name]
+		if held >= 2*most || owner(row.Key) == owner(key) && owned[owner(key)] >= most {
 			t.may(queue+name, "-")
 		}
-		held -= len(rows[name].Writes)
+		held -= len(row.Writes)
+		owned[owner(row.Key)] -= len(row.Writes)
 	}
 	return true
 }

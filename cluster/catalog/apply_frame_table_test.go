@@ -107,6 +107,7 @@ var frames = map[string]func(*frame){
 		r := t.res.Release
 		t.activate(r, release.FilesDir(r.Directory, r.Key))
 		t.changeTags(m, m.Tags...)
+		t.mayIf(m.Undeletable != "", t.recordKey(r.Directory, r.Name), "release.undeletable version")
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
@@ -126,6 +127,7 @@ var frames = map[string]func(*frame){
 	"change_link/create": frameFor(func(f *frame, m *messages.ChangeLink) {
 		scope := m.GetCreate().Scope
 		f.may("l/"+scope.Name, "+")
+		f.may(f.tree(scope.Tenant).bindingKey("/", "/linked"), "+")
 		if old := rowBefore[*messages.LinkRow](f, "l/"+scope.Name); old != nil && f.res.Created {
 			f.link(old).remove("*")
 		}

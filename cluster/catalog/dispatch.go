@@ -155,7 +155,7 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 		return refusal.New("no_room")
 	}
 	c.noteClock(e)
-	res := r.apply(e)
+	res := c.state.ApplyAudited(e, r.apply)
 	if res != nil {
 		res.VersionOffset = c.state.ClusterRow.GetVersionOffset()
 	}

@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
+	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -24,6 +25,7 @@ func Releases(c *request.Call) releases.Service {
 		HashTurns: c.Env.ScanTurns, Hashes: &c.Env.Hashes,
 		AllowListed: func(dir string) bool { return c.Env.Config.Mirror.Allows(c.Tenant(), mirroring.RepoAt(dir)) },
 		MayDelete:   func(dir string) bool { return c.May(access.Destroy, access.Tree, dir) },
+		IsAdmin:     func() bool { return access.Holds(c.Who, model.ActionAdmin) },
 	}
 }
 
@@ -291,7 +293,9 @@ func ListStagings(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	areas = slices.DeleteFunc(areas, func(area string) bool { return !c.May(access.Stage, access.Tree, area) })
+	areas = slices.DeleteFunc(areas, func(area string) bool {
+		return pending.IsIndexArea(area) || !c.May(access.Stage, access.Tree, area)
+	})
 	if err := c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)}); err != nil {
 		return err
 	}

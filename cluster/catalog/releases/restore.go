@@ -21,7 +21,7 @@ func (c *State) PublishRestored(e core.Entry, tenant, dir, area string, r *messa
 	return c.activate(e, &messages.ChangeRelease{
 		Tenant: tenant, Directory: dir, Action: messages.ChangeRelease_PUBLISH, Name: r.Name, From: area,
 		Inactive: true, Keep: r.Keep, Message: r.Message, Author: r.Author, UpstreamFiles: r.UpstreamFiles,
-		ExpectFiles: &r.Files, ExpectDigest: r.Digest, Restored: release.Record(r),
+		ExpectFiles: &r.Files, ExpectDigest: r.Digest, Restored: release.Record(r), ByAdmin: true,
 	})
 }
 

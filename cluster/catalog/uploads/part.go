@@ -167,7 +167,9 @@ func (c *State) AppendParts(
 		old != nil && (old.Manifest == 0 || c.Sharers(old.Manifest) > 0): // a file's manifest must not grow
 		return refusal.BadField("parts")
 	}
-	file := &messages.FileAttributes{Tier: old.GetTier(), SizeBytes: old.GetSizeBytes(), Encryption: old.GetEncryption()}
+	file := &messages.FileAttributes{
+		Tier: old.GetTier(), SizeBytes: old.GetSizeBytes(), Encryption: old.GetEncryption(),
+	}
 	var extents []*messages.Extent
 	for _, name := range sources {
 		source := table.Parts.Get(c, u.partName(name))

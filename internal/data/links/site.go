@@ -42,7 +42,7 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 	answer := &messages.LinkAnswer{}
 	switch k := call.Kind.(type) {
 	case *messages.LinkCall_Query:
-		answer.Page, err = s.cfg.Cluster.ReadLink(ctx, call.Ref, k.Query, false)
+		answer.Page, err = s.query(ctx, call.Ref, k.Query)
 	case *messages.LinkCall_Change:
 		answer.Verdicts, err = s.change(ctx, call.Ref, k.Change)
 	case *messages.LinkCall_Fetch:
@@ -75,11 +75,14 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 
 // change applies a change to this cluster's end of a link, and returns the verdicts on an offer.
 func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messages.ChangeLink) ([]byte, error) {
-	change, err := importedChange(ref, sent)
+	change, err := s.importedChange(ctx, ref, sent)
 	if err != nil {
 		return nil, err
 	}
 	withheld, err := s.withhold(ctx, ref, change.GetOffer())
+	if errors.Is(err, errHashing) {
+		return busy, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,8 +106,8 @@ type rejection struct {
 	verdict  messages.LinkVerdict
 }
 
-// withhold removes the entries that a policy denies, or whose lock would be dropped, from an offer, which may be nil.
-// It returns them in ascending order.
+// withhold removes entries from an offer, which may be nil: those that a policy denies, whose lock would be dropped, or
+// that contradict their listing. It returns them in ascending order.
 func (s *Service) withhold(
 	ctx context.Context, ref *messages.LinkRef, offer *messages.LinkEntries,
 ) (withheld []rejection, _ error) {
@@ -117,11 +120,18 @@ func (s *Service) withhold(
 	}
 	locks := s.lockCheck(ref)
 	for i, e := range offer.Entries {
+		policies.restrict(e)
+		unlisted, err := s.checkMirrored(ctx, ref.Tenant, e, len(offer.Entries) == 1)
+		if err != nil {
+			return nil, err
+		}
 		switch drops, err := locks.drops(ctx, e); {
 		case err != nil:
 			return nil, err
 		case policies.denyChange(e):
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_DENIED})
+		case unlisted:
+			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_BOUND})
 		case drops:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_NO_LOCK})
 		}
