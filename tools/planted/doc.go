@@ -25,7 +25,7 @@
 // Header: what, rule, package (one) and run (a -run pattern) are required; env
 // (space-separated), expect (a regular expression that the failing output must
 // match, so that the right checker is the one that catches it) and timeout (of
-// one run of the test, default 2m) are not. Then one or more edits; old and new are whole lines,
+// one run of the test, default 10m) are not. Then one or more edits; old and new are whole lines,
 // white space included, old must occur exactly once, and new may be empty.
 //
 // With seeds: N, the test runs with TIERCEL_SEED=1, 2 and so on up to N, until a run catches the bug. Any change of
@@ -35,5 +35,5 @@
 // that does not compile, a pattern that runs no test, a test that fails without the edit, a test that was killed, and
 // one that ran out of time.
 //
-// Read first: bug.go (the format), harness.go (one trial).
+// Read first: bug.go (the format), harness.go (one trial), shared.go (one build for many bugs).
 package planted

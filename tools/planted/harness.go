@@ -22,8 +22,11 @@ type Harness struct {
 	root string // of the module, absolute
 	temp string // for overlays and test binaries
 
+	shared        map[string]bool // the names of the bugs in sharedOverlay
+	sharedOverlay string
+
 	mu       sync.Mutex
-	binaries map[string]func() (string, error) // package -> its unmutated test binary
+	binaries map[string]func() (string, error) // package -> its test binary with sharedOverlay
 	healthy  map[string]func() error           // package, pattern, env -> does it pass?
 }
 
@@ -34,7 +37,7 @@ func NewHarness(root, temp string) (*Harness, error) {
 		return nil, fmt.Errorf("find the module: %w", err)
 	}
 	return &Harness{
-		root: absolute, temp: temp,
+		root: absolute, temp: temp, shared: make(map[string]bool),
 		binaries: make(map[string]func() (string, error)), healthy: make(map[string]func() error),
 	}, nil
 }
@@ -60,16 +63,10 @@ func (c Caught) String() string {
 
 // Try plants one bug and returns how it was caught, or why it does not count.
 func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
-	overlay, err := h.overlay(bug)
-	if err != nil {
-		return Caught{}, err
-	}
-	// Name the binary after its unique overlay, because two bugs with the same name may run concurrently.
-	mutant, err := h.build(ctx, filepath.Base(filepath.Dir(overlay)), bug.Package, overlay)
+	mutant, err := h.mutant(ctx, bug)
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
 	}
-	defer os.Remove(mutant) // all mutants together would fill a disk
 	if bug.Seeds > 0 {
 		if bug, err = h.withSeed(ctx, mutant, bug); err != nil {
 			return Caught{}, err
@@ -83,6 +80,35 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 		return Caught{}, err
 	}
 	return classify(bug, output)
+}
+
+// mutant returns a test binary that contains the bug.
+func (h *Harness) mutant(ctx context.Context, bug Bug) (string, error) {
+	if h.shared[bug.Name] {
+		return h.sharedBinary(ctx, bug.Package)
+	}
+	texts, err := h.mutate(bug)
+	if err != nil {
+		return "", err
+	}
+	overlay, err := h.overlay(texts)
+	if err != nil {
+		return "", err
+	}
+	// Name the binary after its unique overlay, because two bugs with the same name may run concurrently.
+	return h.build(ctx, filepath.Base(filepath.Dir(overlay)), bug.Package, overlay)
+}
+
+// sharedBinary returns the test binary of a package in which no bug is active unless switchVariable names it.
+func (h *Harness) sharedBinary(ctx context.Context, pkg string) (string, error) {
+	h.mu.Lock()
+	binary, ok := h.binaries[pkg]
+	if !ok {
+		binary = sync.OnceValues(func() (string, error) { return h.build(ctx, "shared"+pkg, pkg, h.sharedOverlay) })
+		h.binaries[pkg] = binary
+	}
+	h.mu.Unlock()
+	return binary()
 }
 
 // withSeed adds the first seed that catches a bug to its environment. The trial then repeats the catch, so a failure
@@ -119,25 +145,37 @@ func classify(bug Bug, output testOutput) (Caught, error) {
 	return output.caught(), nil
 }
 
-// overlay writes the mutated files and the description that the go command reads.
-func (h *Harness) overlay(bug Bug) (string, error) {
-	dir, err := os.MkdirTemp(h.temp, "overlay-")
+// read returns a file of the module.
+func (h *Harness) read(name string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(h.root, filepath.FromSlash(name)))
 	if err != nil {
-		return "", fmt.Errorf("make an overlay: %w", err)
+		return "", fmt.Errorf("the file of the edit: %w; bring the planted bug in step with the code", err)
 	}
-	texts := make(map[string]string)
+	return string(text), nil
+}
+
+// mutate returns the text of each file that a bug edits, by name.
+func (h *Harness) mutate(bug Bug) (texts map[string]string, err error) {
+	texts = make(map[string]string)
 	for _, e := range bug.Edits {
 		text, seen := texts[e.File]
 		if !seen {
-			original, err := os.ReadFile(filepath.Join(h.root, filepath.FromSlash(e.File)))
-			if err != nil {
-				return "", fmt.Errorf("the file of the edit: %w; bring the planted bug in step with the code", err)
+			if text, err = h.read(e.File); err != nil {
+				return nil, err
 			}
-			text = string(original)
 		}
 		if texts[e.File], err = e.apply(text); err != nil {
-			return "", err
+			return nil, err
 		}
+	}
+	return texts, nil
+}
+
+// overlay writes the mutated files and the description that the go command reads.
+func (h *Harness) overlay(texts map[string]string) (string, error) {
+	dir, err := os.MkdirTemp(h.temp, "overlay-")
+	if err != nil {
+		return "", fmt.Errorf("make an overlay: %w", err)
 	}
 	replace := make(map[string]string)
 	for name, text := range texts {
@@ -182,7 +220,7 @@ func (e Edit) apply(text string) (string, error) {
 // build compiles the tests of a package and returns the binary. It skips vet and the debugger's tables, for speed.
 func (h *Harness) build(ctx context.Context, name, pkg, overlay string) (string, error) {
 	binary := filepath.Join(h.temp, strings.ReplaceAll(name, "/", "_")+".test")
-	args := []string{"test", "-c", "-vet=off", "-gcflags=tiercel/...=-dwarf=false", "-ldflags=-s -w", "-o", binary}
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary}
 	if overlay != "" {
 		args = append(args, "-overlay", overlay)
 	}
@@ -198,25 +236,19 @@ func (h *Harness) build(ctx context.Context, name, pkg, overlay string) (string,
 // each package, pattern and environment.
 func (h *Harness) passesWithout(ctx context.Context, bug Bug) error {
 	h.mu.Lock()
-	binary, ok := h.binaries[bug.Package]
-	if !ok {
-		binary = sync.OnceValues(func() (string, error) {
-			return h.build(ctx, "unmutated"+bug.Package, bug.Package, "")
-		})
-		h.binaries[bug.Package] = binary
-	}
 	key := bug.Package + "\x00" + bug.Run + "\x00" + strings.Join(bug.Env, "\x00")
 	healthy, ok := h.healthy[key]
 	if !ok {
-		healthy = sync.OnceValue(func() error { return h.passes(ctx, binary, bug) })
+		healthy = sync.OnceValue(func() error { return h.passes(ctx, bug) })
 		h.healthy[key] = healthy
 	}
 	h.mu.Unlock()
 	return healthy()
 }
 
-func (h *Harness) passes(ctx context.Context, build func() (string, error), bug Bug) error {
-	binary, err := build()
+func (h *Harness) passes(ctx context.Context, bug Bug) error {
+	bug.Name = "" // activates no bug
+	binary, err := h.sharedBinary(ctx, bug.Package)
 	if err != nil {
 		return fmt.Errorf("the test does not compile without the bug: %w", err)
 	}
@@ -248,7 +280,7 @@ func (h *Harness) run(ctx context.Context, binary string, bug Bug) (testOutput, 
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "-test.run", bug.Run, "-test.v", "-test.timeout", bug.Timeout.String())
 	cmd.Dir = filepath.Join(h.root, filepath.FromSlash(bug.Package))
-	cmd.Env = append(os.Environ(), bug.Env...)
+	cmd.Env = slices.Concat(os.Environ(), []string{"GOGC=400", switchVariable + "=" + bug.Name}, bug.Env)
 	var text bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &text, &text
 	err := cmd.Run()

@@ -107,6 +107,26 @@ func TestHarness_TellsHowABugWasCaught(t *testing.T) {
 	assert.Contains(t, string(original), "a + b", "the checkout is not touched")
 }
 
+func TestHarness_ASharedBuildActivatesOnlyTheNamedBug(t *testing.T) {
+	h := toyModule(t)
+	subtracts, swaps, renames := toyBug("TestSum_Adds"), toyBug("TestSum_Adds"), toyBug("TestSum_Adds")
+	swaps.Name, swaps.Edits[0].New = "swaps", "\treturn b + a"
+	renames.Name = "renames"
+	renames.Edits = append(renames.Edits,
+		Edit{File: "sum/sum.go", Old: "func Sum(a, b int) int {", New: "func Sum(b, a int) int {"})
+	require.NoError(t, h.Share([]Bug{subtracts, swaps, renames}))
+	assert.Equal(t, map[string]bool{"toy": true, "swaps": true}, h.shared)
+
+	caught, err := h.Try(t.Context(), subtracts)
+	require.NoError(t, err)
+	assert.Contains(t, caught.Line, "not -1")
+	_, err = h.Try(t.Context(), swaps)
+	require.ErrorContains(t, err, "NOT CAUGHT")
+	caught, err = h.Try(t.Context(), renames)
+	require.NoError(t, err)
+	assert.Contains(t, caught.Line, "not 1")
+}
+
 func TestHarness_PassesTheEnvironmentToTheTest(t *testing.T) {
 	h := toyModule(t)
 	_, err := h.Try(t.Context(), toyBug("TestSum_LooksWhenAsked"))

@@ -13,20 +13,20 @@ func TestPlantedBugsFitTheCode(t *testing.T) {
 	require.NoError(t, err)
 	for _, bug := range bugs {
 		t.Run(bug.Name, func(t *testing.T) {
-			_, err := h.overlay(bug)
+			_, err := h.mutate(bug)
 			require.NoError(t, err)
 		})
 	}
 }
 
-// TestPlantedBugsAreCaught plants every bug of testdata, each in a build of its
-// own. Run one with -run TestPlantedBugsAreCaught/<name>.
+// TestPlantedBugsAreCaught plants every bug of testdata. Run one with -run TestPlantedBugsAreCaught/<name>.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	bugs, err := LoadDir("testdata")
 	require.NoError(t, err)
 	require.NotEmpty(t, bugs)
 	h, err := NewHarness("../..", t.TempDir())
 	require.NoError(t, err)
+	require.NoError(t, h.Share(bugs))
 	ctx := t.Context()
 	for _, bug := range bugs {
 		t.Run(bug.Name, func(t *testing.T) {
