@@ -144,6 +144,19 @@ func TestAudit_ARevocationNeedsNoAllowanceAndShowsNoSecret(t *testing.T) {
 	assert.NotContains(t, effects[1], `"id"`)
 }
 
+func TestAudit_AnAdminsPublicAccessBlockIsNotRejected(t *testing.T) {
+	r := newRig(t)
+	block := func(text, tags string) *messages.Command {
+		row := &messages.BucketRow{PublicAccessBlock: text, BlockByAdmin: true, Tags: tags}
+		return authoredBy("ann", changeBucket("b", row, nil))
+	}
+	r.takeEffects("ann")
+	r.mustDo(block("some", ""))
+	r.mustDo(block("all", ""))
+	r.refusesFor("audit_allowance", block("all", "a=b"))
+	assert.Len(t, r.takeEffects(), 2)
+}
+
 func TestAudit_ALongValueIsTruncated(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(authoredBy("ann", changeBucket("b", &messages.BucketRow{Policy: strings.Repeat("\x01", 8192)}, nil)))

@@ -89,9 +89,9 @@ func TestLink_AFileGetsAtLeastTheRetentionOfAnAdmin(t *testing.T) {
 		rule.GetSetVersioning().ByAdmin = byAdmin
 		b.mustDo(rule)
 		a.mustDo(dated(1000, a.put("/m/f", 10)))
-		b.mustDo(dated(1000, b.incoming(a.fresh(0).Entries[0])))
+		b.mustDo(dated(31_000, b.incoming(a.fresh(0).Entries[0])))
 		got := b.c.Version("default", "/m/f", 0).Lock
 		assert.Equal(t, byAdmin, got.Mode == uint32(model.Compliance))
-		assert.Equal(t, byAdmin, got.UntilUnixMs == 9_001_000)
+		assert.Equal(t, byAdmin, got.UntilUnixMs == 9_001_000, "from its modification, not its arrival")
 	}
 }

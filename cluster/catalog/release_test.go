@@ -204,8 +204,11 @@ func TestResolve_NoReleaseShadowsAnotherOfItsName(t *testing.T) {
 	assert.Equal(t, "ambiguous_release", resolve("a"), "the inner directory had the name first")
 	assert.Equal(t, "/m/a", resolve(ask(r, &messages.ReleaseQuery{Directory: "/m/", Ref: "a"}).Id))
 	assert.Equal(t, "ambiguous_release", resolve("latest"))
+	path = llm + "other"
+	assert.Equal(t, llm+"b", resolve("latest"), "the outer release lacks the file")
+	path = llm + "w"
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, "/m/", "c"))
-	assert.Equal(t, "ambiguous_release", resolve("latest"), "the outer directory has no current release")
+	assert.Equal(t, llm+"b", resolve("latest"), "the outer directory has no current release")
 	path = llm
 	assert.Equal(t, llm+"b", resolve("latest"))
 	assert.Equal(t, llm+"a", resolve("a"), "the exact directory")

@@ -65,6 +65,16 @@ func configures(cmd *messages.Command) (can, checked bool) {
 	return false, false
 }
 
+// setsAdminBlock reports whether m, which may be nil, sets or changes an admin's public access block. That is also
+// needed in an emergency.
+func (c *State) setsAdminBlock(m *messages.ChangeBucket) bool {
+	if !m.GetRow().GetBlockByAdmin() {
+		return false
+	}
+	old := table.Buckets.Get(c, m.Tenant+"\x00"+m.Name)
+	return !old.GetBlockByAdmin() || old.PublicAccessBlock != m.Row.PublicAccessBlock
+}
+
 // ApplyAudited calls apply. If the entry has an author, it adds the changes of configuration to the audit outbox.
 func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult) *messages.CommandResult {
 	can, checked := configures(e.Cmd)
@@ -72,7 +82,7 @@ func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult)
 		return apply(e)
 	}
 	refused := c.CheckAuthor(e)
-	if checked && refused != nil {
+	if checked && refused != nil && !c.setsAdminBlock(e.Cmd.GetChangeBucket()) {
 		return refused
 	}
 	changes := map[string]rowChange{}

@@ -296,7 +296,7 @@ func (c *State) AdminRule(tenant, prefix string) *messages.VersioningRow {
 func (c *State) guardedLock(e core.Entry, file *messages.FileAttributes) *messages.ObjectLock {
 	if file.LinkStamp != nil {
 		if guard := c.AdminRule(file.Tenant, file.Path); guard != nil {
-			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, c.Now(e))
+			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, file.ModifiedUnixMs, c.Now(e))
 		}
 	}
 	return file.Lock

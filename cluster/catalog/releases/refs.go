@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -103,29 +104,43 @@ func onlyMatch(found []*messages.Release, path, ref string) (*messages.Release, 
 }
 
 // resolveRelease returns the release that ref means for a path. Nested directories can have different publishers, so it
-// rejects a name or a tag that two of them have, and "latest" if two have releases, unless the path is exactly the
-// inner directory.
+// rejects a name or a tag that two of them have, and "latest" if an outer current release has the path, unless
+// the path is exactly the inner directory.
 func (c *State) resolveRelease(tenant, path, ref string) (*messages.Release, *messages.CommandResult) {
 	r, refused := onlyMatch(c.deepestMatches(tenant, path, ref), path, ref)
 	if r == nil || ref == r.Id || path == r.Directory {
 		return r, refused
 	}
-	if outer := c.directoryAbove(tenant, r.Directory, ref); outer != "" {
+	var outer string
+	if ref == model.LatestRelease {
+		outer = c.currentAbove(tenant, r.Directory, path)
+	} else {
+		outer = c.directoryAbove(tenant, r.Directory, ref)
+	}
+	if outer != "" {
 		return nil, refusal.New("ambiguous_release", "release", ref, "inner", r.Directory, "outer", outer)
 	}
 	return r, nil
 }
 
-// directoryAbove returns a directory that contains dir, and in which ref means a release, or "".
-func (c *State) directoryAbove(tenant, dir, ref string) string {
-	if ref == model.LatestRelease { // even without a current release, it does not yield to an inner directory
-		for end := 1; end < len(dir)-1; end++ {
-			if dir[end] == '/' && c.Exists(DirKey(tenant, dir[:end+1])) {
-				return dir[:end+1]
+// currentAbove returns a directory that contains dir, and whose current release has a file or a subdirectory, or "".
+func (c *State) currentAbove(tenant, dir, path string) string {
+	for end := 2; end < len(dir); end++ {
+		if dir[end-1] != '/' || !c.Exists(DirKey(tenant, dir[:end])) {
+			continue
+		}
+		if r := c.FindRelease(tenant, dir[:end], model.LatestRelease); r != nil {
+			key := namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+path[end:])
+			if c.Exists(key) || strings.HasSuffix(path, "/") && c.Has(key) {
+				return r.Directory
 			}
 		}
-		return ""
 	}
+	return ""
+}
+
+// directoryAbove returns a directory that contains dir, and in which ref means a release, or "".
+func (c *State) directoryAbove(tenant, dir, ref string) string {
 	if found := c.deepestMatches(tenant, strings.TrimSuffix(dir, "/"), ref); found != nil {
 		return found[0].Directory
 	}

@@ -31,19 +31,37 @@ var (
 	errIncomplete = errors.New(incomplete)
 )
 
-// checkMirrored reports whether an offered entry is a mirrored release that contradicts its listing. Its only error is
+// verifiedRelease has all that a successful comparison depends on. The catalog checks the files against the digest.
+type verifiedRelease struct {
+	tenant, path, digest string
+	upstreamFiles        uint64
+}
+
+// checkMirrored reports whether an offered entry is a mirrored release that contradicts its listing. It can return
 // errHashing. alone says that the offer has no other entries; otherwise the catalog only asks for the release.
 //
 // If the files cannot be compared yet, it removes the digest from the record. The catalog then asks for the files, but
 // cannot accept the release, even if they arrive meanwhile.
-func (s *Service) checkMirrored(ctx context.Context, tenant string, e *messages.LinkEntry, alone bool) (bool, error) {
+func (s *Service) checkMirrored(
+	ctx context.Context, ref *messages.LinkRef, e *messages.LinkEntry, alone bool,
+) (bool, error) {
 	if !e.GetRelease().Mirrored() {
 		return false, nil
 	}
 	err := errIncomplete
 	if alone {
+		inScope := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{e.Path}}
+		if _, err := s.cfg.Cluster.ReadLink(ctx, ref, inScope, false); err != nil {
+			return false, err
+		}
+		offered := verifiedRelease{ref.Tenant, e.Path, e.Release.Digest, e.Release.UpstreamFiles}
+		if s.lastVerified.Load() == offered { // a long activation repeats its offer
+			return false, nil
+		}
 		place, _ := release.Parse(e.Path)
-		err = s.compareWithListing(ctx, tenant, place.Directory, e.Release)
+		if err = s.compareWithListing(ctx, ref.Tenant, place.Directory, e.Release); err == nil {
+			s.lastVerified.Store(offered)
+		}
 	}
 	if errors.Is(err, errHashing) {
 		return false, err

@@ -96,3 +96,19 @@ func TestOffer_AMirroredReleaseMustMatchItsListing(t *testing.T) {
 	c.stored = c.stored[:2]
 	assert.False(t, c.accepts(t, record), "the last file could arrive after the check")
 }
+
+func TestCheckMirrored_ReadsOnlyInTheScopeAndOnlyOnce(t *testing.T) {
+	c := &arrived{}
+	listing := upstream.Listing([]upstream.File{{Path: "a", Size: 4, Sum: upstreamtest.ObjectID("a", "good")}})
+	s, record := New(Config{Cluster: c, Env: c}), c.record(map[string]string{model.MirrorListing: string(listing)})
+	record.Release.UpstreamFiles = 1
+	for range 2 {
+		_, err := s.checkMirrored(t.Context(), refOf(served), record, true)
+		require.NoError(t, err)
+		assert.NotEmpty(t, record.Release.Digest)
+		c.stored = nil // another comparison would fail
+	}
+	record.Path = release.NamePath("/other/x/", record.Release.Name)
+	_, err := s.checkMirrored(t.Context(), refOf(served), record, true)
+	assert.ErrorContains(t, err, "outside of the link")
+}

@@ -72,13 +72,6 @@ func (d denials) denyChange(e *messages.LinkEntry) bool {
 	return d.deny(access.Delete, e.GetPath())
 }
 
-// restrict keeps the refs of an imported record from displacing releases that the link may not delete.
-func (d denials) restrict(e *messages.LinkEntry) {
-	if place, _ := release.Parse(e.GetPath()); e.GetRelease() != nil && d.deny(access.Destroy, place.Directory) {
-		release.Restrict(e.Release, place.Directory, release.Names(e.Release)...)
-	}
-}
-
 // query answers a driver's query, without the attributes of files and releases that the link may not read.
 func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.LinkQuery) (*messages.LinkPage, error) {
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/access/policy"
@@ -50,10 +51,11 @@ type Config struct {
 
 // Service is the part of a node that deals with links. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	opened  openFiles
-	hashes  download.Hashes
-	matches matches
+	cfg          Config
+	opened       openFiles
+	hashes       download.Hashes
+	matches      matches
+	lastVerified atomic.Value // a verifiedRelease
 }
 
 // New returns a service. The master supervises its sessions (package actors/master/link).

@@ -120,8 +120,7 @@ func (s *Service) withhold(
 	}
 	locks := s.lockCheck(ref)
 	for i, e := range offer.Entries {
-		policies.restrict(e)
-		unlisted, err := s.checkMirrored(ctx, ref.Tenant, e, len(offer.Entries) == 1)
+		unlisted, err := s.checkMirrored(ctx, ref, e, len(offer.Entries) == 1)
 		if err != nil {
 			return nil, err
 		}

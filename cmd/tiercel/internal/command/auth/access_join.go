@@ -84,8 +84,8 @@ func authorityCommand() *cli.Command {
 		Use:   "rotate",
 		Short: "Create a new CA, with which all nodes renew their certificates",
 		Long: `No node restarts. The old CA signs the new one, so clients and stopped nodes continue to
-work. Nodes trust the old CA until it is withdrawn. The sealing key is rotated too, which ends
-all STS sessions.`,
+work. Nodes trust the old CA until it is withdrawn. The sealing key is rotated first, which ends
+all STS sessions, even if the command then fails.`,
 		Example: "  tiercel access ca rotate\n  tiercel access ca rotate --withdraw",
 	}, func(c *cli.Call) error {
 		done, err := c.Conn.RotateAuthority(c.Context(), force)
