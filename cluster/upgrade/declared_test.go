@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "26 88770148283cf7f4"
+const recordedSchema = "27 de2b2d4ff3b7b52d"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

@@ -45,9 +45,9 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	assert.Equal(t, "first", c.must("get", "/e/a", "-"))
 
 	c.environ = []string{"TIERCEL_SERVER=127.0.0.1:1"} // the other commands need no cluster
-	expect("extract --from ~/t --prefix /d ~/out --at "+first, cli.ExitDone, "extracted 1 file with 5 B")
+	expect("extract --from ~/t --prefix /d ~/out --at "+first, cli.ExitDone, "extracted 1 file (5 B)")
 	expect("extract --from ~/t --prefix /d ~/out", cli.ExitFailed, "a different file exists")
-	expect("extract --from ~/t --prefix /d ~/out --overwrite", cli.ExitDone, "extracted 1 file with 6 B")
+	expect("extract --from ~/t --prefix /d ~/out --overwrite", cli.ExitDone, "extracted 1 file (6 B)")
 	assert.FileExists(t, filepath.Join(dir, "out", "a"))
 	expect("prune --from ~/t --keep-last 1", cli.ExitDone, "removed "+first)
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "t", "packs")))

@@ -92,7 +92,7 @@ func (c call) answerBatch(
 	}
 	objects := make([]map[string]any, len(ids))
 	origins := c.uploadOrigins()
-	turn := rand.IntN(len(origins)) //nolint:gosec // only balances the load
+	turn := rand.IntN(len(origins)) // only balances the load
 	for i, o := range offered {
 		objects[i] = map[string]any{"oid": o.OID, "size": o.Size}
 		if _, send := missing[ids[i]]; send {

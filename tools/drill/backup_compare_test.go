@@ -33,6 +33,7 @@ func (seen transcript) through(name string, c rawClient, omit ...string) getter 
 		text := bytes.NewBufferString(fmt.Sprintln(r.status))
 		_ = r.header.WriteSubset(text, map[string]bool{ // a buffer never fails
 			"Date": true, "X-Request-Id": true, "X-Amz-Request-Id": true, "Content-Length": true, "Set-Cookie": true,
+			"Etag": slices.Contains(omit, "version"), // that of the settings is their version
 		})
 		switch kind := r.header.Get("Content-Type"); {
 		case r.status/100 != 2:

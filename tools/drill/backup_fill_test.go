@@ -31,15 +31,16 @@ func modelWeights(tenant, release string) string { return strings.Repeat(tenant+
 
 // fill gives two tenants the same paths with different content.
 func (d *backupDrill) fill() {
-	d.rest("").must("PUT /cluster/config", `{"scrub_bytes_per_second":4194304,"rebalance":{"automatic":false}}`)
+	d.rest("").must("PUT /cluster/config", `{"scrub_bytes_per_second":4194304,"rebalance":{"automatic":false}}`,
+		"If-Match: *")
 	d.rest("").must("PUT /tiers/3/config", `{"prefixes":["/cache/","/scratch/"]}`)
 	d.rest("load").must("PUT /files/cache/rebuildable", plainMarker)
 	for _, tenant := range []string{"acme", "default"} {
 		var owner api.Credential
 		rest := d.rest(tenant)
 		rest.must("PUT /principals/owner", `{"role":"admin"}`)
-		rest.must("POST /tokens", `{"name":"owner"}`).into(d.t, &owner)
-		rest.must("POST /keys", `{"name":"owner"}`).into(d.t, &owner)
+		rest.must("POST /tokens", `{"name":"owner","principal":"owner"}`).into(d.t, &owner)
+		rest.must("POST /keys", `{"name":"owner","principal":"owner"}`).into(d.t, &owner)
 		rest.must("POST /tokens",
 			`{"name":"loader","grants":[{"prefix":"/models/","actions":["read"]}],"expires_in_seconds":86400}`)
 		d.owners[tenant] = owner
@@ -104,6 +105,7 @@ func (d *backupDrill) fillVersions(tenant string) {
 	rest.must("PUT /versioning", `{"prefix":"/suspended/","state":"suspended"}`)
 	rest.must("PUT /files/suspended/a", "a current null version")
 
+	d.objects(tenant).must("PUT /locked", "")
 	d.run("lock enable /locked --mode governance --for 1d --tenant " + tenant)
 	d.objects(tenant).must("PUT /locked/a", "retained by "+tenant, "x-amz-object-lock-mode: COMPLIANCE",
 		"x-amz-object-lock-retain-until-date: 2099-01-01T00:00:00Z")

@@ -72,7 +72,7 @@ func TestBackup_EverythingComesBackAfterTheClusterIsGone(t *testing.T) {
 		d.start(t, 3)
 		restore := "backup restore --at " + first.ID + from
 		d.interrupt(restore, 1, readsLargeRange, func(p *os.Process) { assert.NoError(t, p.Kill()) })
-		assert.Regexp(t, `; [1-9]\d* were there already`, d.run(restore))
+		assert.Regexp(t, `found \d+ files unchanged`, d.run(restore))
 		d.check(want, first)
 	})
 	t.Run("one node", func(t *testing.T) {

@@ -201,7 +201,8 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, c := range []struct {
 		policy Policy
-		// Hourly backups until an hour ago: good, incomplete, damaged, or of a prefix. Capitals are removed.
+		// Hourly backups until an hour ago: good, incomplete, damaged, empty, with tier 3, or of a prefix.
+		// Capitals are removed.
 		backups string
 	}{
 		{Policy{Last: 2}, "GGgg"},
@@ -211,6 +212,7 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 		{Policy{Last: 3, Within: time.Hour}, "Gggg"},
 		{Policy{Last: 1}, "GIDgid"},
 		{Policy{Last: 1}, "GgPPp"},
+		{Policy{Last: 1}, "TtGgee"},
 	} {
 		var all []*messages.BackupManifest
 		var want []string
@@ -218,7 +220,11 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 			m := map[byte]*messages.BackupManifest{
 				'g': {Packs: map[string]uint64{"usable": 1, "only hints": 0}}, 'i': {UnreadableFiles: 1},
 				'd': {Packs: map[string]uint64{"missing": 1}}, 'p': {Scope: []byte("p")},
+				'e': {}, 't': {Tier3: true},
 			}[kind]
+			if kind != 'e' {
+				m.Files = 1
+			}
 			m.Id, m.AtUnixMs = fmt.Sprint(i), now.Add(time.Duration(i-len(c.backups))*time.Hour).UnixMilli()
 			if all = append(all, m); kind != c.backups[i] {
 				want = append(want, m.Id)

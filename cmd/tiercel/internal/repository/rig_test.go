@@ -3,6 +3,7 @@ package repository
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
@@ -27,6 +28,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/target"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/httpapi/api"
 	"tiercel/messages"
 	"tiercel/node/config"
 	"tiercel/node/serve"
@@ -76,6 +78,12 @@ func startNode(t *testing.T) *node {
 	n.Client, err = tiercel.New(tiercel.Options{Server: n.address, NoSpread: true})
 	require.NoError(t, err)
 	t.Cleanup(n.Close)
+	var unmerged api.ConfigChange // a record that moves is read again, and the tests count the reads
+	require.NoError(t, json.Unmarshal([]byte(`{"compaction":{"merge_below_bytes":0,"dead_share":0}}`), &unmerged))
+	settings, err := n.Config(t.Context())
+	require.NoError(t, err)
+	_, err = n.SetConfig(t.Context(), settings.Version, unmerged)
+	require.NoError(t, err)
 	return n
 }
 

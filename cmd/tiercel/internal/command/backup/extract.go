@@ -63,8 +63,10 @@ until 'tiercel lifecycle resume'.
 }
 
 func printTally(c *cli.Call, action string, t repository.Tally) {
-	fmt.Fprintf(c, "%s %s with %s from the backup %s; %d were there already\n", action, cli.Count(t.Files, "file"),
-		cli.Bytes(t.Bytes), t.Backup, t.Unchanged)
+	fmt.Fprintf(c, "%s %s (%s) from the backup %s\n", action, cli.Count(t.Files, "file"), cli.Bytes(t.Bytes), t.Backup)
+	if t.Unchanged > 0 {
+		fmt.Fprintf(c, "found %s unchanged\n", cli.Count(t.Unchanged, "file"))
+	}
 }
 
 func printRestored(c *cli.Call, r repository.Restored) {

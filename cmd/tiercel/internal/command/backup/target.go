@@ -137,7 +137,7 @@ func (f *targetFlags) open(
 		scope.Tenant = b.Tenants()[0]
 	}
 	if !c.Quiet && !c.JSON {
-		r.Note("reading %s from the backup %s of %s", scope, b.Manifest.Id, b.Scope())
+		r.Note("reading the backup %s of %s", b.Manifest.Id, b.Scope())
 	}
 	return b, nil
 }
