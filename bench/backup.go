@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/httpapi/api"
 	"tiercel/tools/procs"
 )
 
@@ -147,7 +146,11 @@ func (b *backupBench) compact() error {
 	defer c.close()
 	var last []byte
 	if !procs.Until(procs.Timeout*time.Duration(2+b.size>>30), func() bool {
-		var status struct{ Space api.StatusSpace }
+		var status struct {
+			Space struct {
+				UnpurgedVolumes *uint64 `json:"unpurged_volumes"`
+			}
+		}
 		a, err := c.do(request{method: "GET", path: "/api/v1/storage/cluster/status"})
 		last, err = a.body, cmp.Or(err, json.Unmarshal(a.body, &status))
 		left := status.Space.UnpurgedVolumes

@@ -84,7 +84,8 @@ func storageRoutes() []declaration {
 	}, clusterRoutes()...)
 }
 
-// clusterRoutes lists the routes below BasePath that are not about files.
+// clusterRoutes lists the routes below BasePath that are not about files. Those that list the files of all tenants
+// need an admin.
 func clusterRoutes() []declaration {
 	json := (*request.Call).ExpectJSON
 	return []declaration{
@@ -128,7 +129,6 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/jobs/{id}/cancel", request.NeedManage, admin.CancelJob, nil},
 		{"GET", "/cluster/replication", request.NeedWatch, admin.ShowReplication, nil},
 		{"GET", "/cluster/what-if?*", request.NeedWatch, admin.WhatIf, nil},
-		// This lists files of all tenants.
 		{"GET", "/cluster/replication/files?state&tenant&limit&cursor", request.NeedManage, admin.ListAffected, nil},
 		{"GET", "/cluster/placement/explain?path&size&tier&from", request.NeedRead, admin.ExplainPlacement, nil},
 		{"GET", "/cluster/config", request.NeedWatch, admin.ShowConfig, nil},

@@ -47,9 +47,10 @@ type State struct {
 // step is one command.
 type step struct {
 	State
-	e     core.Entry
-	m     *messages.Restore
-	parts string // the prefix of the names of the upload's part rows
+	e      core.Entry
+	m      *messages.Restore
+	parts  string // the prefix of the names of the upload's part rows
+	frozen bool   // a missing setting stays missing
 }
 
 // Apply carries out one step of a restore.
@@ -58,7 +59,7 @@ func (c State) Apply(e core.Entry, m *messages.Restore) *result {
 	ref := &messages.MultipartRef{Name: m.GetName(), Part: m.GetPart()}
 	upload := c.Multipart(messages.RestoreTenant, ref)
 	name := namespace.MultipartName(messages.RestoreTenant, ref)
-	s := step{c, e, m, namespace.PartsOf(name, upload.GetFile().GetVersion())}
+	s := step{c, e, m, namespace.PartsOf(name, upload.GetFile().GetVersion()), false}
 	switch action := m.GetAction(); {
 	case action == messages.Restore_RESUME_RULES:
 		return &result{Id: uint64(c.ResumeRules())}
@@ -108,7 +109,7 @@ func (s step) begin(open bool) *result {
 		}
 	}
 	if m.NewestVersion >= s.VersionAt(s.e.Index) || m.Whole && row.VersionOffset == 0 {
-		row.VersionOffset = m.NewestVersion + storage.RecoveryGap
+		row.VersionOffset = m.NewestVersion + storage.RecoveryGap/2 // a recovery skips to other versions
 	}
 	if m.Whole {
 		row.Restored = m.Name
@@ -182,10 +183,7 @@ func (s step) isAbove(in *messages.BackupEntry) bool {
 // install applies one entry. A result without a code is no refusal.
 func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	if s.isAbove(in) { // it must not change what applies to other files
-		if s.Has(namespace.FileKey(in.Tenant, in.Path)) {
-			return unchanged, nil
-		}
-		s.m = &messages.Restore{Prefix: s.m.Prefix}
+		s.m, s.frozen = &messages.Restore{Prefix: s.m.Prefix}, s.Has(namespace.FileKey(in.Tenant, in.Path))
 	}
 	switch k := in.Kind.(type) {
 	case *messages.BackupEntry_Settings:

@@ -23,7 +23,7 @@ func (s step) keeps(have, saved proto.Message) verdict {
 	switch {
 	case proto.Equal(have, saved):
 		return unchanged
-	case have.ProtoReflect().IsValid() && !s.m.Overwrite:
+	case have.ProtoReflect().IsValid() && !s.m.Overwrite, s.frozen:
 		return exists
 	}
 	return needed
@@ -127,13 +127,15 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	return done, res
 }
 
-// mergeRevocations adds the revoked people whom the cluster's row lacks.
+// mergeRevocations adds the revocations that the cluster's row lacks.
 func (s step) mergeRevocations(row *messages.AccessRow, saved *messages.RevocationsRow) (verdict, *result) {
-	list, known := row.GetRevocations(), map[string]bool{}
+	list, known := row.GetRevocations(), map[string]int64{}
 	for _, r := range list.Entries {
-		known[r.Person] = true
+		known[r.Person] = max(known[r.Person], r.IssuedBeforeUnixMs)
 	}
-	added := slices.DeleteFunc(saved.GetEntries(), func(r *messages.Revocation) bool { return known[r.Person] })
+	added := slices.DeleteFunc(saved.GetEntries(), func(r *messages.Revocation) bool {
+		return r.IssuedBeforeUnixMs <= known[r.Person]
+	})
 	if len(added) == 0 {
 		return unchanged, nil
 	}

@@ -60,7 +60,7 @@ func (r *redoing) storeUploads(ctx context.Context) error {
 func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
 	ref, row := kept.Upload.Ref, kept.Upload.Row
 	u := &multipart.Upload{Store: r.cluster, Tenant: kept.Tenant, Bucket: ref.Bucket, Name: ref.Name}
-	if ref.Id < min(r.gap.Common, r.gap.From) {
+	if row.File.LogIndex() < min(r.gap.Common, r.gap.From) {
 		u.Row = row // the cluster knows this upload, and may have ended it
 	} else if row.Path == "" {
 		return nil // its link begins again
@@ -68,13 +68,13 @@ func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 		return err
 	}
 	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
-	versions := map[string]uint64{}
+	rows := map[string]*messages.FileRow{}
 	for _, p := range stored {
-		versions[p.Path] = p.Row.Version
+		rows[p.Path] = p.Row
 	}
 	for _, p := range kept.Parts {
-		if now := versions[p.Path]; err == nil && now < r.gap.Common {
-			err = r.storePart(ctx, u, p, now)
+		if now := rows[p.Path]; err == nil && now.LogIndex() < r.gap.Common {
+			err = r.storePart(ctx, u, p, now.GetVersion())
 		}
 	}
 	return err
@@ -110,7 +110,7 @@ func (r *redoing) removeUploads(ctx context.Context, tenant string) error {
 	}
 	found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.UploadsQuery{AllBuckets: true})
 	for _, u := range found.GetUploads() {
-		if err == nil && !had[u.Ref.Id] && u.Ref.Id < r.gap.Common {
+		if err == nil && !had[u.Ref.Id] && u.Row.File.LogIndex() < r.gap.Common {
 			_, err = r.cluster.ChangeMultipart(ctx,
 				&messages.ChangeMultipart{Tenant: tenant, Upload: u.Ref, Action: messages.ChangeMultipart_ABORT})
 		}

@@ -135,8 +135,8 @@ func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest
 		return model.Errorf(model.CodeConflict, "", "%s has the backups of another cluster, %s; this one is %s. "+
 			"Give each cluster a separate directory or prefix", c.Name, cluster, c.ClusterId)
 	case owner != nil && !proto.Equal(owner, own), len(earlier) > 0 && earlier[0].Encrypted != c.Encrypted:
-		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or only one side "+
-			"has one; give the same --recipient as for the first of them, or use a new target", c.Name)
+		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or without "+
+			"one; use --recipient exactly as for the first of them, or use a new target", c.Name)
 	case owner == nil:
 		if last := c.export.cluster.LastBackup; last.GetTarget() == c.Name && len(earlier) == 0 {
 			c.Note("warning: %s is empty, although the backup %s went there; is it mounted?", c.Name, last.Id)

@@ -175,7 +175,7 @@ func (x *extracting) secretOf(record *messages.BackupFile_Record) (secret *[32]b
 	case id == model.CustomerKeyID:
 		return nil, errors.New("it is encrypted with a customer's key (SSE-C); restore it, and read it through S3")
 	case id != 0:
-		return nil, fmt.Errorf("it is encrypted; give the cluster's --keyring, with the key of the fingerprint %v", id)
+		return nil, fmt.Errorf("it is encrypted, and needs a --keyring that has the key with the fingerprint %v", id)
 	}
 	return secret, nil
 }

@@ -85,7 +85,8 @@ func (r *Repository) put(ctx context.Context, dir, name string, m proto.Message)
 
 func (r *Repository) write(ctx context.Context, dir, name string, data []byte) error {
 	if err := r.Target.Put(ctx, dir+"/"+name, data); err != nil {
-		return fmt.Errorf("cannot write to %s: %w", r.Name, err)
+		return fmt.Errorf("cannot write to %s: %w; no backup was harmed, so correct that and repeat the command",
+			r.Name, err)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 	if err != nil {
 		return out, err
 	}
-	intact, err := r.usablePacks(ctx, damagedDir)
+	intact, err := r.Intact(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -101,7 +101,9 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 			r.Note("warning: the backup %s lacks unreadable files, so it replaces no older one; "+
 				"restore or delete those files in the cluster", m.Id)
 		}
-		if !hasPacks(m, intact) { // any newer pack may have its replacements
+		if !intact(m) {
+			r.Note("warning: the backup %s has damaged packs, so all newer packs stay: they may replace those. "+
+				"To give it up, delete %s/%[1]s", m.Id, backupsDir)
 			maps.DeleteFunc(garbage, func(name string, _ []target.Object) bool { return name > m.Id })
 		}
 	}
@@ -182,7 +184,7 @@ func (r *Repository) remove(
 	if !exclusive {
 		err := r.put(ctx, condemnedDir, list, &messages.PackList{Packs: slices.Sorted(maps.Keys(garbage))})
 		if err != nil {
-			return fmt.Errorf("%w; if the target is full, stop all backups to it and add --exclusive", err)
+			return fmt.Errorf("%w. If the target is full, stop all backups to it and add --exclusive", err)
 		}
 	}
 	all, err := r.allManifests(ctx)

@@ -142,6 +142,12 @@ func hasPacks(m *messages.BackupManifest, packs map[string]target.Object) bool {
 	return true
 }
 
+// Intact returns a function that reports whether all packs of a backup exist, and none was found damaged.
+func (r *Repository) Intact(ctx context.Context) (func(*messages.BackupManifest) bool, error) {
+	packs, err := r.usablePacks(ctx, damagedDir)
+	return func(m *messages.BackupManifest) bool { return hasPacks(m, packs) }, err
+}
+
 // Backup is a backup that is open for reading.
 type Backup struct {
 	*Repository

@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -21,8 +22,9 @@ import (
 // RestoreOptions say what is restored.
 type RestoreOptions struct {
 	Scope
-	Into      string // replaces the prefix; like it, or "/". Rules and buckets are not restored then
-	Overwrite bool
+	Into          string // replaces the prefix; like it, or "/". Rules and buckets are not restored then
+	IntoDirectory bool   // if the prefix is a file, it keeps its name within Into
+	Overwrite     bool
 }
 
 // Restored is the outcome of a restore.
@@ -151,6 +153,9 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 func (r *restoring) rename(e *messages.BackupEntry) bool {
 	moved := func(path string) string {
 		return strings.TrimSuffix(r.o.Into, "/") + strings.TrimPrefix(path, r.o.Prefix)
+	}
+	if e.Path == r.o.Prefix && r.o.IntoDirectory {
+		e.Path += "/" + path.Base(e.Path)
 	}
 	e.Path = moved(e.Path)
 	if saved := e.GetRelease(); saved != nil {

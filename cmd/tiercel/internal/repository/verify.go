@@ -29,6 +29,8 @@ type verifying struct {
 	reader   *Backup         // all backups of a target have the same salt
 	reported map[string]bool // packs that an earlier run has found damaged
 	damaged  map[string]bool // packs; true: some of its content has no replacement
+
+	contentPacks map[string]bool
 }
 
 func placeOf(ref *messages.BlobRef) string { return ref.Pack + "\x00" + table.Hex(ref.Offset, 16) }
@@ -37,7 +39,7 @@ func placeOf(ref *messages.BlobRef) string { return ref.Pack + "\x00" + table.He
 // and reads a share of those, from 0 to 1. It names the files that are lost, and reports the damaged packs in the
 // target, so that the next backup stores their content again.
 func (r *Repository) Verify(ctx context.Context, id string, share float64) (Verified, error) {
-	v := &verifying{damaged: map[string]bool{}}
+	v := &verifying{damaged: map[string]bool{}, contentPacks: map[string]bool{}}
 	all, err := v.open(ctx, r, id)
 	if err != nil || len(all) == 0 {
 		return v.Verified, err
@@ -110,6 +112,7 @@ func (v *verifying) collect(ctx context.Context, all []*Backup) (leafPacks map[s
 			for _, e := range entries {
 				for _, record := range e.GetFile().GetRecords() {
 					s.set(placeKeys+placeOf(record.Blob), record.Blob)
+					v.contentPacks[record.Blob.Pack] = true
 				}
 			}
 		}
@@ -124,20 +127,18 @@ func (v *verifying) check(ctx context.Context, leafPacks map[string]bool, share 
 	if err != nil {
 		return err
 	}
-	// The sample is evenly spaced from a random start, and never empty.
-	last, chosen, credit := "", false, rand.Float64()
-	if share > 0 {
-		share = max(share, 1/float64(max(1, len(packs))))
+	chosen := maps.Clone(leafPacks)
+	maps.Copy(chosen, v.reported)
+	names := slices.Collect(maps.Keys(v.contentPacks))
+	for _, i := range rand.Perm(len(names))[:int(math.Ceil(share*float64(len(names))))] {
+		chosen[names[i]] = true
+	}
+	for name := range chosen {
+		b.Progress.Found(0, packs[name].Bytes)
 	}
 	produce := func(add func(*piece) error) error {
 		return each(b.scratch, placeKeys, func(ref *messages.BlobRef) error {
-			if ref.Pack != last {
-				last, credit = ref.Pack, math.Mod(credit, 1)+share
-				if chosen = credit >= 1 || leafPacks[last] || v.reported[last]; chosen {
-					b.Progress.Found(0, packs[last].Bytes)
-				}
-			}
-			if !chosen && ref.Offset+uint64(ref.Bytes) <= uint64(packs[last].Bytes) {
+			if !chosen[ref.Pack] && ref.Offset+uint64(ref.Bytes) <= uint64(packs[ref.Pack].Bytes) {
 				return nil
 			}
 			record := &messages.BackupFile_Record{Blob: ref}

@@ -18,6 +18,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/time/rate"
+
+	"tiercel/internal/trust/certs"
 )
 
 const (
@@ -54,8 +56,15 @@ func openBucket(location string, o Options, limit *rate.Limiter) (Target, error)
 	if found, _ := keys.GetWithContext(nil); found.AccessKeyID == "" { // the library would continue anonymously
 		return nil, errors.New("there are no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
+	transport, err := minio.DefaultTransport(true)
+	if bundle := o.Getenv("AWS_CA_BUNDLE"); bundle != "" && err == nil {
+		transport.TLSClientConfig.RootCAs, err = certs.Authorities(bundle)
+	}
+	if err != nil {
+		return nil, err
+	}
 	b.client, err = minio.NewCore(u.Host, &minio.Options{
-		Creds: keys, Secure: u.Scheme == "https",
+		Creds: keys, Transport: transport, Secure: u.Scheme == "https",
 		Region: cmp.Or(o.Getenv("AWS_REGION"), o.Getenv("AWS_DEFAULT_REGION")),
 	})
 	return b, err
@@ -127,7 +136,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 		_, err = io.ReadFull(&paced{body, ctx, b.limit, moved}, buf)
 		return err
 	})
-	if err != nil && !isFinal(err) {
+	if minio.ToErrorResponse(err).StatusCode == http.StatusInternalServerError || errors.Is(err, io.ErrUnexpectedEOF) {
 		if _, down := b.List(ctx, name); down == nil { // the service works, but keeps failing for this object
 			return fmt.Errorf("%w (%w)", unreadable, err)
 		}

@@ -98,8 +98,8 @@ then stores that content again, if the cluster still has it, which also repairs 
 		})
 		damaged := slices.Concat(v.DamagedPacks, v.DamagedManifests)
 		if err != nil || len(damaged) == 0 && v.LostFiles == 0 {
-			return c.Result(v, err, "no damage in %s; read %s (%g%% of the content)\n", cli.Count(v.Backups, "backup"),
-				cli.Bytes(v.ReadBytes), 100*read)
+			return c.Result(v, err, "no damage in %s; read %s: the lists of files, and %.4g%% of the packs\n",
+				cli.Count(v.Backups, "backup"), cli.Bytes(v.ReadBytes), 100*read)
 		}
 		return cmp.Or[error](c.Result(v, nil, "missing or damaged:\n  %s\n", strings.Join(damaged, "\n  ")),
 			model.Errorf(model.CodeCorrupt, "", "%s is damaged, with %s lost; 'tiercel backup create' stores again "+
@@ -139,7 +139,7 @@ and no key.
 			for _, id := range p.Removed {
 				fmt.Fprintln(c, removes, id)
 			}
-			fmt.Fprintf(c, "%s %s and %s of content; %d remain\n", removes, cli.Count(len(p.Removed), "backup"),
+			fmt.Fprintf(c, "%s %s and %s of content, keeping %d\n", removes, cli.Count(len(p.Removed), "backup"),
 				cli.Bytes(p.FreedBytes), len(p.Kept))
 		})
 	})

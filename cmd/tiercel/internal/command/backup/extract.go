@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
@@ -35,6 +36,7 @@ until 'tiercel lifecycle resume'.
 		if c.Changed("into") && !c.Changed("prefix") {
 			return cli.Usagef("--into needs --prefix, which it replaces")
 		}
+		o.IntoDirectory = strings.HasSuffix(o.Into, "/")
 		if o.Into, err = cleanPath(c, "into", o.Into); err != nil {
 			return err
 		}
@@ -89,7 +91,7 @@ func printRestored(c *cli.Call, r repository.Restored) {
 func incomplete(t repository.Tally) error {
 	switch {
 	case t.Failed > 0:
-		return model.Errorf(model.CodeCorrupt, "", "%s failed; see above", cli.Count(t.Failed, "item"))
+		return model.Errorf(model.CodeUnavailable, "", "%s failed; see above", cli.Count(t.Failed, "item"))
 	case t.Kept > 0:
 		return model.Errorf(model.CodeConflict, "", "kept %s in place of the saved ones; --overwrite replaces "+
 			"files and moves refs", cli.Count(t.Kept, "existing item"))

@@ -23,7 +23,7 @@ import (
 )
 
 const targetHelp = `TARGET is a directory, or s3://BUCKET/PREFIX. S3 uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-AWS_REGION and AWS_ENDPOINT_URL, or the AWS credentials file, or the role of the machine.`
+AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE, or the credentials file, or the machine's role.`
 
 // targetFlags are the flags of the commands that use a target.
 type targetFlags struct {
@@ -153,6 +153,7 @@ type shownBackup struct {
 	UploadedBytes   uint64 `json:"uploaded_bytes"`
 	UnreadableFiles uint64 `json:"unreadable_files"`
 	Encrypted       bool   `json:"encrypted"`
+	Damaged         bool   `json:"damaged"` // a pack is missing, or a verify has reported it
 }
 
 func show(m *messages.BackupManifest) shownBackup {
@@ -165,28 +166,43 @@ func show(m *messages.BackupManifest) shownBackup {
 	}
 	return shownBackup{
 		m.Id, time.UnixMilli(m.AtUnixMs).UTC().Format(time.RFC3339), m.ClusterId, scope, m.Files, m.ContentBytes,
-		m.UploadedBytes, m.UnreadableFiles, m.Encrypted,
+		m.UploadedBytes, m.UnreadableFiles, m.Encrypted, false,
 	}
+}
+
+func (b shownBackup) state() string {
+	switch {
+	case b.Damaged:
+		return "has damaged packs; see 'tiercel backup verify'"
+	case b.UnreadableFiles > 0:
+		return "lacks " + cli.Count(b.UnreadableFiles, "unreadable file")
+	}
+	return "complete"
 }
 
 // listTarget is 'backup ls --from'.
 func listTarget(c *cli.Call, f *targetFlags) error {
 	var damaged []string
+	var intact func(*messages.BackupManifest) bool
 	all, err := use(c, f, "listing", func(r *repository.Repository) (all []*messages.BackupManifest, err error) {
-		all, damaged, err = r.Manifests(c.Context())
+		if all, damaged, err = r.Manifests(c.Context()); err == nil {
+			intact, err = r.Intact(c.Context())
+		}
 		return all, err
 	})
 	list := []shownBackup{}
 	for _, m := range all {
-		list = append(list, show(m))
+		b := show(m)
+		b.Damaged = !intact(m)
+		list = append(list, b)
 	}
 	err = c.Show(map[string]any{"backups": list}, err, func() {
 		if len(list) == 0 {
 			fmt.Fprintf(c, "%s has no backup; 'tiercel backup create --to %[1]s' makes one.\n", f.location)
 			return
 		}
-		for row, b := range cli.Table(c, "ID\tTIME\tSCOPE\tFILES\tSIZE\tUPLOADED\tUNREADABLE", list) {
-			row(b.ID, b.At, b.Scope, b.Files, cli.Bytes(b.Bytes), cli.Bytes(b.UploadedBytes), b.UnreadableFiles)
+		for row, b := range cli.Table(c, "ID\tTIME\tSCOPE\tFILES\tSIZE\tUPLOADED\tSTATE", list) {
+			row(b.ID, b.At, b.Scope, b.Files, cli.Bytes(b.Bytes), cli.Bytes(b.UploadedBytes), b.state())
 		}
 	})
 	if err == nil && len(damaged) > 0 {

@@ -122,11 +122,8 @@ func (s clusterStatus) table(disks []disk) string {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
 			cli.Seconds(r.LagSeconds))
 	}
-	if b := s.LastBackup; b != nil {
-		row("backup", "%s ago: %s in %s%s", cli.Seconds(b.AgeSeconds), b.ID, b.Target,
-			map[bool]string{false: ", of a part of the cluster"}[b.Whole])
-	} else if s.Archive != nil {
-		row("backup", "none; see 'tiercel backup create --help'")
+	if s.LastBackup != nil || s.Archive != nil {
+		row("backup", "%s", backupLine(s.LastBackup))
 	}
 	row("license", "%s", licenseLine(s.License))
 	return b.String()
@@ -246,4 +243,15 @@ func printEncoding(row func(name, format string, args ...any), e *api.StatusEnco
 	if e.UnconvertedBytes > 0 {
 		row(name, "%s await conversion to the scheme of their rule; see 'tiercel jobs'", cli.Bytes(e.UnconvertedBytes))
 	}
+}
+
+func backupLine(b *api.LastBackup) string {
+	if b == nil {
+		return "none; see 'tiercel backup create --help'"
+	}
+	line := fmt.Sprintf("%s ago: %s in %s", cli.Seconds(b.AgeSeconds), b.ID, b.Target)
+	if !b.Whole {
+		line += ", of a part of the cluster"
+	}
+	return line
 }
