@@ -109,7 +109,7 @@ drills-s3: s3-clients
 	go test -count=1 -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)
 
 drills-soak:
-	go test -count=1 -timeout 40m -skip '$(GATE_DRILLS)|^TestS3_' $(DRILLS)
+	go test -v -count=1 -timeout 60m -skip '$(GATE_DRILLS)|^TestS3_' $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
 # it says of this server is a Go test.

@@ -14,5 +14,5 @@
 // figures without saying how they were synced, and counts an operation only when the answer was right. bench/README.md
 // explains the method. To measure a cluster that is already running, use `tiercel bench`.
 //
-// Read first: loop.go (one measurement, by internal/loadgen), workload.go (what one operation is).
+// Read first: workload.go (what one operation is, and how it is measured).
 package main

@@ -109,7 +109,7 @@ func use[T any](
 		}
 	}
 	if c.Variable("GOMEMLIMIT") == "" { // most of the heap is a few large buffers, so collections are cheap
-		defer debug.SetMemoryLimit(debug.SetMemoryLimit(448 << 20))
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(400 << 20))
 	}
 	var stop func()
 	r.Progress, stop = c.WatchLongProgress(action)
