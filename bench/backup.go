@@ -195,8 +195,8 @@ func (b *backupBench) restore(row string, first, count int, result backupResult)
 	})
 }
 
-func (b *backupBench) tiercelCommand(s *server, verb, targetFlag string) *exec.Cmd {
-	return b.target.command(b.ctx, b.binary, "backup", verb, targetFlag, "s3://"+backupBucket+"/tiercel",
+func (b *backupBench) tiercelCommand(s *server, subcommand, targetFlag string) *exec.Cmd {
+	return b.target.command(b.ctx, b.binary, "backup", subcommand, targetFlag, "s3://"+backupBucket+"/tiercel",
 		"--s3-endpoint", b.target.endpoint, "--server", s.http, "--quiet")
 }
 

@@ -99,7 +99,7 @@ func (h *Harness) mutant(ctx context.Context, bug Bug) (string, error) {
 	return h.build(ctx, filepath.Base(filepath.Dir(overlay)), bug.Package, overlay)
 }
 
-// sharedBinary returns the test binary of a package in which no bug is active unless switchVariable names it.
+// sharedBinary returns the test binary of a package in which only switchVariable activates a bug.
 func (h *Harness) sharedBinary(ctx context.Context, pkg string) (string, error) {
 	h.mu.Lock()
 	binary, ok := h.binaries[pkg]
