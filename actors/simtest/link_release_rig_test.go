@@ -69,7 +69,9 @@ func (n *siteNode) publish(name string, shardBytes int) error {
 	}
 	w.published[contentOf("", files)] = name
 	count := uint64(len(files))
-	_, err = n.releases().Publish(n.ctx,
+	service := n.releases()
+	service.IsAdmin = func() bool { return model.IsReleaseID(name) } // with a link, an import needs one
+	_, err = service.Publish(n.ctx,
 		releases.Publication{Directory: modelDir, Name: name, From: staging, ExpectFiles: &count})
 	if err == nil {
 		n.site.count("release published")
