@@ -155,6 +155,21 @@ func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testin
 	require.Len(t, w.a.releaseState(), 3)
 }
 
+func TestLinkRelease_ANameThatANewSourceDeletesAndReusesIsNoConflict(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 26, releases: true})
+	w.a.publish("reused", smallBytes)
+	w.a.publish("other", smallBytes)
+	w.a.must((*siteNode).reverse)
+	w.until("the target takes writes", w.b.takesWrites)
+	w.inSync()
+	w.wan.cuts++
+	w.b.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "reused") })
+	w.b.publish("reused", smallBytes)
+	w.wan.cuts--
+	w.converge()
+	require.Equal(t, "reused", w.a.latest())
+}
+
 func TestLinkRelease_ManyAreCopiedAndDeletedTogether(t *testing.T) {
 	w := newTwoSites(t, linkParams{seed: 27, releases: true})
 	names := []string{"one", "two", "three", "four"}

@@ -242,16 +242,18 @@ func TestLink_ClientsDoNotNoticeACutOfHours(t *testing.T) {
 	require.Empty(t, conflicts)
 }
 
+func (s *site) takesWrites() bool {
+	page, _ := s.master().catalog.ReadLink(&messages.LinkRef{Name: linkName}, nil, 0)
+	return link.Writable(page.Link)
+}
+
 func TestLink_ASwitchHandsOverOnlyWhenTheTargetHasEverything(t *testing.T) {
 	w := newLinkedSites(t, linkParams{seed: 11, limit: 8 * pieceBytes})
 	var file *edit
 	for _, source := range w.sites() {
 		file = source.change("file", writing(hugeBytes))
 		w.a.must((*siteNode).reverse)
-		w.until("the target takes writes", func() bool {
-			page, _ := source.other.master().catalog.ReadLink(&messages.LinkRef{Name: linkName}, nil, 0)
-			return link.Writable(page.Link)
-		})
+		w.until("the target takes writes", source.other.takesWrites)
 		source.other.expect(w.world.Elapsed(), "it became the source")
 		w.inSync()
 		source.requireReadOnly()

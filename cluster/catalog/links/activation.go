@@ -254,6 +254,9 @@ func (c *State) FinishActivation(e core.Entry, a *activation) {
 		if old := c.linkEntry(l, path).Stamp; found && old != nil {
 			stamp = link.Next(l.Row, old, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 		} else { // the activation has seen changes of other paths, which say nothing about releases of this name
+			if old == nil && !found { // the new record already hides the tombstone of its name
+				old = c.deletedEntry(l, path).Stamp
+			}
 			stamp.Seen = link.Next(l.Row, old, stamp.Origin, 0).Seen
 		}
 		stamp.Activation = a.Stamp
