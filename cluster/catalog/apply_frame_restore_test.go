@@ -56,6 +56,7 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 		t.accessSums()
 		t.may("H/totals", "restricted_at")
 		t.may("A/"+access.RowKey(k.Access), "+")
+		t.mayIf(k.Access.GetRevocations() != nil, "A/"+access.RowKey(k.Access), "version revocations.entries.+")
 	case *messages.BackupEntry_Settings:
 		t.may("c", "settings tiers")
 		t.mayBelow("z/", "+ value")

@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -54,6 +55,7 @@ func (r *rig) savedVersions() (all []*messages.BackupEntry) {
 type restoreRig struct {
 	*rig
 	overwrite bool
+	prefix    string
 }
 
 // beginRestore also stores the content of some files.
@@ -73,6 +75,7 @@ func beginRestore(r *rig, files ...*messages.BackupEntry) *restoreRig {
 func (r *restoreRig) installs(want string, entries ...*messages.BackupEntry) {
 	r.t.Helper()
 	cmd := restoreCommand(&messages.Restore{Action: messages.Restore_INSTALL, Overwrite: r.overwrite, Entries: entries})
+	cmd.GetRestore().Prefix = r.prefix
 	sent := proto.CloneOf(cmd)
 	res, have := r.mustDo(cmd), ""
 	for _, v := range res.Verdicts {
@@ -126,6 +129,47 @@ func TestRestore_ReplacesAFileOnlyWithOverwrite(t *testing.T) {
 	r.installs("DONE UNCHANGED", saved, saved, savedFile("/a", 901, 0)) // a second version needs another log entry
 	assert.Equal(t, []string{"/a=2", "/a=1"}, r.versions())
 	assert.Greater(t, r.c.Version("default", "/a", 0).Version, written)
+}
+
+func TestRestore_RefillsLostContentOnlyWithTheSameBytes(t *testing.T) {
+	r := beginRestore(newRig(t))
+	putInto := func(volume uint64, content string) *messages.Command {
+		cmd, sum := r.putInto(volume, "/tmp/a", 5), sha256.Sum256([]byte(content))
+		cmd.GetPutFile().File.Digests = &messages.Digests{Sha256: sum[:]}
+		return cmd
+	}
+	upload := func(content string) {
+		cmd := putInto(3, content)
+		cmd.GetPutFile().File.Tenant, cmd.GetPutFile().File.Part = messages.RestoreTenant, partOf(restoreName, "5")
+		r.mustDo(cmd)
+	}
+	r.mustDo(register("n-9", nil))
+	r.mustDo(putInto(r.mustDo(createVolume(model.TierRebuildable, "n-9")).Id, "saved"))
+	saved := r.savedVersions()[0]
+	r.installs("UNCHANGED", saved)
+	r.mustDo(remove("n-9", true))
+
+	upload("other")
+	unstated := proto.CloneOf(saved) // a forged entry that leaves out the hash
+	unstated.GetFile().Attributes.Digests = nil
+	r.installs("REFUSED restored_content", unstated)
+	upload("saved")
+	r.installs("DONE UNCHANGED", saved, saved)
+	assert.True(t, proto.Equal(saved, r.savedVersions()[0]), "only the records may change")
+	assert.EqualValues(t, 3, r.c.Version("default", "/tmp/a", 0).Extents[0].Volume)
+}
+
+func TestRestore_AddsAnInheritedRuleOnlyIfItCoversNoOtherFiles(t *testing.T) {
+	rule := func(prefix string, state messages.VersioningState) *messages.BackupEntry {
+		return &messages.BackupEntry{Tenant: "default", Path: prefix, Kind: &messages.BackupEntry_Versioning{
+			Versioning: &messages.VersioningRow{Prefix: prefix, State: state},
+		}}
+	}
+	r := beginRestore(newRig(t))
+	r.prefix, r.overwrite = "/a/b/", true
+	r.mustDo(r.put("/other", 1))
+	r.installs("EXISTS DONE EXISTS", rule("/", enabled), rule("/a/", enabled), rule("/a/", suspended))
+	r.installs("REFUSED bad_path", rule("/c/", enabled))
 }
 
 func TestRestore_RejectsMalformedEntries(t *testing.T) {
@@ -264,6 +308,23 @@ func TestRestore_SuspendsCredentialsAndReplacesNone(t *testing.T) {
 	assert.EqualValues(t, 77, r.accessRow(token).CreatedUnixMs)
 	token.Id++
 	r.installs("EXISTS", entry(token))
+}
+
+func TestRestore_AddsRevocationsAndWeakensNone(t *testing.T) {
+	revoked := func(id uint64, person string, unixMs int64) *messages.BackupEntry {
+		list := &messages.RevocationsRow{Entries: []*messages.Revocation{{Person: person, IssuedBeforeUnixMs: unixMs}}}
+		return &messages.BackupEntry{Kind: &messages.BackupEntry_Access{Access: &messages.AccessRow{
+			Id: id, Name: "revocations", Kind: &messages.AccessRow_Revocations{Revocations: list},
+		}}}
+	}
+	r, own := beginRestore(newRig(t)), revoked(1, "ann", 20)
+	r.installs("DONE", own)
+	r.installs("UNCHANGED DONE", revoked(2, "ann", 10), revoked(2, "bob", 10))
+	var have []string
+	for _, e := range r.accessRow(own.GetAccess()).GetRevocations().Entries {
+		have = append(have, fmt.Sprint(e.Person, "=", e.IssuedBeforeUnixMs))
+	}
+	assert.Equal(t, []string{"ann=20", "bob=10"}, have)
 }
 
 func TestRestore_KeepsSettingsThatTheOperatorHasChanged(t *testing.T) {
