@@ -30,7 +30,7 @@ func (o *observer) checkDropCopy(d *disk, m *messages.DropCopy) {
 	if !ok {
 		return
 	}
-	if row.MemberOn(d.id()).GetReplicaGen() == m.ReplicaGen {
+	if listed := row.MemberOn(d.id()); listed != nil && listed.ReplicaGen == m.ReplicaGen { // 0 without a .meta file
 		s.violate("%s is ordered to drop a copy that the catalog lists (%s): %v", d.id(), m.Cause, row)
 	}
 	holds := func(member *messages.VolumeMember) bool {

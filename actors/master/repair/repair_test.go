@@ -198,13 +198,14 @@ func TestRepair_DoesNothingOnRowsOfAnotherMaster(t *testing.T) {
 	assert.Empty(t, y.Logged)
 }
 
-func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
+func TestRepair_MissingShortAndUnsealedCopiesAreMarkedDamaged(t *testing.T) {
 	y := newRepairRig(t, 3)
 	y.sealed(1, "w-1", "w-2", "w-3")
 	y.sealed(2, "w-1", "w-2", "w-3")
 	y.keepReporting()
 	y.copies["w-1"] = y.copies["w-1"][:1]
 	y.copies["w-2"][1].End = 400
+	y.copies["w-3"][0].Sealed = false
 	y.World.Run(40 * time.Second) // one change of a volume at a time; the next sweep says the rest
 	var marked []string
 	for _, cmd := range y.Logged {
@@ -213,7 +214,9 @@ func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
 		}
 	}
 	slices.Sort(marked)
-	assert.Equal(t, []string{"w-1 its file is gone", "w-2 it has 400 of 1000 bytes"}, slices.Compact(marked))
+	assert.Equal(t, []string{
+		"w-1 its file is gone", "w-2 it has 400 of 1000 bytes", "w-3 its files are older than its seal",
+	}, slices.Compact(marked))
 }
 
 // Found by a seed: the job finished while a worker with one of its copies was offline. The worker then requested

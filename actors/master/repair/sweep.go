@@ -205,6 +205,8 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 		return "its file has another fragment"
 	case report.End < row.SealedEnd:
 		return fmt.Sprintf("it has %d of %d bytes", report.End, row.SealedEnd)
+	case !report.Sealed && row.LiveBytes > 0: // scrub and repair would read it only up to its old watermark
+		return "its files are older than its seal"
 	}
 	return ""
 }
