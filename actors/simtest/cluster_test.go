@@ -138,6 +138,11 @@ func TestStory_ManyMissingAtOnceEngageTheStormBrakeAndTheirReturnReleasesIt(t *t
 	}
 	require.True(t, p.story.world.RunUntil(engaged, 8*heartbeatInterval), "two of six went missing")
 	assert.Contains(t, p.story.master().catalog.Cluster().Brake.Reason, "2 of 6")
+	p.story.world.Run(12 * heartbeatInterval)
+	require.Equal(t, messages.WorkerState_DECOMMISSIONED, p.stateOf(cut[1]))
+	p.story.master().node.Crash(false)
+	p.story.world.Run(30 * heartbeatInterval)
+	require.True(t, engaged(), "a new master keeps the brake")
 	p.story.world.HealAll()
 	require.True(t, p.story.world.RunUntil(func() bool { return !engaged() }, 30*heartbeatInterval), "they are back")
 }

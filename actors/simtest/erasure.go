@@ -106,7 +106,16 @@ func (s *story) destroyAnother() {
 	if len(victims) > 0 {
 		s.count("second disk destroyed")
 		s.destroy(victims[s.world.Rand().IntN(len(victims))])
+		s.world.At(time.Minute, s.releaseBrake)
 	}
+}
+
+// releaseBrake is the operator for whom the storm brake waits if several hosts are gone for good.
+func (s *story) releaseBrake() {
+	if c := s.masterCatalog(); s.faultsEnded && c != nil && c.Cluster().GetBrake().GetEngaged() {
+		s.sendRequest(&messages.ReleaseBrake{Header: s.header()})
+	}
+	s.world.At(10*time.Second, s.releaseBrake)
 }
 
 // survivesWithout reports whether the other hosts have a majority of the log, and a replica or k fragments of each

@@ -12,6 +12,7 @@ import (
 // updateBrake engages the storm brake when many workers go missing at the same time, and releases it when they are
 // back.
 func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
+	ms.brake.Held = ms.cluster.GetBrake().GetEngaged() // first, because a new master knows it only from the log
 	var missing []string
 	n, bytes := 0, uint64(0)
 	for i, node := range ms.nodes {
@@ -41,7 +42,6 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 		}
 		n++
 	}
-	ms.brake.Held = ms.cluster.GetBrake().GetEngaged()
 	engaged, reason := ms.brake.Update(missing, n, now)
 	if engaged == ms.cluster.GetBrake().GetEngaged() || now.Sub(ms.braking) < decisionTimeout || ms.cluster == nil {
 		return
