@@ -105,12 +105,17 @@ func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() }) // it is not used any more
-	conn, _, err := l.node.credentials().ClientHandshake(ctx, l.address, raw)
+	below := raw
+	if l.node.config.TLS != nil {
+		below = &batchedConn{Conn: raw}
+	}
+	conn, _, err := l.node.credentials().ClientHandshake(ctx, l.address, below)
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // ends its rechecks
 	w := newWire(conn)
+	w.records, _ = below.(*batchedConn)
 	_, err = w.greet(l.node.Address())
 	return w, err
 }

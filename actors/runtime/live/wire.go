@@ -2,12 +2,14 @@ package live
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,6 +38,7 @@ type wire struct {
 
 	conn     net.Conn
 	buffered *bufio.Writer // nil: conn writes many buffers with one system call
+	records  *batchedConn  // below the TLS of conn; may be nil
 	heads    []byte
 	out      net.Buffers
 }
@@ -104,6 +107,9 @@ func (w *wire) writeFrames(frames []*messages.BulkFrame) error {
 			return err
 		}
 	}
+	if w.records != nil {
+		return w.records.batch(w.flush)
+	}
 	return w.flush()
 }
 
@@ -125,4 +131,38 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 		return 0, errFrame
 	}
 	return int(payload), nil
+}
+
+// batchedConn joins the records of a TLS connection above it. crypto/tls makes a system call for each 16 KiB.
+type batchedConn struct {
+	net.Conn
+	mu      sync.Mutex    // TLS also writes while it reads or closes
+	pending *bufio.Writer // nil outside a batch
+}
+
+var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, bulkWriteBytes+bulk.FrameBytes) }}
+
+// Write implements net.Conn.
+func (c *batchedConn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pending != nil {
+		return c.pending.Write(p)
+	}
+	return c.Conn.Write(p)
+}
+
+// batch calls write, and sends together what was written meanwhile. After an error the connection must be closed.
+func (c *batchedConn) batch(write func() error) error {
+	buffer := batchBuffers.Get().(*bufio.Writer)
+	defer batchBuffers.Put(buffer)
+	buffer.Reset(c.Conn)
+	c.mu.Lock()
+	c.pending = buffer
+	c.mu.Unlock()
+	err := write()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pending = nil
+	return cmp.Or(err, buffer.Flush())
 }
