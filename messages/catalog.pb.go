@@ -446,7 +446,9 @@ type ReadManifest struct {
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
-	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`                            // in place of the file at path
+	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"` // in place of the file at path
+	From          uint64                 `protobuf:"varint,7,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,8,opt,name=to,proto3" json:"to,omitempty"`                                // if to is set, in place of first: the extents with these bytes of the content
 	VersionId     uint64                 `protobuf:"varint,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // as in ChangeVersion
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -524,6 +526,20 @@ func (x *ReadManifest) GetPart() *MultipartRef {
 	return nil
 }
 
+func (x *ReadManifest) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *ReadManifest) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
 func (x *ReadManifest) GetVersionId() uint64 {
 	if x != nil {
 		return x.VersionId
@@ -537,6 +553,7 @@ type ReadManifestReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Extents       []*Extent              `protobuf:"bytes,3,rep,name=extents,proto3" json:"extents,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"` // of these extents
+	Start         uint64                 `protobuf:"varint,7,opt,name=start,proto3" json:"start,omitempty"`    // for a range: where the first extent begins in the file
 	Unchecked     bool                   `protobuf:"varint,5,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	Away          []string               `protobuf:"bytes,6,rep,name=away,proto3" json:"away,omitempty"`            // as in StatReply
 	Locations     []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"` // as in StatReply
@@ -600,6 +617,13 @@ func (x *ReadManifestReply) GetVolumes() []*VolumeRow {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *ReadManifestReply) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
 }
 
 func (x *ReadManifestReply) GetUnchecked() bool {
@@ -4950,21 +4974,24 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
 	"\x04rack\x18\x03 \x01(\tR\x04rack\x12\x0e\n" +
-	"\x02dc\x18\x04 \x01(\tR\x02dc\"\xe3\x01\n" +
+	"\x02dc\x18\x04 \x01(\tR\x02dc\"\x87\x02\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\x04R\x05first\x12,\n" +
-	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x1d\n" +
+	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x12\n" +
+	"\x04from\x18\a \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\b \x01(\x04R\x02to\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x06 \x01(\x04R\tversionId\"\xb1\x02\n" +
+	"version_id\x18\x06 \x01(\x04R\tversionId\"\xc7\x02\n" +
 	"\x11ReadManifestReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
-	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
+	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x14\n" +
+	"\x05start\x18\a \x01(\x04R\x05start\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
 	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xfc\x03\n" +

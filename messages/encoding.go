@@ -87,3 +87,11 @@ func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*Fragment
 	}
 	return holders
 }
+
+// ContentBytesOf returns the size of the content of extents.
+func ContentBytesOf(extents []*Extent) (sum uint64) {
+	for _, e := range extents {
+		sum += e.ContentBytes()
+	}
+	return sum
+}

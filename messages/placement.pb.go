@@ -347,10 +347,11 @@ type DiskView struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Report          *CapacityReport        `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"` // the newest; absent if there is none
 	ReportAgeMicros int64                  `protobuf:"varint,2,opt,name=report_age_micros,json=reportAgeMicros,proto3" json:"report_age_micros,omitempty"`
-	Reached         bool                   `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`                                  // it answered the round; without a round: its report is recent
-	Slow            string                 `protobuf:"bytes,4,opt,name=slow,proto3" json:"slow,omitempty"`                                         // why its disk is slow, or empty
-	SlowLink        *SlowLink              `protobuf:"bytes,8,opt,name=slow_link,json=slowLink,proto3" json:"slow_link,omitempty"`                 // absent unless the link of its host is slow
-	LatencyMicros   int64                  `protobuf:"varint,5,opt,name=latency_micros,json=latencyMicros,proto3" json:"latency_micros,omitempty"` // median to its peers; 0: not known
+	Reached         bool                   `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`                                           // it answered the round; without a round: its report is recent
+	Slow            string                 `protobuf:"bytes,4,opt,name=slow,proto3" json:"slow,omitempty"`                                                  // why its disk is slow, or empty
+	SlowKeepsCoding bool                   `protobuf:"varint,10,opt,name=slow_keeps_coding,json=slowKeepsCoding,proto3" json:"slow_keeps_coding,omitempty"` // see health.SlowDisks.KeepsCoding
+	SlowLink        *SlowLink              `protobuf:"bytes,8,opt,name=slow_link,json=slowLink,proto3" json:"slow_link,omitempty"`                          // absent unless the link of its host is slow
+	LatencyMicros   int64                  `protobuf:"varint,5,opt,name=latency_micros,json=latencyMicros,proto3" json:"latency_micros,omitempty"`          // median to its peers; 0: not known
 	// These concern client writes, and are set only for a round.
 	GrantedBytes  uint64 `protobuf:"varint,6,opt,name=granted_bytes,json=grantedBytes,proto3" json:"granted_bytes,omitempty"` // granted to writes since the report
 	Suspect       string `protobuf:"bytes,7,opt,name=suspect,proto3" json:"suspect,omitempty"`                                // why it is suspected, or empty
@@ -415,6 +416,13 @@ func (x *DiskView) GetSlow() string {
 		return x.Slow
 	}
 	return ""
+}
+
+func (x *DiskView) GetSlowKeepsCoding() bool {
+	if x != nil {
+		return x.SlowKeepsCoding
+	}
+	return false
 }
 
 func (x *DiskView) GetSlowLink() *SlowLink {
@@ -975,12 +983,14 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\areached\x18\x02 \x03(\v2$.tiercel.v1.VolumeRound.ReachedEntryR\areached\x1aP\n" +
 	"\fReachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.tiercel.v1.DiskViewR\x05value:\x028\x01\"\xc5\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.tiercel.v1.DiskViewR\x05value:\x028\x01\"\xf1\x02\n" +
 	"\bDiskView\x122\n" +
 	"\x06report\x18\x01 \x01(\v2\x1a.tiercel.v1.CapacityReportR\x06report\x12*\n" +
 	"\x11report_age_micros\x18\x02 \x01(\x03R\x0freportAgeMicros\x12\x18\n" +
 	"\areached\x18\x03 \x01(\bR\areached\x12\x12\n" +
-	"\x04slow\x18\x04 \x01(\tR\x04slow\x121\n" +
+	"\x04slow\x18\x04 \x01(\tR\x04slow\x12*\n" +
+	"\x11slow_keeps_coding\x18\n" +
+	" \x01(\bR\x0fslowKeepsCoding\x121\n" +
 	"\tslow_link\x18\b \x01(\v2\x14.tiercel.v1.SlowLinkR\bslowLink\x12%\n" +
 	"\x0elatency_micros\x18\x05 \x01(\x03R\rlatencyMicros\x12#\n" +
 	"\rgranted_bytes\x18\x06 \x01(\x04R\fgrantedBytes\x12\x18\n" +

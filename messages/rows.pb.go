@@ -2124,6 +2124,7 @@ func (x *ListedRelease) GetOwner() *ReleaseDirectoryRow {
 type ManifestRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Extents       []*Extent              `protobuf:"bytes,1,rep,name=extents,proto3" json:"extents,omitempty"`
+	Start         uint64                 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"` // where the content of the first extent begins in the file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2163,6 +2164,13 @@ func (x *ManifestRow) GetExtents() []*Extent {
 		return x.Extents
 	}
 	return nil
+}
+
+func (x *ManifestRow) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
 }
 
 type VolumeMember struct {
@@ -6302,9 +6310,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12(\n" +
 	"\x03row\x18\x03 \x01(\v2\x16.tiercel.v1.ReleaseRowR\x03row\x125\n" +
-	"\x05owner\x18\x04 \x01(\v2\x1f.tiercel.v1.ReleaseDirectoryRowR\x05owner\";\n" +
+	"\x05owner\x18\x04 \x01(\v2\x1f.tiercel.v1.ReleaseDirectoryRowR\x05owner\"Q\n" +
 	"\vManifestRow\x12,\n" +
-	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xcb\x02\n" +
+	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x04R\x05start\"\xcb\x02\n" +
 	"\fVolumeMember\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +

@@ -1079,9 +1079,11 @@ type CapacityReport struct {
 	FileSystem              string     `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
 	FileSystemTotalBytes    uint64     `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
 	FileSystemWritableBytes uint64     `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
-	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                                   // up to 16 messages for operators about this node, or about the nodes of a sum
-	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"`            // time to make a small write durable; 0: not known
-	SyncPageNanos           uint64     `protobuf:"varint,42,opt,name=sync_page_nanos,json=syncPageNanos,proto3" json:"sync_page_nanos,omitempty"` // time of syncs for each page that the disk transferred meanwhile
+	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // up to 16 messages for operators about this node, or about the nodes of a sum
+	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // time to make a small write durable; 0: not known
+	LatestSyncMicros        uint64     `protobuf:"varint,57,opt,name=latest_sync_micros,json=latestSyncMicros,proto3" json:"latest_sync_micros,omitempty"`
+	LatestSyncAgeMs         uint64     `protobuf:"varint,58,opt,name=latest_sync_age_ms,json=latestSyncAgeMs,proto3" json:"latest_sync_age_ms,omitempty"` // the newest measurement; sync_micros is a median
+	SyncPageNanos           uint64     `protobuf:"varint,42,opt,name=sync_page_nanos,json=syncPageNanos,proto3" json:"sync_page_nanos,omitempty"`         // time of syncs for each page that the disk transferred meanwhile
 	// Network traffic of the whole host in the last interval; 0: not known.
 	InboundBytesPerSecond  uint64        `protobuf:"varint,43,opt,name=inbound_bytes_per_second,json=inboundBytesPerSecond,proto3" json:"inbound_bytes_per_second,omitempty"`
 	OutboundBytesPerSecond uint64        `protobuf:"varint,44,opt,name=outbound_bytes_per_second,json=outboundBytesPerSecond,proto3" json:"outbound_bytes_per_second,omitempty"`
@@ -1264,6 +1266,20 @@ func (x *CapacityReport) GetWarnings() []*Warning {
 func (x *CapacityReport) GetSyncMicros() uint64 {
 	if x != nil {
 		return x.SyncMicros
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetLatestSyncMicros() uint64 {
+	if x != nil {
+		return x.LatestSyncMicros
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetLatestSyncAgeMs() uint64 {
+	if x != nil {
+		return x.LatestSyncAgeMs
 	}
 	return 0
 }
@@ -4016,8 +4032,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04disk\x18\x03 \x01(\tR\x04disk\"9\n" +
 	"\fDisksChanged\x12)\n" +
-	"\x05disks\x18\x01 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\"\xbe\n" +
-	"\n" +
+	"\x05disks\x18\x01 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\"\x99\v\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -4049,7 +4064,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x1afile_system_writable_bytes\x18\x12 \x01(\x04R\x17fileSystemWritableBytes\x12/\n" +
 	"\bwarnings\x18) \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12\x1f\n" +
 	"\vsync_micros\x18\x13 \x01(\x04R\n" +
-	"syncMicros\x12&\n" +
+	"syncMicros\x12,\n" +
+	"\x12latest_sync_micros\x189 \x01(\x04R\x10latestSyncMicros\x12+\n" +
+	"\x12latest_sync_age_ms\x18: \x01(\x04R\x0flatestSyncAgeMs\x12&\n" +
 	"\x0fsync_page_nanos\x18* \x01(\x04R\rsyncPageNanos\x127\n" +
 	"\x18inbound_bytes_per_second\x18+ \x01(\x04R\x15inboundBytesPerSecond\x129\n" +
 	"\x19outbound_bytes_per_second\x18, \x01(\x04R\x16outboundBytesPerSecond\x12\x1d\n" +

@@ -247,6 +247,9 @@ func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 	}
 	if c.by == byJob {
 		c.job.done += m.read
+		if m.done && m.err == nil { // the rest of a damaged copy needs no check
+			c.job.done += c.copy.TotalBytes() - min(c.copy.TotalBytes(), c.copy.ReadBytes())
+		}
 	}
 	if d.sharedRate(c) != 0 {
 		c.job.credit -= int64(m.read)

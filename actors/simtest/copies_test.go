@@ -143,7 +143,7 @@ func TestStory_ACopyWithOtherBytesIsSetAsideWhenThereIsABetterOne(t *testing.T) 
 		assert.Equal(t, bad, c.bytesOn(h, s.id), "so it stays")
 		c.requireWhole(s, c.settle(order(2, 0)), 2)
 		assert.Equal(t, bad, c.fileOn(h, "quarantine/volume-900.1/900.vol"))
-		assert.Contains(t, string(c.fileOn(h, "quarantine/volume-900.1/reason.txt")), "other bytes than were sealed")
+		assert.Contains(t, string(c.fileOn(h, "quarantine/volume-900.1/reason.txt")), "does not match its checksum")
 		c.requireWhole(s, c.settle(order(0)), 2)
 		assert.Equal(t, []string{"volume-900.1/"}, c.listed(h, "quarantine"),
 			"a copy that is right is not replaced again")

@@ -382,6 +382,8 @@ func TestStory_ACopyThatWentBadWhileItsVolumeWasOpenIsNoVoiceWhenItIsSealed(t *t
 			v, ok := m.catalog.Volume(row.Id)
 			return ok && v.State == messages.VolumeState_SEALED
 		}, time.Minute))
+		p.story.corruptedOn[row.Id] = row.Members[liar].Disk
+		p.story.scrubAll() // the seal has read nothing
 		p.wholeAgain(fmt.Sprintf("member %d had a bad copy", liar))
 		for n := range 5 {
 			require.Equal(t, fmt.Sprint("value ", n), p.value(fmt.Sprintf("/models/%d", n)))

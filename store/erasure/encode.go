@@ -87,16 +87,18 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 	}
 	for stripe := range l.stripes {
 		selectStripe(stripe)
-		for _, block := range blocks[:s.Data()] {
+		for i, block := range blocks[:s.Data()] {
 			n := copy(block, body)
 			clear(block[n:])
-			sums.BodyCRC, body = crc32.Update(sums.BodyCRC, castagnoli, block[:n]), body[n:]
+			sum := crc32.Checksum(block[:n], castagnoli)
+			sums.BodyCRC, body = model.JoinChecksums(sums.BodyCRC, sum, uint64(n)), body[n:]
+			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Update(sum, castagnoli, block[n:]))
 		}
 		if err := code.Encode(blocks); err != nil {
 			return sums, err
 		}
-		for i, block := range blocks {
-			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Checksum(block, castagnoli))
+		for i := s.Data(); i < len(blocks); i++ {
+			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Checksum(blocks[i], castagnoli))
 		}
 	}
 	sample := int(sums.BodyCRC % uint32(l.stripes))

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// directAlignment divides the address, offset and length of a direct read. It suits sectors of up to 4 KiB.
+	// directAlignment divides the address, offset and length of direct I/O. It suits sectors of up to 4 KiB.
 	directAlignment = 4 << 10
 	// directBytes is the size of the largest direct read. It covers 1 MiB at any offset.
 	directBytes = 1<<20 + directAlignment
@@ -25,11 +25,13 @@ var smallBuffers, largeBuffers = alignedBuffers(2 * directAlignment), alignedBuf
 
 func alignedBuffers(size int) *sync.Pool {
 	return &sync.Pool{New: func() any {
-		p := make([]byte, size+directAlignment)
-		padding := -uintptr(unsafe.Pointer(&p[0])) % directAlignment //nolint:gosec // only the address is used
-		p = p[padding:][:size]
-		return &p
+		return new(aligned(make([]byte, size+directAlignment), directAlignment)[:size])
 	}}
+}
+
+// aligned returns p from its first address that is a multiple of alignment.
+func aligned(p []byte, alignment uintptr) []byte {
+	return p[-uintptr(unsafe.Pointer(&p[0]))%alignment:] //nolint:gosec // only the address is used
 }
 
 // OpenDirect implements FS with O_DIRECT.

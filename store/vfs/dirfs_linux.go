@@ -53,6 +53,9 @@ func setDirect(fd int, on bool) error {
 	return err
 }
 
+// preferHugePages is a hint, which the kernel may ignore.
+func preferHugePages(p []byte) { _ = unix.Madvise(p, unix.MADV_HUGEPAGE) }
+
 // isMountRoot also recognises a bind mount within one file system. It returns false before Linux 5.8.
 func isMountRoot(dir string) bool {
 	var st unix.Statx_t

@@ -18,6 +18,8 @@ func deviceUnder(string) func() deviceCounters { return nil }
 // setDirect fails: direct I/O is supported only on Linux.
 func setDirect(int, bool) error { return unix.ENOTSUP }
 
+func preferHugePages([]byte) {}
+
 // isMountRoot returns false, so only a change of the device reveals a mount point.
 func isMountRoot(string) bool { return false }
 

@@ -1,15 +1,12 @@
 package volume
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"slices"
-	"syscall"
-
-	"github.com/zeebo/xxh3"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -24,18 +21,17 @@ type Check struct {
 	file    vfs.File
 	window  *files.Window // keeps the read-ahead between steps
 	meta    volumeMeta    // as it was at the beginning
-	hash    *xxh3.Hasher
+	digest  *digester
 	at, end uint64
 	cause   string // what is wrong, empty if nothing
 	readErr error
 
-	byRecord bool // each step ends at a record boundary, and all bytes before it are verified
-	resumed  bool // it skipped the beginning, so it has no digest
+	resumed bool // it skipped the beginning, so it has no digest
 }
 
 // OpenCheck begins a check. A copy that was never sealed, because its volume is open
-// or its seal has not come yet, has no digest; its records are verified one by one
-// instead, as far as they are durable now.
+// or its seal has not come yet, has no digest; its records are verified
+// as far as they are durable now.
 //
 // conflict: the copy is still being received; unavailable: it is not here; corrupt: its
 // file is gone.
@@ -50,7 +46,7 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 	if vol.broken || state.Partial {
 		return nil, model.Errorf(model.CodeConflict, op, "the copy of volume %d cannot be checked: it is not whole", id)
 	}
-	c := &Check{volumes: v, vol: vol, meta: vol.meta, hash: xxh3.New(), at: 0, end: state.Watermark}
+	c := &Check{volumes: v, vol: vol, meta: vol.meta, digest: newDigester(), at: 0, end: state.Watermark}
 	if c.meta.sealed {
 		c.end = c.meta.sealedEnd
 	}
@@ -64,7 +60,7 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 	if err != nil {
 		return nil, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
-	c.file, c.byRecord = rereader{c.file}, !c.meta.sealed || c.meta.fragment.Scheme.Coded()
+	c.file = rereader{c.file}
 	c.window = files.NewWindow(c.file, int64(c.end))
 	return c, nil
 }
@@ -81,19 +77,14 @@ func (r rereader) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// Resume must precede the first Step. It continues at the ReadBytes of an earlier check on which Resume was called, or
-// at the beginning if no record starts there. A check that skips bytes relies on the checksums of the records, and
-// clears no damage.
+// Resume must precede the first Step. It continues at the ReadBytes of an earlier check, or at the beginning if no
+// record starts there. A check that skips bytes relies on the checksums of the records, and clears no damage.
 func (c *Check) Resume(offset uint64) {
 	if offset > DataStart && offset < c.end {
 		if _, err := headerAt(c.window, c.vol.id, int64(offset)); err == nil {
 			c.at, c.resumed = offset, true
 		}
 	}
-	if !c.byRecord && !c.resumed {
-		c.window = files.NewWindow(&digester{File: c.file, hash: c.hash, end: int64(c.end)}, int64(c.end))
-	}
-	c.byRecord = true
 }
 
 // TotalBytes returns the number of bytes to check.
@@ -105,30 +96,9 @@ func (c *Check) ReadBytes() uint64 { return c.at }
 // ReadError returns the disk error that ended the check, or nil. Finish reports it as damage.
 func (c *Check) ReadError() error { return c.readErr }
 
-// Step checks about most bytes. It returns the number read, and whether the check reached the end or found damage.
+// Step verifies whole records until it has read at least most bytes. It returns the number read, and whether the check
+// reached the end or found damage.
 func (c *Check) Step(most int) (read uint64, done bool, err error) {
-	if c.byRecord {
-		return c.stepRecords(uint64(max(most, 1)))
-	}
-	p := make([]byte, min(uint64(max(most, 1)), c.end-c.at))
-	err = vfs.ReadFull(c.file, p, int64(c.at))
-	switch {
-	case err == nil:
-		_, _ = c.hash.Write(p) // never fails
-		c.at += uint64(len(p))
-		return uint64(len(p)), c.at == c.end, nil
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		c.cause = fmt.Sprintf("the file ends before byte %d", c.end)
-		return 0, true, nil
-	case vfs.IsDiskFailure(err):
-		c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
-		return 0, true, nil
-	}
-	return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be read at byte %d", c.vol.id, c.at)
-}
-
-// stepRecords verifies whole records until it has read at least most bytes or reaches the end.
-func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	size, err := c.file.Size()
 	if err != nil {
 		return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be measured", c.vol.id)
@@ -139,8 +109,8 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		c.cause = "the header of its file is damaged"
 		return 0, true, nil
 	}
-	for c.at = max(c.at, DataStart); c.at < c.end && c.at-from < most; {
-		bytes, err := c.meta.hashRecord(w, c.at, c.hash)
+	for c.at = max(c.at, DataStart); c.at < c.end && c.at-from < uint64(max(most, 1)); {
+		n, err := c.meta.hashRecord(w, c.at, c.digest)
 		var bad *recordError
 		switch {
 		case errors.As(err, &bad):
@@ -151,33 +121,20 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 			return c.at - from, true, files.Unavailable(err, "check volume",
 				"volume %d cannot be read at byte %d", c.vol.id, c.at)
 		}
+		c.at = min(c.at+n, c.end)
 		if c.cause != "" {
 			return c.at - from, true, nil
 		}
-		c.at += bytes
 	}
 	return c.at - from, c.at >= c.end, nil
-}
-
-// scan verifies every record and sets c.cause to the first damage found.
-func (c *Check) scan() error {
-	err := scanRecords(c.file, c.vol.id, c.end, func(uint64, Record, Placed) error { return nil })
-	if model.CodeOf(err) == model.CodeCorrupt || errors.Is(err, syscall.EIO) {
-		c.cause, err = err.Error(), nil
-	}
-	return err
 }
 
 // Finish ends the check and returns a description of the damage. That is empty if the copy is intact, was replaced
 // meanwhile, or the check was cancelled. The result of a complete check is stored with the copy, durably if the disk
 // allows.
 func (c *Check) Finish(cancelled bool) (cause string, err error) {
-	if c.meta.sealed && c.cause == "" && !cancelled && !c.resumed {
-		if sum := c.hash.Sum128().Bytes(); sum != c.meta.digest {
-			if err := c.scan(); err != nil || c.cause == "" {
-				c.cause = "its bytes are not those that were sealed"
-			}
-		}
+	if c.meta.sealed && c.cause == "" && !cancelled && !c.resumed && !bytes.Equal(c.digest.sum(), c.meta.digest[:]) {
+		c.cause = "its bytes are not those that were sealed"
 	}
 	if err := closed(c.file, nil); err != nil || cancelled {
 		return "", err

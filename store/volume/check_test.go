@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/store/internal/files"
 	"tiercel/store/internal/storetest"
 	"tiercel/store/vfs"
 )
@@ -25,8 +27,13 @@ func TestCheckCopy_FindsWhatIsNotAsItWasSealed(t *testing.T) {
 		}, "volume 5 is damaged at byte"},
 		{"a bit of the header", func(fsys *vfs.MemFS) {
 			storetest.FlipBit(t, fsys, volName(1, 5), 3)
+		}, "the header of its file is damaged"},
+		{"another intact record", func(fsys *vfs.MemFS) {
+			other := slices.Clone(s.bytes)
+			changeSession(other[DataStart:])
+			require.NoError(t, files.Replace(fsys, volName(1, 5), other))
 		}, "not those that were sealed"},
-		{"the end", func(fsys *vfs.MemFS) { storetest.CutFile(t, fsys, volName(1, 5), 3) }, "the file ends before"},
+		{"the end", func(fsys *vfs.MemFS) { storetest.CutFile(t, fsys, volName(1, 5), 3) }, "the record is cut off"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			fsys := newVolumeFS(t)

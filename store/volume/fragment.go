@@ -1,18 +1,13 @@
 package volume
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"syscall"
 
-	"github.com/zeebo/xxh3"
-
 	"tiercel/cluster/model"
 	"tiercel/store/erasure"
-	"tiercel/store/internal/files"
 	"tiercel/store/vfs"
 )
 
@@ -103,46 +98,4 @@ func HeaderFor(f model.Fragment, raw []byte, offset uint64) ([]byte, Placed, err
 	}
 	h.raw[recordIndexOffset] = byte(f.Index)
 	return h.raw, h.placed(offset), nil
-}
-
-// hashRecord verifies the record at an offset, and returns its length. It adds the header to the digest of a coded
-// volume, which is therefore the same for all members.
-func (m *volumeMeta) hashRecord(w *files.Window, offset uint64, digest *xxh3.Hasher) (uint64, error) {
-	h, err := verifyAt(w, m.id, int64(offset))
-	switch {
-	case err != nil:
-		return 0, err
-	case h.fragment != m.fragment:
-		return 0, &recordError{what: fmt.Sprintf("the record has fragment %d", h.fragment.Index)}
-	case m.fragment.Scheme.Coded():
-		_, _ = digest.Write(h.raw[:recordIndexOffset]) // it never fails
-		_, _ = digest.Write(h.raw[recordIndexOffset+1:])
-	}
-	return uint64(h.recordBytes()), nil
-}
-
-// hasFileHeader is false if the file's header can be read and is wrong.
-func (m *volumeMeta) hasFileHeader(w *files.Window) bool {
-	header, err := w.Need(0, DataStart)
-	return err != nil || bytes.Equal(header, m.fileHeader())
-}
-
-// digestOf reads the copy's file up to end. Of a coded volume, it verifies every record.
-func (m *volumeMeta) digestOf(f vfs.File, end uint64) ([]byte, error) {
-	if !m.fragment.Scheme.Coded() {
-		return newDigester(f, end).sum()
-	}
-	w, digest := files.NewWindow(f, int64(end)), xxh3.New()
-	if !m.hasFileHeader(w) {
-		return nil, &recordError{what: "the header of the file is damaged"}
-	}
-	for offset := uint64(DataStart); offset < end; {
-		n, err := m.hashRecord(w, offset, digest)
-		if err != nil {
-			return nil, fmt.Errorf("the record at byte %d: %w", offset, err)
-		}
-		offset += n
-	}
-	sum := digest.Sum128().Bytes()
-	return sum[:], nil
 }

@@ -27,6 +27,7 @@ func (v *Store) Create(
 		return nil, err
 	}
 	vol.writer = &Writer{volumes: v, volume: vol, file: f, generation: generation, hintAt: DataStart}
+	vol.writer.digest = newDigester()
 	v.add(vol)
 	return vol.writer, nil
 }

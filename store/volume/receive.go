@@ -9,7 +9,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
-	"tiercel/store/vfs"
 )
 
 // Receive makes an empty copy, durably, that is filled from other copies. It can never take appends, and it is complete
@@ -73,8 +72,8 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 }
 
 // Settle verifies and seals a fenced copy that has its full length, and clears any recorded damage. It compares the
-// digest with want, or with the copy's earlier seal if want is empty. With neither, it verifies the checksums of all
-// records up to end. If again is set, it reads the bytes even if the copy is already sealed. It reads the device,
+// digest with want, or with the copy's earlier seal if want is empty. With neither, it relies on the checksums of the
+// records. If again is set, it reads the bytes even if the copy is already sealed. It reads the device,
 // because an intact cached page must not clear the damage that a scrub found.
 //
 // corrupt: verification failed, and nothing was changed; conflict: the copy is shorter.
@@ -93,16 +92,14 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	own := vol.meta.sealed && vol.meta.sealedEnd == end
 	if own && !again && state.Damage == "" {
 		digest = append([]byte(nil), vol.meta.digest[:]...)
-	} else if digest, err = v.digest(vol, end, v.fs.OpenDirect); err != nil {
-		return nil, unreadable(op, vol, err)
+	} else if digest, err = v.readDigest(op, vol, end, v.fs.OpenDirect); err != nil {
+		return nil, err
 	}
 	switch {
 	case len(want) > 0:
 		err = vol.sameDigest(op, want, digest)
 	case own:
 		err = vol.sameDigest(op, vol.meta.digest[:], digest)
-	default:
-		_, err = v.checkRecords(vol, end, v.fs.OpenDirect)
 	}
 	if err != nil {
 		return nil, err
@@ -136,42 +133,4 @@ func unreadable(op string, vol *volume, err error) error {
 		code = model.CodeCorrupt
 	}
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
-}
-
-// checkRecords verifies every record up to end, which must be a record boundary. It returns the digest.
-func (v *Store) checkRecords(vol *volume, end uint64, open opener) (digest []byte, _ error) {
-	const op = "check volume"
-	if vol.meta.fragment.Scheme.Coded() {
-		digest, err := v.digest(vol, end, open)
-		if err != nil {
-			err = unreadable(op, vol, err)
-		}
-		return digest, err
-	}
-	f, err := open(volName(vol.tier, vol.id))
-	if err != nil {
-		return nil, files.Unavailable(err, op, "volume %d cannot be opened", vol.id)
-	}
-	d := newDigester(f, end)
-	if err := checkAll(d, vol.id, end); err != nil {
-		return nil, closed(f, err)
-	}
-	if digest, err = d.sum(); err != nil {
-		err = files.Unavailable(err, op, "volume %d cannot be read", vol.id)
-	}
-	return digest, closed(f, err)
-}
-
-func checkAll(f vfs.File, id model.VolumeID, end uint64) error {
-	last := uint64(DataStart)
-	err := scanRecords(f, id, end, func(offset uint64, _ Record, p Placed) error {
-		if offset < end {
-			last = offset + p.RecordBytes
-		}
-		return nil
-	})
-	if err == nil && last != end {
-		err = model.Errorf(model.CodeCorrupt, "check volume", "volume %d has no record that ends at byte %d", id, end)
-	}
-	return err
 }

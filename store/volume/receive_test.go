@@ -88,7 +88,7 @@ func TestSettle_TakesNothingForWholeThatIsNot(t *testing.T) {
 	_, err = v.Settle(5, boundary, s.digest, false)
 	storetest.AssertCode(t, model.CodeCorrupt, err, "other bytes")
 	_, err = v.Settle(5, boundary-1, nil, false)
-	storetest.AssertCode(t, model.CodeCorrupt, err, "no record that ends")
+	storetest.AssertCode(t, model.CodeCorrupt, err, "the record is cut off")
 	state, _ := v.State(5)
 	assert.False(t, state.Sealed)
 	require.NoError(t, s.settle(v))

@@ -52,7 +52,7 @@ func (r *Replacement) Fill(offset uint64, data []byte) error {
 		return model.Errorf(model.CodeConflict, op,
 			"the new copy of volume %d ends at byte %d, not %d", r.vol.id, r.end, offset)
 	}
-	if _, err := r.file.WriteAt(data, int64(offset)); err != nil {
+	if err := vfs.WriteDirect(r.file, data, int64(offset)); err != nil {
 		return files.Unavailable(err, op, "the new copy of volume %d cannot be written at byte %d", r.vol.id, offset)
 	}
 	r.end += uint64(len(data))
@@ -82,8 +82,6 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	}
 	if len(want) > 0 {
 		err = vol.sameDigest(op, want, digest)
-	} else {
-		err = checkAll(r.file, vol.id, r.end)
 	}
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func testReplace(t *testing.T, s *sealedSource) {
 				return
 			}
 			old := append([]byte(nil), s.bytes...)
-			old[DataStart+200] ^= 1
+			changeSession(old[DataStart:])
 			dir := asideDir(5, 1)
 			got, err := vfs.ReadFile(fsys, path.Join(dir, "5.vol"), 1<<20)
 			require.NoError(t, err)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/zeebo/xxh3"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -165,14 +164,20 @@ func (s *sealedSource) olderCopy(fsys *vfs.MemFS, bytes int, other bool) error {
 	}
 	p := append([]byte(nil), s.bytes[DataStart:bytes]...)
 	if other {
-		p[200] ^= 1
+		changeSession(p)
 	}
 	if err := v.Fill(5, DataStart, p); err != nil {
 		return err
 	}
 	if other {
-		sum := xxh3.Hash128(append(append([]byte(nil), s.bytes[:DataStart]...), p...)).Bytes()
-		_, err = v.Settle(5, uint64(bytes), sum[:], false)
+		_, err = v.Settle(5, uint64(bytes), nil, false)
 	}
 	return err
+}
+
+// changeSession turns a record into another intact one.
+func changeSession(record []byte) {
+	h, _ := decodeHeader(record)
+	h.raw[32] ^= 1
+	le.PutUint32(h.raw[recordCRCOffset:], headerCRC(h.raw))
 }

@@ -226,7 +226,8 @@ func TestVolume_AFenceEndsAppendsForGood(t *testing.T) {
 		storetest.AssertCode(t, model.CodeConflict, err)
 		digest, err := v.Seal(1, watermark)
 		require.NoError(t, err)
-		want := xxh3.Hash128([]byte(storetest.Content(t, fsys, volName(3, 1))[:watermark])).Bytes()
+		file, half := storetest.Content(t, fsys, volName(3, 1))[DataStart:], (watermark-DataStart)/2
+		want := xxh3.HashString128(file[:half-100] + file[half:2*half-100]).Bytes() // of the two headers
 		assert.Equal(t, want[:], digest)
 
 		v = openVolumes(t, fsys)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// directBody is the size from which a body is written straight from the
+	// separateBody is the size from which a body is written straight from the
 	// caller's slice; a smaller one is copied next to its header, so that a batch
 	// of small records is one write.
-	directBody = 64 << 10
+	separateBody = 64 << 10
 	// maxAppendBuffer bounds the coalesced write.
 	maxAppendBuffer = 4 << 20
 )
@@ -35,6 +35,7 @@ type Writer struct {
 	// under volume.work
 	hintAt   uint64 // watermark of the last hint
 	hints    int
+	digest   *digester // of all records in the file; nil if this writer has not seen exactly those
 	poisoned error
 	closed   bool
 }
@@ -66,8 +67,9 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 		return nil, files.Unavailable(err, op,
 			"the file of volume %d was cut by another process; it takes no more appends", v.id)
 	}
-	placed, end, err := w.write(recs, start)
+	placed, end, err := w.write(recs, start, sync)
 	if err != nil {
+		w.digest = nil
 		if cutErr := w.file.Truncate(int64(start)); cutErr != nil {
 			w.poison(fmt.Errorf("the remains of a failed write could not be truncated: %w", cutErr))
 		}
@@ -89,42 +91,50 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	return placed, nil
 }
 
-// write puts the records at start and returns where they are and where they end.
-func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64, err error) {
+// write puts the records at start and returns where they are and where they end. Large bodies bypass the page cache if
+// a sync follows, because their writer waits for the device anyway.
+func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed, end uint64, err error) {
 	placed = make([]Placed, 0, len(recs))
 	pooled := appendBuffers.Get().(*[]byte)
 	defer appendBuffers.Put(pooled)
 	buf, at, end := (*pooled)[:0], start, start
-	flush := func(p []byte) {
-		if err == nil && len(p) > 0 {
+	flush := func(p []byte, direct bool) {
+		switch {
+		case err != nil || len(p) == 0:
+		case direct:
+			err = vfs.WriteDirect(w.file, p, int64(at))
+		default:
 			_, err = w.file.WriteAt(p, int64(at))
-			at += uint64(len(p))
 		}
+		at += uint64(len(p))
 	}
 	for i := range recs {
 		r := &recs[i]
-		if len(buf) > 0 && len(buf)+maxHeaderBytes+directBody > maxAppendBuffer {
-			flush(buf)
+		if len(buf) > 0 && len(buf)+maxHeaderBytes+separateBody > maxAppendBuffer {
+			flush(buf, false)
 			buf = buf[:0]
 		}
 		var crc uint32
 		before := len(buf)
 		buf, crc = appendRecordHeader(buf, uint64(w.volume.id), w.generation, r, w.volume.meta.fragment)
+		if w.digest != nil {
+			w.digest.add(buf[before:])
+		}
 		p := Placed{
 			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(r.bodyBytes()),
 			HeaderCRC: crc,
 		}
-		if len(r.Body) < directBody {
+		if len(r.Body) < separateBody {
 			buf = append(buf, r.Body...)
 		} else {
-			flush(buf)
+			flush(buf, false)
 			buf = buf[:0]
-			flush(r.Body)
+			flush(r.Body, sync)
 		}
 		placed = append(placed, p)
 		end += p.RecordBytes
 	}
-	flush(buf)
+	flush(buf, false)
 	*pooled = buf
 	return placed, end, err
 }
