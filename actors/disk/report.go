@@ -216,7 +216,9 @@ func (d *Disk) capacityReport(ctx *runtime.Context) *messages.CapacityReport {
 		Volumes: uint64(len(copies.States)), DamagedVolumes: uint64(len(copies.Damaged)),
 		Failing: d.health.failing(), Missing: d.health.missing != "", Unreadable: d.health.unreadable(),
 		IoLoad: d.load.whole, IoLoadKnown: true, SyncMicros: d.syncMicros, SyncPageNanos: uint64(d.syncs.pageTime()),
-		FileSystem: d.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
+		LatestSyncMicros: uint64(d.syncs.latest().Microseconds()),
+		LatestSyncAgeMs:  uint64(d.syncs.idle) * uint64(d.cfg.ReportEvery.Milliseconds()),
+		FileSystem:       d.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
 		OldestCheckSeconds: uint64(d.routine.OldestAge.Seconds()),
 	}
 	if !d.isDataDir() {

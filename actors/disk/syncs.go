@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	rules "tiercel/cluster/health"
 )
 
 // syncs measures how long the disk takes to make a write durable, and how much work of this node it does meanwhile.
@@ -18,8 +20,7 @@ type syncs struct {
 }
 
 const (
-	ordinaryMiB = time.Second / 64 // transfer time on an ordinary disk
-	pageBytes   = 4 << 10          // the least that a disk transfers
+	pageBytes = 4 << 10 // the least that a disk transfers
 	// syncReports is how many reports the median covers, so that a single slow one is ignored.
 	syncReports = 3
 	// idleReports is the number of reports without a write after which the disk is probed with a small write.
@@ -35,7 +36,7 @@ func (s *syncs) add(took time.Duration, bytes int64) {
 	s.wholeNs.Add(int64(took))
 	s.bytes.Add(max(bytes, pageBytes))
 	s.count.Add(1)
-	s.ns.Add(int64(max(time.Microsecond, took-time.Duration(bytes)*ordinaryMiB/(1<<20))))
+	s.ns.Add(int64(max(time.Microsecond, took-time.Duration(bytes)*rules.OrdinaryMiB/(1<<20))))
 }
 
 // report returns the median of the last reports, 0 until there are enough of them, and
@@ -64,4 +65,12 @@ func (s *syncs) pageTime() time.Duration {
 		return 0
 	}
 	return slices.Sorted(slices.Values(s.perPage))[syncReports/2]
+}
+
+// latest returns the sync time of the newest report that had syncs, or 0.
+func (s *syncs) latest() time.Duration {
+	if len(s.recent) == 0 {
+		return 0
+	}
+	return s.recent[len(s.recent)-1]
 }

@@ -9,8 +9,9 @@ import (
 
 // loadWatch checks invariant 17 in a run without faults.
 type loadWatch struct {
-	story *story
-	on    bool
+	story        *story
+	on           bool
+	unequalDisks bool // some may count as slow
 	// Content bytes: handed to primaries, stored by clients, sent to followers, and what the followers needed.
 	appended, stored, replicated, needed int
 }
@@ -37,6 +38,10 @@ func (o loadObserver) Receiving(self, from *actor.PID, msg any) {
 		for _, l := range m.Network.GetSlowLinks() {
 			o.story.violate("the busy link of %s counts as slow: %s", l.Host, l.Reason())
 		}
+	case *messages.SlowDisks:
+		if len(m.Disks) > 0 && !o.load.unequalDisks {
+			o.story.violate("the busy disks %v count as slow", m.Disks)
+		}
 	case *messages.LeadershipChanged:
 		o.story.violate("the load caused an election")
 	}
@@ -60,6 +65,9 @@ func (w *loadWatch) checkReceipt(r *messages.PutReply) {
 	if r.Error != nil {
 		w.story.violate("a write failed under load: %s", r.Error.Message)
 		return
+	}
+	if r.ErasureWanted != 0 {
+		w.story.violate("a coded write fell back to replicas under load, so it will be written twice")
 	}
 	for _, v := range r.Volumes {
 		if len(v.Members) < int(r.CopiesWanted) {

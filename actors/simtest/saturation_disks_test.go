@@ -52,6 +52,7 @@ func TestStory_ASlowDiskIsFoundUnderLargeWrites(t *testing.T) {
 		h.node.SetBandwidth(100 * linkRate)
 	}
 	slow := c.story.other(c.story.master())
+	c.load.unequalDisks = true
 	slow.node.SetDiskBandwidth(2 * linkRate)
 	for range 40 {
 		c.write(0, model.TierCritical, 256<<10)
@@ -108,4 +109,37 @@ func TestStory_AWriteWaitsForAVolumeThatIsOpenedOnBusyDisks(t *testing.T) {
 		c.story.world.Run(3 * time.Second)
 	}
 	c.await()
+}
+
+// newCodedLoad returns six equal nodes that code the files in /models/ as 4+2.
+func newCodedLoad(t *testing.T, seed uint64) *saturated {
+	c := newSaturated(t, Params{Seed: seed, Nodes: 6, Still: true, Alike: true, Erasure: true, NoArchive: true}, 64<<20)
+	c.setScheme("/models/", model.SchemeOf(4, 2))
+	return c
+}
+
+// The disks with a small write notice the load at once, and the idle ones only with their next probe.
+func TestStory_DisksThatAnotherProgramLoadsEquallyAreNotSlow(t *testing.T) {
+	c := newCodedLoad(t, 4124)
+	for burst := range 3 {
+		c.load.checkReceipt(c.large("/models/a", fmt.Sprint("coded ", burst), 4000))
+		c.story.world.Run(time.Duration(burst) * time.Second / 2)
+		for _, h := range c.story.hosts {
+			h.node.SlowDisk(80*time.Millisecond, 9*time.Second)
+		}
+		c.write(0, model.TierImportant, 100)
+		c.story.world.Run(15 * time.Second)
+		c.await()
+	}
+}
+
+func TestStory_CodedWritesLeaveASlowDiskOnlyIfReplicasAreFaster(t *testing.T) {
+	for _, delay := range []time.Duration{100 * time.Millisecond, 400 * time.Millisecond} {
+		c := newCodedLoad(t, 4125)
+		c.load.on = false
+		c.story.other(c.story.master()).node.SlowDisk(delay, time.Hour)
+		c.story.world.Run(20 * time.Second)
+		require.Contains(t, fmt.Sprint(warning.Texts(c.status().Warnings)), "much slower")
+		assert.Equal(t, delay < 250*time.Millisecond, c.large("/models/a", "a", 4000).ErasureWanted == 0, delay)
+	}
 }

@@ -209,8 +209,9 @@ func TestStory_WritesLeaveOneBadDiskOrAllDisksOfASilentNode(t *testing.T) {
 	}{
 		"missing": {func(h *host) { h.disks[0].pullOut() }, 3, time.Second},
 		"hung":    {func(h *host) { h.disks[0].Hang(time.Hour) }, 3, 4 * time.Second},
-		"slow":    {func(h *host) { h.disks[0].Slow(time.Second, time.Hour) }, 3, 10 * time.Second},
-		"silent":  {func(h *host) { h.node.Pause(time.Hour) }, 2, 4 * time.Second},
+		// Two measurements reach the master after up to six seconds, the verdict takes four, and the move one.
+		"slow":   {func(h *host) { h.disks[0].Slow(time.Second, time.Hour) }, 3, 12 * time.Second},
+		"silent": {func(h *host) { h.node.Pause(time.Hour) }, 2, 4 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := emptyDisk

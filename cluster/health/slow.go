@@ -1,9 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"tiercel/cluster/model"
 )
 
 // DiskSpeed is how long a worker's disk takes to make a write durable.
@@ -15,7 +18,13 @@ type DiskSpeed struct {
 	// PerPage is the time of a sync divided by the pages that the disk transferred for its node meanwhile. Unlike Sync,
 	// it does not grow with the queue.
 	PerPage time.Duration
+	// Latest is the newest of the measurements whose median is Sync; 0: the same. An idle disk is measured rarely, so
+	// LatestAge may be much greater than Age.
+	Latest, LatestAge time.Duration
 }
+
+// OrdinaryMiB is how long an ordinary disk takes to transfer 1 MiB. That time is not part of DiskSpeed.Sync.
+const OrdinaryMiB = time.Second / 64
 
 // A disk is slow when its syncs take longer than slowFloor and slowFactor times as long as
 // those of its peers, for slowAfter. It is trusted again when they have taken less than half
@@ -35,11 +44,12 @@ const (
 type SlowDisks struct{ disks map[string]*diskState }
 
 type diskState struct {
-	slow     bool
-	changing time.Time // since when measurements contradict slow; zero if they agree
-	trusted  time.Time // when it was last found to be fast again
-	wait     time.Duration
-	reason   string
+	slow        bool
+	changing    time.Time // since when measurements contradict slow; zero if they agree
+	trusted     time.Time // when it was last found to be fast again
+	wait        time.Duration
+	reason      string
+	stopsCoding bool // see KeepsCoding
 }
 
 // Update takes the newest measurement of every worker. Workers that are missing are
@@ -53,9 +63,13 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 	}
 	times := syncTimesOf(disks, func(d DiskSpeed) time.Duration { return d.Sync })
 	pageTimes := syncTimesOf(disks, func(d DiskSpeed) time.Duration { return d.PerPage })
+	latestTimes := syncTimesOf(
+		slices.DeleteFunc(slices.Clone(disks), func(d DiskSpeed) bool { return d.LatestAge >= slowAfter }),
+		func(d DiskSpeed) time.Duration { return max(d.Sync, d.Latest) })
 	judged := make(map[string]*diskState, len(disks))
 	for _, d := range disks {
 		state := s.disks[d.Node]
+		confirmed := state == nil || latestTimes.confirm(d)
 		if state == nil {
 			// Judge a new disk immediately, so that a new master does not trust the slow disk that made the old master
 			// hand over. Workers never report a single sample.
@@ -68,7 +82,8 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 			state.changing = time.Time{}
 			continue
 		}
-		state.update(d.Sync, peers, now)
+		state.update(d.Sync, peers, confirmed, now)
+		state.stopsCoding = state.slow && (state.stopsCoding || replicasAreFaster(d.Sync, peers))
 	}
 	s.disks = judged
 }
@@ -81,8 +96,30 @@ func (s *SlowDisks) Reason(node string) string {
 	return ""
 }
 
-func (d *diskState) update(sync, peers time.Duration, now time.Time) {
-	limit := max(slowFloor, slowFactor*peers)
+// KeepsCoding reports whether a disk is slow, but coded writes should rather wait for it than fall back to replicas. A
+// disk without content seems faster than it is, so the answer stays false until the disk is trusted again.
+func (s *SlowDisks) KeepsCoding(node string) bool {
+	d := s.disks[node]
+	return d != nil && d.slow && !d.stopsCoding
+}
+
+// replicasAreFaster compares two ways to store a full extent. Coded at once, it waits for a sync of the slow disk. As
+// replicas, it is also written whole, and read again for its conversion, which writes the same fragments.
+func replicasAreFaster(sync, peers time.Duration) bool {
+	return sync > 2*(peers+model.MaxExtentBytes>>20*OrdinaryMiB)
+}
+
+func slowLimit(peers time.Duration) time.Duration { return max(slowFloor, slowFactor*peers) }
+
+// confirm reports whether a disk is also slow by its latest measurement. t has only the disks that were measured at the
+// same time. Load from outside slows all disks that share a device, but idle ones notice that seconds later.
+func (t syncTimes) confirm(d DiskSpeed) bool {
+	peers, known := t.ofPeers(d)
+	return known && cmp.Or(d.Latest, d.Sync) > slowLimit(peers)
+}
+
+func (d *diskState) update(sync, peers time.Duration, confirmed bool, now time.Time) {
+	limit := slowLimit(peers)
 	if d.slow {
 		limit /= 2
 	}
@@ -99,6 +136,8 @@ func (d *diskState) update(sync, peers time.Duration, now time.Time) {
 	after := slowAfter
 	if d.slow {
 		after = d.wait
+	} else if !confirmed {
+		after = measuredFor // all peers have been measured again by then
 	}
 	if now.Sub(d.changing) < after {
 		return

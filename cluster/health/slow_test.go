@@ -202,3 +202,36 @@ func TestSlowDisks_LongSyncsAreExcusedByTheWorkDoneMeanwhile(t *testing.T) {
 		assert.Equal(t, slow, s.Reason("n-1") != "", perPage)
 	}
 }
+
+func TestSlowDisks_AreComparedWithPeersThatWereMeasuredAtTheSameTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, peers, peersAge, slowAfter time.Duration
+	}{
+		"the peers are fast now":       {200 * ms, ms, 0, slowAfter},
+		"the peers were not measured":  {200 * ms, ms, 5 * time.Second, measuredFor},
+		"the peers have just got slow": {200 * ms, 150 * ms, 0, measuredFor},
+		"it has just recovered":        {ms, ms, 0, measuredFor},
+	} {
+		var s SlowDisks
+		began, disks := time.Unix(100, 0), speeds(200*ms, ms, ms)
+		s.Update(speeds(ms, ms, ms), began)
+		disks[0].Latest = c.own
+		for i := 1; i < len(disks); i++ {
+			disks[i].Latest, disks[i].LatestAge = c.peers, c.peersAge
+		}
+		for _, after := range []time.Duration{0, c.slowAfter - ms, c.slowAfter} {
+			s.Update(disks, began.Add(after))
+			assert.Equal(t, after == c.slowAfter, s.Reason("n-1") != "", "%s, after %s", name, after)
+		}
+	}
+}
+
+func TestSlowDisks_StopCodingOnlyIfReplicasAreFaster(t *testing.T) {
+	var s SlowDisks
+	var keeps []bool
+	for i, sync := range []time.Duration{100 * ms, 240 * ms, 300 * ms, 100 * ms, ms, ms, 100 * ms, 100 * ms} {
+		s.Update(speeds(sync, ms, ms), time.Unix(int64(60*i), 0))
+		keeps = append(keeps, s.KeepsCoding("n-1"))
+	}
+	assert.Equal(t, []bool{true, true, false, false, false, false, false, true}, keeps)
+}

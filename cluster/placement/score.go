@@ -21,6 +21,8 @@ type Disk struct {
 	Slow    string // why it or its link is slow, or ""; a slow disk is the last resort
 	Failing string // its error, or ""
 	Busy    string // from Traffic.WhyBusy; it concerns a write, and not the members of a new volume
+	// KeepsCoding: it is slow, but coded writes that wait for it are still faster than replicas.
+	KeepsCoding bool
 	// SlowLink: Slow is about the link.
 	SlowLink bool
 	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.

@@ -32,10 +32,10 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
 		Maintenance: cluster.InMaintenance(disk, row), Busy: v.GetBusy(),
-		Joined: row.RegisteredAt, Path: row.Disk(disk).GetPath(),
+		Joined: row.RegisteredAt, Path: row.Disk(disk).GetPath(), KeepsCoding: v.GetSlowKeepsCoding(),
 	}
 	if l := v.GetSlowLink(); l != nil {
-		d.Slow, d.SlowLink = l.Reason(), true
+		d.Slow, d.SlowLink, d.KeepsCoding = l.Reason(), true, false
 	}
 	if !grant.Has(license.DiskPlacement) {
 		d.DiskType = ""

@@ -72,7 +72,7 @@ func (p *planner) whyNotCoded(t Class, at place) string {
 	case at.cut > 0:
 		return CauseCut
 	}
-	return when(at.slow > 0, CauseSlow)
+	return when(at.stopsCoding, CauseSlow)
 }
 
 // rotateFollowers varies between volumes which disks get the data fragments, and thus the reads.

@@ -35,6 +35,8 @@ type place struct {
 	maintenance int
 	// slow is how many of the disks are slow or behind a slow link; the primary counts twice.
 	slow int
+	// stopsCoding is true if one of those is so slow that replicas elsewhere are faster than coding with it.
+	stopsCoding bool
 	// cut is how many followers the primary cannot reach.
 	cut int
 	// scores are the lasting scores of the disks that were reported, the
@@ -117,6 +119,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 			at.maintenance++
 		}
 		if d.Slow != "" && !t.Widest {
+			at.stopsCoding = at.stopsCoding || !d.KeepsCoding
 			at.slow++
 			if i == 0 {
 				at.slow++

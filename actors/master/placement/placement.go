@@ -145,6 +145,7 @@ func (p *Scorer) view(now time.Time, disk string) *messages.DiskView {
 	node := messages.NodeOf(disk)
 	v := &messages.DiskView{
 		Slow: p.slow.Reason(disk), SlowLink: p.slowLink(node), LatencyMicros: p.latency[node].GetMicros(),
+		SlowKeepsCoding: p.slow.KeepsCoding(disk),
 	}
 	s := p.Space[disk]
 	if s == nil {

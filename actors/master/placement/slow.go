@@ -51,6 +51,8 @@ func (p *Scorer) speeds(now time.Time, disks []string, rows []*messages.WorkerRo
 			out = append(out, health.DiskSpeed{
 				Node: disk, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond,
 				PerPage: time.Duration(s.Report.SyncPageNanos), Age: now.Sub(s.At),
+				Latest:    time.Duration(s.Report.LatestSyncMicros) * time.Microsecond,
+				LatestAge: now.Sub(s.At) + time.Duration(s.Report.LatestSyncAgeMs)*time.Millisecond,
 			})
 		}
 	}
