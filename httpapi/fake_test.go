@@ -179,7 +179,7 @@ func (g *fakeGateway) Stat(_ context.Context, tenant, path string, withVolumes b
 		Row: f.row, EpochGeneration: 1, EpochTerm: 5, ReplicationFactor: 2, CopiesWanted: g.wanted,
 		Unchecked: g.unchecked,
 	}
-	if withVolumes {
+	if withVolumes || f.row.Manifest == 0 {
 		reply.Volumes = []*messages.VolumeRow{fixtures.OpenVolume(100+f.row.Version, f.row.Tier, "n-1")}
 	}
 	return reply, nil
@@ -354,3 +354,15 @@ func (g *fakeGateway) Status(context.Context, ...string) (*messages.ClusterStatu
 }
 
 func (g *fakeGateway) Ready() (bool, string) { return g.notReady == "", g.notReady }
+
+func (g *fakeGateway) ManifestRange(
+	ctx context.Context, tenant, path string, row *messages.FileRow, from, _ uint64,
+) (_ *messages.ReadManifestReply, err error) {
+	r := &messages.ReadManifestReply{}
+	r.Volumes = append(r.Volumes, fixtures.OpenVolume(100+row.Version, row.Tier, "n-1"))
+	r.Extents, err = g.Extents(ctx, tenant, path, row)
+	for err == nil && r.Start+r.Extents[0].ContentBytes() <= from {
+		r.Start, r.Extents = r.Start+r.Extents[0].ContentBytes(), r.Extents[1:]
+	}
+	return r, err
+}

@@ -31,8 +31,8 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		c.refuse(ctx, m, model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
 		return
 	}
-	if m.ConfirmedBy != nil && len(m.Items) == 0 {
-		// A probe: the gateway no longer waits for its earlier lookups.
+	if m.ConfirmedBy != nil && len(m.Items) == 0 && ctx.Sender().GetAddress() == ctx.Self().GetAddress() {
+		// The local gateway probes a catalog that was too slow. Gateways take such lookups to the master.
 		c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool { return w.req.ConfirmedBy != nil })
 	}
 	if len(c.waiting) >= maxWaiting.Get(ctx) && slices.ContainsFunc(m.Items, isListing) {
@@ -75,6 +75,7 @@ func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup
 		ctx.Send(to, &messages.LookupReply{Header: messages.ReplyHeader(m.Header)})
 		return
 	}
+	ctx.Meters().Lookups.Add(float64(len(m.Items)))
 	if !c.offload(ctx, to, m) {
 		c.answerHere(ctx, to, m)
 	}

@@ -24,6 +24,7 @@ type files struct {
 		Part(tenant string, ref *messages.MultipartRef) *messages.FileRow
 		Newest(tenant, path string) *messages.FileRow
 		Manifest(id, first uint64, most int) []*messages.Extent
+		ManifestRange(file *messages.FileRow, from, to uint64, most int) (extents []*messages.Extent, start uint64)
 		Volume(id uint64) (*messages.VolumeRow, bool)
 		Worker(node string) (*messages.WorkerRow, bool)
 	}
@@ -193,7 +194,11 @@ func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 			m.Version, m.Path))
 		return reply
 	}
-	reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
+	if m.To > 0 {
+		reply.Extents, reply.Start = c.cat.ManifestRange(row, m.From, m.To, manifestPage)
+	} else {
+		reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
+	}
 	reply.Volumes = c.volumesOf(reply.Extents)
 	reply.Away, reply.Locations = c.away(reply.Volumes), c.locations(reply.Volumes)
 	return reply

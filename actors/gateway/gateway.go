@@ -157,8 +157,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onPolled(ctx, m)
 	case pollDue:
 		g.onPollDue(ctx, m.batch)
-	case localDue:
-		g.onLocalFailed(ctx, m.batch)
+	case followerDue:
+		g.onFollowerFailed(ctx, m.batch)
 	case *messages.MasterReady:
 		g.onMaster(ctx, m)
 	case *actor.Terminated:

@@ -34,8 +34,10 @@ var (
 	uncheckedAfter = runtime.NewKnob("gateway.uncheckedAfter", time.Second, 10*time.Millisecond)
 	// pollTimeout is how long a poll waits for a majority after the master's reply, before the master is asked for one.
 	pollTimeout = runtime.NewKnob("gateway.pollTimeout", 50*time.Millisecond, time.Microsecond)
-	// localTimeout is how long reads wait for the local catalog before the master's is asked.
-	localTimeout = runtime.NewKnob("gateway.localTimeout", 50*time.Millisecond, time.Microsecond)
+	// followerTimeout is how long reads wait for a follower's catalog before the master's is asked.
+	followerTimeout = runtime.NewKnob("gateway.followerTimeout", 50*time.Millisecond, time.Microsecond)
+	// nearTimeout is how fast the catalog of another follower must answer a probe. Asking it costs a second round trip.
+	nearTimeout = runtime.NewKnob("gateway.nearTimeout", 10*time.Millisecond, time.Millisecond)
 	// probeEvery is the least time between two probes of a local catalog that has failed to answer.
 	probeEvery = runtime.NewKnob("gateway.probeEvery", time.Second, 10*time.Millisecond)
 )

@@ -23,9 +23,11 @@ type reads struct {
 	lookups map[uint64]*readBatch // wait for the catalog
 	voters  []*messages.Peer      // as the master last reported them
 	count   int
-	shown   uint64    // highest applied index of any reply so far
-	lostAt  time.Time // when the master was lost; zero if there is one
-	probeAt time.Time // when the local catalog is probed next; zero while it serves reads
+	shown   uint64       // highest applied index of any reply so far
+	lostAt  time.Time    // when the master was lost; zero if there is one
+	probeAt time.Time    // when the local catalog is probed next; zero while it serves reads
+	remote  model.NodeID // the follower that serves them in its place; empty: the master
+	probes  int          // since another follower has passed one
 }
 
 type read struct {
@@ -46,7 +48,8 @@ type readBatch struct {
 	poll      poll
 	master    model.NodeID  // the master that was asked for the index
 	index     uint64        // that a catalog must have applied to answer
-	local     runtime.Timer // set while the local catalog is asked in place of the master's
+	follower  model.NodeID  // whose catalog is asked in place of the master's, or empty
+	due       runtime.Timer // set with follower
 }
 
 func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
@@ -251,18 +254,18 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		return
 	}
 	b, ok := g.reads.lookups[m.Header.GetRequest()]
-	if ok && b.local != nil && m.Applied == 0 {
-		g.onLocalFailed(ctx, b.id)
+	if ok && b.due != nil && m.Applied == 0 {
+		g.onFollowerFailed(ctx, b.id)
 		return
 	}
 	// A duplicate of a poll can have been answered at another index.
 	if !ok || len(m.Answers) != len(b.items) || b.poll.withLookup && m.Applied != 0 && m.Applied < b.index {
 		return
 	}
-	if b.local != nil {
-		b.local.Stop()
+	if b.due != nil {
+		b.due.Stop()
 		if len(b.items) == 0 {
-			g.reads.probeAt = time.Time{}
+			g.onProbePassed(ctx, b.follower)
 		}
 	}
 	delete(g.reads.lookups, b.id)

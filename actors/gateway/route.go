@@ -1,14 +1,22 @@
 package gateway
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/model"
+	rules "tiercel/cluster/reads"
 	"tiercel/messages"
 )
 
-// localDue is the timeout of a lookup in the local catalog.
-type localDue struct{ batch uint64 }
+// maxFailedProbes is how many probes in a row may find no near follower before the current one is given up, too.
+const maxFailedProbes = 5
+
+// followerDue is the timeout of a lookup in the catalog of a follower, which may be this node.
+type followerDue struct{ batch uint64 }
 
 // route chooses the catalog for a batch whose index is confirmed (docs/design.md "Reads"), and starts the next poll.
 func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) {
@@ -21,21 +29,20 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) 
 			g.onLookup(ctx, b.poll.answers)
 		}
 	case announced && !g.readsAtMaster(ctx, b):
-		g.askLocal(ctx, b)
+		g.askFollower(ctx, b, cmp.Or(g.reads.remote, ctx.Runtime().Node()), followerTimeout.Get(ctx))
 	default:
 		g.askMaster(ctx, b)
 	}
 	if announced && !g.reads.probeAt.IsZero() && !g.now.Before(g.reads.probeAt) {
-		g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
-		g.nextID++
-		g.askLocal(ctx, &readBatch{id: g.nextID, index: index}) // a batch without reads is a probe
+		g.probeCatalogs(ctx, index)
 	}
 	g.flushReads(ctx)
 }
 
 // readsAtMaster reports whether the master's catalog must answer a batch, whatever its index.
 func (g *Gateway) readsAtMaster(ctx *runtime.Context, b *readBatch) bool {
-	return b.master == ctx.Runtime().Node() || !g.reads.probeAt.IsZero() || slices.ContainsFunc(b.items, needsMaster)
+	return b.master == ctx.Runtime().Node() || !g.reads.probeAt.IsZero() && g.reads.remote == "" ||
+		slices.ContainsFunc(b.items, needsMaster)
 }
 
 // needsMaster reports whether an answer depends on more than the rows: on the master's clock, or on what its catalog
@@ -46,22 +53,56 @@ func (g *Gateway) askMaster(ctx *runtime.Context, b *readBatch) {
 	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, messages.CatalogPath), nil)
 }
 
-func (g *Gateway) askLocal(ctx *runtime.Context, b *readBatch) {
-	b.local = ctx.After(localTimeout.Get(ctx), localDue{b.id})
-	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), g.master.Cluster)
+func (g *Gateway) askFollower(ctx *runtime.Context, b *readBatch, node model.NodeID, timeout time.Duration) {
+	b.follower, b.due = node, ctx.After(timeout, followerDue{b.id})
+	g.lookup(ctx, b, ctx.Runtime().Peer(node, messages.CatalogPath), catalog.MasterOf(g.master.Cluster))
 }
 
-// onLocalFailed passes a batch that the local catalog has refused, or not answered in time, to the master's catalog.
-func (g *Gateway) onLocalFailed(ctx *runtime.Context, id uint64) {
+// probeCatalogs sends a batch without reads to the local catalog. A node without a vote also sends one to a random
+// follower, so that the followers share the lookups of such nodes.
+func (g *Gateway) probeCatalogs(ctx *runtime.Context, index uint64) {
+	probe := func(node model.NodeID, timeout time.Duration) {
+		g.nextID++
+		g.askFollower(ctx, &readBatch{id: g.nextID, index: index}, node, timeout)
+	}
+	self := ctx.Runtime().Node()
+	g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
+	g.reads.probes++
+	if g.reads.probes > maxFailedProbes {
+		g.reads.remote = ""
+	}
+	probe(self, followerTimeout.Get(ctx))
+	if others := rules.ToAsk(g.reads.voters, string(self), g.master.Node); len(others) > 0 {
+		probe(model.NodeID(others[ctx.Rand()%uint64(len(others))]), nearTimeout.Get(ctx))
+	}
+}
+
+// onProbePassed sends the next lookups to the catalog of a node. The local one is preferred.
+func (g *Gateway) onProbePassed(ctx *runtime.Context, node model.NodeID) {
+	if node == ctx.Runtime().Node() {
+		g.reads.probeAt, g.reads.remote = time.Time{}, ""
+	} else if !g.reads.probeAt.IsZero() {
+		g.reads.remote, g.reads.probes = node, 0
+	}
+}
+
+// onFollowerFailed passes a batch that a follower has refused, or not answered in time, to the master's catalog.
+func (g *Gateway) onFollowerFailed(ctx *runtime.Context, id uint64) {
 	b := g.reads.lookups[id]
 	if b == nil {
 		return
 	}
-	b.local.Stop()
+	b.due.Stop()
 	delete(g.reads.lookups, id)
-	g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
-	if len(b.items) > 0 {
-		g.nextID++ // a late refusal of the local catalog must not pass for the master's answer
-		g.askMaster(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, index: b.index})
+	if b.follower == ctx.Runtime().Node() {
+		g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
 	}
+	if len(b.items) == 0 {
+		return
+	}
+	if b.follower == g.reads.remote {
+		g.reads.remote = ""
+	}
+	g.nextID++ // a late refusal of the follower must not pass for the master's answer
+	g.askMaster(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, index: b.index})
 }

@@ -20,6 +20,8 @@ type Meters struct {
 
 	MasterChanges, Retries, FailedScrubs interface{ Inc() }
 
+	Lookups interface{ Add(float64) }
+
 	HasMaster, QueuedWrites, QueuedBytes, QueuedReads, CommitIndex, AppliedIndex interface{ Set(float64) }
 
 	LogSync, LogBatch, Commit, VolumeSync, VolumeBatch, VolumeBatchBytes interface{ Observe(float64) }
@@ -48,6 +50,8 @@ func NewMeters(reg prometheus.Registerer, masterTerm *atomic.Uint64) *Meters {
 		QueuedBytes:  gauge("tiercel_gateway_queued_bytes", "Content of the queued writes."),
 		QueuedReads:  gauge("tiercel_gateway_queued_reads", "Lookups that have no answer yet."),
 		Retries:      counter("tiercel_gateway_retries_total", "Steps of writes that were repeated."),
+
+		Lookups: counter("tiercel_catalog_lookups_total", "Lookups that this node's catalog has answered by message."),
 
 		CommitIndex:  gauge("tiercel_log_commit_index", "Newest entry that this node knows to be committed."),
 		AppliedIndex: gauge("tiercel_log_applied_index", "Newest entry that this node's catalog has applied."),

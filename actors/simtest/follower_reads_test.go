@@ -89,13 +89,31 @@ func TestStory_AFollowerWhoseCatalogStallsAsksTheMasterUntilItHasCaughtUp(t *tes
 	assert.Zero(t, r.remoteLookups, "it has caught up")
 }
 
-func TestStory_ANodeWithoutACatalogAsksTheMasterImmediately(t *testing.T) {
+func TestStory_ANodeWithoutACatalogSharesItsLookupsAmongTheFollowers(t *testing.T) {
 	r := newReadRig(t, Params{Seed: 4, Nodes: 4}, false)
-	for i := range 10 {
-		assert.Less(t, r.deleteAndRead(i), 25*time.Millisecond)
-		r.story.world.Run(250 * time.Millisecond)
+	answered := map[model.NodeID]int{}
+	r.story.world.Tap(func(from, to model.NodeID, message string, _ int) {
+		if to == r.reader.name && message == "tiercel.v1.LookupReply" {
+			answered[from]++
+		}
+	})
+	for i := range 15 {
+		if lagging := r.story.holders()[i%3]; i > 2 && lagging != r.master {
+			lagging.node.SlowDisk(8*time.Millisecond, time.Second/2) // a probe finds lookups that wait for it
+		}
+		assert.Less(t, r.deleteAndRead(i), 45*time.Millisecond)
+		r.story.world.Run(time.Second)
 	}
-	assert.Equal(t, 10, r.remoteLookups)
+	assert.Len(t, answered, 3)
+	assert.LessOrEqual(t, answered[r.master.name], 2, "until a follower has passed a probe")
+
+	for _, h := range r.story.holders() {
+		if h != r.master {
+			r.story.world.Partition(h.name, r.reader.name)
+		}
+	}
+	assert.Less(t, r.deleteAndRead(15), 150*time.Millisecond)
+	assert.Less(t, r.deleteAndRead(16), 100*time.Millisecond, "only one read waits for a follower's catalog")
 }
 
 func TestStory_ACatalogRefusesTheReadIndexOfAnotherLog(t *testing.T) {
@@ -134,8 +152,11 @@ func TestStory_ALookupTakesOneRoundTripOnEveryNode(t *testing.T) {
 			}
 		}
 		for _, h := range r.story.hosts {
-			r.stat(h) // learns the voters, and whether it has a catalog
-			assert.Less(t, r.stat(h), 3*oneWay, "%s of %d nodes", h.name, nodes)
+			r.stat(h)     // learns the voters, and whether it has a catalog
+			for range 3 { // distant followers fail their probes
+				assert.Less(t, r.stat(h), 3*oneWay, "%s of %d nodes", h.name, nodes)
+				r.story.world.Run(time.Second)
+			}
 		}
 	}
 }

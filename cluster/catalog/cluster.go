@@ -143,6 +143,13 @@ func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
 	return 0
 }
 
+// MasterOf returns the fields of a row that Follows compares.
+func MasterOf(row *messages.ClusterRow) *messages.ClusterRow {
+	return &messages.ClusterRow{
+		Term: row.Term, Generation: row.Generation, Master: row.Master, MasterSinceUnixMs: row.MasterSinceUnixMs,
+	}
+}
+
 // Follows reports whether a catalog with the row own, whose newest entry is of term, has applied a prefix of the log of
 // the master with the row master. Only then does an index mean the same in both. A term alone does not identify a log:
 // a takeover, or voters with restored disks, can use it again.

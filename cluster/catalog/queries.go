@@ -150,6 +150,7 @@ type Queries interface {
 type FileLookups interface {
 	Extents(row *messages.FileRow) []*messages.Extent
 	Manifest(id uint64, first uint64, most int) []*messages.Extent
+	ManifestRange(file *messages.FileRow, from, to uint64, most int) (extents []*messages.Extent, start uint64)
 	Part(tenant string, ref *messages.MultipartRef) *messages.FileRow
 	Newest(tenant string, path string) *messages.FileRow
 	Version(tenant string, path string, id uint64) *messages.FileRow

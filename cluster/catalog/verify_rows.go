@@ -151,9 +151,10 @@ func (a *audit) chunks(id uint64) {
 		}
 		row := &messages.ManifestRow{}
 		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
-		for _, e := range row.Extents {
-			extents, size = extents+1, size+e.ContentBytes()
+		if !garbage && row.Start != size {
+			a.problem("row %s of manifest %d starts at byte %d, but follows %d bytes", rest, id, row.Start, size)
 		}
+		extents, size = extents+uint64(len(row.Extents)), size+messages.ContentBytesOf(row.Extents)
 		next++
 		return true
 	})

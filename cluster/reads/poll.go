@@ -31,3 +31,17 @@ func ToPoll(voters []*messages.Peer, self, master string) []*messages.Peer {
 	}
 	return voters
 }
+
+// ToAsk returns the nodes whose catalogs may answer the lookups of the node self in place of the master's: the other
+// voters, unless it is one itself.
+func ToAsk(voters []*messages.Peer, self, master string) (nodes []string) {
+	for _, voter := range voters {
+		if voter.Node == self {
+			return nil
+		}
+		if voter.Node != master && voter.Node != "" {
+			nodes = append(nodes, voter.Node)
+		}
+	}
+	return nodes
+}

@@ -45,6 +45,10 @@ type Gateway interface {
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
 	SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
+	// ManifestRange is Extents for the bytes [from, to) of a file with a manifest.
+	ManifestRange(
+		ctx context.Context, tenant, path string, row *messages.FileRow, from, to uint64,
+	) (*messages.ReadManifestReply, error)
 	// PartExtents is Extents for a part of an upload.
 	PartExtents(
 		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,

@@ -80,7 +80,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 		return getReceipt(c, ctx, read, path)
 	}
 	for range MaxResolves {
-		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, read.locate)
+		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, false)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -45,19 +46,26 @@ func sendLocations(
 	if !large {
 		return sendVersion(c, ctx, src, cond)
 	}
-	extents, err := src.Extents(ctx)
+	found := &messages.ReadManifestReply{Extents: src.Row.Extents, Volumes: volumes}
+	var err error
+	if src.Row.Manifest != 0 {
+		found, err = src.Gateway.ManifestRange(ctx, src.Tenant, src.Path, src.Row, uint64(span.From), uint64(span.To))
+	}
+	if model.CodeOf(err) == model.CodeNotFound {
+		return download.ErrVersionGone
+	}
 	if err != nil {
 		return err
 	}
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
-	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(extents, volumes, span)})
+	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(found, span)})
 }
 
 // locate returns the holders of a span. It joins neighbouring extents that have the same holders. A coded extent
 // has none, because no node can read it alone.
-func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span parse.Span) (ranges []api.Location) {
+func locate(found *messages.ReadManifestReply, span parse.Span) (ranges []api.Location) {
 	holders := map[uint64][]string{}
-	for _, v := range volumes {
+	for _, v := range found.Volumes {
 		for _, m := range v.Members {
 			if !v.Scheme().Coded() && (m.Verified || v.State == messages.VolumeState_OPEN) {
 				holders[v.Id] = append(holders[v.Id], messages.NodeOf(m.Disk))
@@ -66,8 +74,8 @@ func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span pars
 		slices.Sort(holders[v.Id])
 		holders[v.Id] = slices.Compact(holders[v.Id]) // a copy may be moving between two disks of a node
 	}
-	var end int64
-	for _, e := range extents {
+	end := int64(found.Start)
+	for _, e := range found.Extents {
 		from := max(end, span.From)
 		end += int64(e.ContentBytes())
 		length, nodes := min(end, span.To)-from, holders[e.Volume]

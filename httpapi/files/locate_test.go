@@ -25,5 +25,6 @@ func TestLocate_JoinsEqualHoldersAndOmitsUnfinishedCopies(t *testing.T) {
 		{OffsetBytes: 15, LengthBytes: 15, NodeIDs: []string{"a", "b"}},
 		{OffsetBytes: 30, LengthBytes: 10, NodeIDs: []string{"c"}},
 		{OffsetBytes: 40, LengthBytes: 2, NodeIDs: []string{}},
-	}, locate(extents, volumes, parse.Span{From: 15, To: 42}))
+	}, locate(&messages.ReadManifestReply{Extents: extents[1:], Start: extents[0].ContentBytes(), Volumes: volumes},
+		parse.Span{From: 15, To: 42}))
 }

@@ -83,7 +83,8 @@ func TestReceipt_FragmentsAreNotCopies(t *testing.T) {
 	assert.Contains(t, string(r.Append(nil)), `"copies_durable":3},`+
 		`"encoding":{"erasure":"4+2","compressed":true,"survives_losses":2,"disk_bytes":660},`+
 		`"replicas":[{"worker_id":"a","disk_id":"a","durable":true,"in_sync":true,"fragments":true}`)
-	assert.Empty(t, locate(r.extents, r.volumes, parse.Span{To: 600})[0].NodeIDs)
+	found := &messages.ReadManifestReply{Extents: r.extents, Volumes: r.volumes}
+	assert.Empty(t, locate(found, parse.Span{To: 600})[0].NodeIDs)
 
 	v.Members = append(v.Members, &messages.VolumeMember{Disk: "moved", Fragment: 5, Verified: true},
 		&messages.VolumeMember{Disk: "unfinished", Job: 1})

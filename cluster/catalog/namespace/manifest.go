@@ -13,24 +13,72 @@ import (
 
 // WriteManifest appends extents to a manifest that has `from` extents so far.
 func (c *State) WriteManifest(id, from uint64, extents []*messages.Extent) {
-	for len(extents) > 0 {
-		key := ManifestKey(id, uint32(from/core.ManifestChunkExtents))
-		room := core.ManifestChunkExtents - int(from%core.ManifestChunkExtents)
-		n := min(room, len(extents))
-		value := c.Encode(&messages.ManifestRow{Extents: extents[:n]})
-		if room < core.ManifestChunkExtents {
-			// In protobuf, encodings of a repeated field can be concatenated.
-			begun, ok := c.Value(key)
-			if !ok {
-				c.Halt(model.CodeCorrupt, "row %q is missing", key)
-				return
-			}
-			value = begun + value
-		}
-		c.Set(key, value)
-		from += uint64(n)
-		extents = extents[n:]
+	n, row := uint32((max(from, 1)-1)/core.ManifestChunkExtents), &messages.ManifestRow{}
+	if from > 0 && len(extents) > 0 && !c.Get(ManifestKey(id, n), row) {
+		c.Halt(model.CodeCorrupt, "row %q is missing", ManifestKey(id, n))
+		return
 	}
+	for len(extents) > 0 {
+		if len(row.Extents) == core.ManifestChunkExtents {
+			n, row = n+1, &messages.ManifestRow{Start: row.Start + messages.ContentBytesOf(row.Extents)}
+		}
+		taken := min(core.ManifestChunkExtents-len(row.Extents), len(extents))
+		row.Extents, extents = append(row.Extents, extents[:taken]...), extents[taken:]
+		c.Set(ManifestKey(id, n), c.Encode(row))
+	}
+}
+
+// ManifestRange returns the first extents, up to most, that hold the bytes [from, to) of a file with a manifest. start
+// is where their content begins in the file. It returns none if the file ends before from.
+func (c *State) ManifestRange(
+	file *messages.FileRow, from, to uint64, most int,
+) (extents []*messages.Extent, start uint64) {
+	n, row := c.findChunk(file, from)
+	start = row.GetStart()
+	for end, chunk := start, row.GetExtents(); len(chunk) > 0; chunk = c.Chunk(file.Manifest, n) {
+		for _, e := range chunk {
+			end += e.ContentBytes()
+			if end <= from {
+				start = end
+				continue
+			}
+			extents = append(extents, e)
+			if end >= to || len(extents) == most {
+				return extents, start
+			}
+		}
+		n++
+	}
+	return extents, start
+}
+
+// interpolations is how often findChunk guesses before it bisects. The extents of most files have similar sizes, so the
+// first guess is usually right.
+const interpolations = 3
+
+// findChunk returns the row of a file's manifest that holds the byte at an offset, and its number; nil if none does.
+func (c *State) findChunk(file *messages.FileRow, offset uint64) (uint32, *messages.ManifestRow) {
+	// The extents [low, high) hold the bytes [start, end).
+	low, high, start, end := uint64(0), file.ManifestExtents, uint64(0), file.SizeBytes
+	for step := 0; low < high && offset < end; step++ {
+		guess := (low + high) / 2
+		if step < interpolations {
+			guess = low + (offset-start)/((end-start)/(high-low)+1)
+		}
+		n, row := guess/core.ManifestChunkExtents, &messages.ManifestRow{}
+		if !c.Get(ManifestKey(file.Manifest, uint32(n)), row) {
+			break
+		}
+		switch rowEnd := row.Start + messages.ContentBytesOf(row.Extents); {
+		case offset < row.Start:
+			high, end = n*core.ManifestChunkExtents, row.Start
+		case offset >= rowEnd:
+			low, start = (n+1)*core.ManifestChunkExtents, rowEnd
+		default:
+			return uint32(n), row
+		}
+	}
+	return 0, nil
 }
 
 // Chunk returns the extents of one row of a manifest, or nil if there is no such row.

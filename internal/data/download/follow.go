@@ -11,51 +11,51 @@ import (
 // maxMoves limits how often content may move during one read, or during one lookup.
 const maxMoves = 4
 
-// Extents returns all extents of the version, as of its last lookup.
-func (f *Source) Extents(ctx context.Context) (_ []*messages.Extent, err error) {
-	if f.extents == nil {
-		f.extents, err = f.extentsOf(ctx, f.Path, f.Row)
+// Resolve looks up the extents with the bytes [from, to), unless the source has them. Read calls it, too.
+func (f *Source) Resolve(ctx context.Context, from, to int64) error {
+	if from >= to || f.from <= from && to <= f.to {
+		return nil
 	}
+	err := f.switchTo(ctx, &messages.ListedFile{Path: f.Path, Row: f.Row}, from, to)
 	if model.CodeOf(err) == model.CodeNotFound { // a change of tier replaces the manifest
-		err = f.lookUp(ctx)
+		err = f.lookUp(ctx, from, to)
 	}
-	return f.extents, err
+	return err
 }
 
-// extentsOf reads the extents of a row and checks that they add up.
-func (f *Source) extentsOf(
-	ctx context.Context, path string, row *messages.FileRow,
-) (extents []*messages.Extent, err error) {
+// windowOf reads the extents of a row that hold at least the bytes [from, to), and checks that they add up.
+func (f *Source) windowOf(
+	ctx context.Context, path string, row *messages.FileRow, from, to int64,
+) (w window, err error) {
+	size := int64(row.SizeBytes)
 	switch {
 	case row.Manifest == 0:
-		extents = row.Extents
+		w.extents = row.Extents
 	case f.Part != nil:
-		extents, err = f.Gateway.PartExtents(ctx, f.Tenant, f.Part, row)
+		w.extents, err = f.Gateway.PartExtents(ctx, f.Tenant, f.Part, row)
+	case f.Ranges || to-from >= size: // one pin covers all ranges
+		w.extents, err = f.Gateway.Extents(ctx, f.Tenant, path, row)
 	default:
-		extents, err = f.Gateway.Extents(ctx, f.Tenant, path, row)
+		r, err := f.Gateway.ManifestRange(ctx, f.Tenant, path, row, uint64(from), uint64(min(to, size)))
+		start := int64(r.GetStart())
+		return window{r.GetExtents(), start, start + int64(messages.ContentBytesOf(r.GetExtents()))}, err
 	}
-	if err != nil {
-		return nil, err
+	w.to = int64(messages.ContentBytesOf(w.extents))
+	if err == nil && w.to != size {
+		err = model.Errorf(model.CodeCorrupt, "get",
+			"the extents of the file hold %d bytes and its row says %d", w.to, size)
 	}
-	var sum uint64
-	for _, e := range extents {
-		sum += e.ContentBytes()
-	}
-	if sum != row.SizeBytes {
-		return nil, model.Errorf(model.CodeCorrupt, "get",
-			"the extents of the file hold %d bytes and its row says %d", sum, row.SizeBytes)
-	}
-	return extents, nil
+	return w, err
 }
 
 // follow handles the error of a read. It returns nil if the content has moved, so that the read should be repeated.
 func (f *Source) follow(ctx context.Context, cause error) error {
 	switch model.CodeOf(cause) {
 	case model.CodeNotFound: // the volume was dropped
-		return f.lookUp(ctx)
+		return f.lookUp(ctx, f.from, f.to)
 	case model.CodeUnavailable, model.CodeCorrupt: // a pin keeps the old volume, but not its replicas or its keys
 		old := f.extents
-		if f.lookUp(ctx) == nil && !slices.EqualFunc(old, f.extents, sameRecord) {
+		if f.lookUp(ctx, f.from, f.to) == nil && !slices.EqualFunc(old, f.extents, sameRecord) {
 			return nil
 		}
 	}
@@ -64,15 +64,15 @@ func (f *Source) follow(ctx context.Context, cause error) error {
 
 func sameRecord(a, b *messages.Extent) bool { return a.Volume == b.Volume && a.Offset == b.Offset }
 
-// lookUp finds the current extents of the version. After an error the source keeps its extents and its pin.
-func (f *Source) lookUp(ctx context.Context) (err error) {
+// lookUp finds the current extents of a range. After an error the source keeps its extents and its pin.
+func (f *Source) lookUp(ctx context.Context, from, to int64) (err error) {
 	if f.Part != nil {
 		return ErrVersionGone
 	}
 	for range maxMoves {
 		var found *messages.ListedFile
 		if found, err = f.find(ctx); err == nil {
-			err = f.switchTo(ctx, found)
+			err = f.switchTo(ctx, found, from, to)
 		}
 		if model.CodeOf(err) != model.CodeNotFound {
 			return err
@@ -99,17 +99,17 @@ func (f *Source) find(ctx context.Context) (*messages.ListedFile, error) {
 	return nil, ErrVersionGone
 }
 
-// switchTo moves the source and its pin to the extents of a newer row. It returns not_found if they have moved again.
-func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile) error {
-	extents, err := f.extentsOf(ctx, found.Path, found.Row)
+// switchTo moves the source and its pin to the extents of a range of a row. It returns not_found if they have moved.
+func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile, from, to int64) error {
+	w, err := f.windowOf(ctx, found.Path, found.Row, from, to)
 	if err != nil && found.Path != f.Path { // the error may quote a path that this reader has no right to see
 		return model.Errorf(model.CodeOf(err), "get", "%s was renamed, and its extents cannot be read", f.Path)
 	}
 	if err != nil {
 		return err
 	}
-	if f.pin != nil && !slices.EqualFunc(f.extents, extents, sameRecord) {
-		pin, err := f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, extents)
+	if f.pin != nil && !slices.EqualFunc(f.extents, w.extents, sameRecord) {
+		pin, err := f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, w.extents)
 		if err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile) error
 		f.pin = pin
 	}
 	f.closeContent()
-	f.extents, f.at, f.start = extents, 0, 0
+	f.window, f.at, f.start = w, 0, w.from
 	if found.Row.VersionID() == f.Row.VersionID() { // otherwise it was renamed, and callers keep what they asked for
 		f.Row = found.Row
 	}

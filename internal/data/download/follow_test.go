@@ -3,6 +3,7 @@ package download
 import (
 	"context"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -173,9 +174,36 @@ func TestRead_KeepsItsPinIfItGetsNoNewOne(t *testing.T) {
 	assert.Equal(t, 1, g.pins[1].held)
 }
 
-func TestExtents_FollowsAReplacedManifest(t *testing.T) {
-	f := &Source{Gateway: movedTo(rowIn(2, 8, 4), ""), Row: &messages.FileRow{Version: 1, Manifest: 1}}
-	extents, err := f.Extents(t.Context())
-	require.NoError(t, err)
-	assert.Len(t, extents, 2)
+func TestResolve_FollowsAReplacedManifest(t *testing.T) {
+	f := &Source{Gateway: movedTo(rowIn(2, 8, 4), ""), Row: &messages.FileRow{Version: 1, Manifest: 1, SizeBytes: 12}}
+	require.NoError(t, f.Resolve(t.Context(), 0, 12))
+	assert.Len(t, f.extents, 2)
+}
+
+// rangeGateway serves only ranges of manifests. Manifest n has extents of n bytes in volume n.
+type rangeGateway struct {
+	movingGateway
+	extents int // that it has returned
+}
+
+func (g *rangeGateway) ManifestRange(
+	_ context.Context, _, _ string, row *messages.FileRow, from, to uint64,
+) (*messages.ReadManifestReply, error) {
+	n := row.Manifest
+	extents := rowIn(n, slices.Repeat([]uint64{n}, len(content))...).Extents[from/n : (to+n-1)/n]
+	g.extents += len(extents)
+	return &messages.ReadManifestReply{Extents: extents, Start: extents[0].Offset}, nil
+}
+
+func TestRead_LooksUpOnlyItsRangeEvenIfThatMoves(t *testing.T) {
+	g := &rangeGateway{}
+	g.moved = &messages.FileRow{Version: 1, Manifest: 3, SizeBytes: 12}
+	f := &Source{Gateway: g, Row: &messages.FileRow{Version: 1, Manifest: 1, SizeBytes: 12}}
+	for _, c := range []struct{ from, to, extents int }{{7, 9, 2 + 1}, {6, 8, 0}, {1, 3, 1}, {11, 12, 1}} {
+		g.extents = 0
+		got, err := f.Read(t.Context(), int64(c.from), int64(c.to), 100, nil)
+		require.NoError(t, err)
+		assert.Equal(t, content[c.from:c.to], string(got))
+		assert.Equal(t, c.extents, g.extents, "%+v", c)
+	}
 }

@@ -15,6 +15,9 @@ type Gateway interface {
 	messages.Querier
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	ManifestRange(
+		ctx context.Context, tenant, path string, row *messages.FileRow, from, to uint64,
+	) (*messages.ReadManifestReply, error)
 	PartExtents(
 		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
 	) ([]*messages.Extent, error)
@@ -29,7 +32,7 @@ type Source struct {
 	Tenant, Path string
 	Row          *messages.FileRow
 	Part         *messages.MultipartRef // in place of Path; if its content moves, reads return ErrVersionGone
-	extents      []*messages.Extent     // nil: not resolved yet
+	window                              // as of the last lookup
 	// Stream is the context of a streamed response, or nil. Its content is read ahead and has no deadline.
 	// Its first read pins the content, unless it is the only one. Each range must be read in order and to its end.
 	Stream  context.Context
@@ -42,6 +45,12 @@ type Source struct {
 	start int64 // where its content begins in the file
 }
 
+// window is the consecutive extents with the bytes [from, to) of a file.
+type window struct {
+	extents  []*messages.Extent
+	from, to int64
+}
+
 // ErrVersionGone means that the version was deleted, or that a file of one piece was renamed.
 var ErrVersionGone = errors.New("the version was replaced while it was read")
 
@@ -51,7 +60,7 @@ const AlignBytes = 1 << 20
 // Read appends to dst content from offset on: up to limit bytes, not beyond to, and within one extent, so at least one
 // byte.
 func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
-	if _, err := f.Extents(ctx); err != nil {
+	if err := f.Resolve(ctx, offset, to); err != nil {
 		return dst, err
 	}
 	for moves := 0; ; moves++ {
@@ -70,7 +79,7 @@ func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) 
 
 func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
 	if offset < f.start {
-		f.at, f.start = 0, 0
+		f.at, f.start = 0, f.from
 	}
 	for f.start+int64(f.extents[f.at].ContentBytes()) <= offset {
 		f.start += int64(f.extents[f.at].ContentBytes())
@@ -103,7 +112,7 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 // readStream appends the next n bytes of the range [offset, to) to dst.
 func (f *Source) readStream(offset, to int64, n int, dst []byte) ([]byte, error) {
 	if f.content == nil {
-		f.content = f.Gateway.OpenExtents(f.Stream, f.extents, uint64(offset), uint64(to))
+		f.content = f.Gateway.OpenExtents(f.Stream, f.extents, uint64(offset-f.from), uint64(to-f.from))
 	}
 	out := slices.Grow(dst, n)[:len(dst)+n]
 	if _, err := io.ReadFull(f.content, out[len(dst):]); err != nil {

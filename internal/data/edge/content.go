@@ -44,7 +44,7 @@ func (c *Client) reader(
 		source: download.Source{Gateway: c, Tenant: tenant, Path: path, Row: row, Stream: ctx},
 		client: c, at: int64(from), end: int64(min(from+length, row.SizeBytes)),
 	}
-	if _, err := r.source.Extents(ctx); err != nil {
+	if err := r.source.Resolve(ctx, r.at, r.end); err != nil {
 		return nil, r.explain(err)
 	}
 	return r, nil

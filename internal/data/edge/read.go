@@ -22,24 +22,47 @@ func (c *Client) extents(
 	}
 	extents := make([]*messages.Extent, 0, min(row.ManifestExtents, 1<<20))
 	for uint64(len(extents)) < row.ManifestExtents {
-		r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", &messages.ReadManifest{
-			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, VersionId: row.VersionID(),
-			First: uint64(len(extents)), Part: part,
-		})
+		r, err := c.readManifest(ctx, row,
+			&messages.ReadManifest{Tenant: tenant, Path: path, First: uint64(len(extents)), Part: part})
 		if err != nil {
-			return nil, err
-		}
-		if len(r.Extents) == 0 {
-			return nil, model.Errorf(model.CodeCorrupt, "read manifest",
-				"the manifest of %s ends after %d of %d extents", path, len(extents), row.ManifestExtents)
-		}
-		c.holders.learn(r)
-		if err := checkLost(path, r.Extents, r.Volumes); err != nil {
 			return nil, err
 		}
 		extents = append(extents, r.Extents...)
 	}
 	return extents, nil
+}
+
+// ManifestRange returns the extents with the bytes [from, to) of a version that has a manifest, where they start, and
+// their volumes. Its cost does not depend on the size of the file. It fails like Extents.
+func (c *Client) ManifestRange(
+	ctx context.Context, tenant, path string, row *messages.FileRow, from, to uint64,
+) (*messages.ReadManifestReply, error) {
+	all := &messages.ReadManifestReply{Start: from}
+	for from < to {
+		r, err := c.readManifest(ctx, row, &messages.ReadManifest{Tenant: tenant, Path: path, From: from, To: to})
+		if err != nil {
+			return nil, err
+		}
+		all.Extents, all.Volumes = append(all.Extents, r.Extents...), append(all.Volumes, r.Volumes...)
+		all.Start, from = min(all.Start, r.Start), r.Start+messages.ContentBytesOf(r.Extents)
+	}
+	return all, nil
+}
+
+// readManifest completes m, and returns that page of the manifest of row, with at least one extent.
+func (c *Client) readManifest(
+	ctx context.Context, row *messages.FileRow, m *messages.ReadManifest,
+) (*messages.ReadManifestReply, error) {
+	m.Header, m.Version, m.VersionId = &messages.Header{}, row.Version, row.VersionID()
+	r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", m)
+	if err != nil {
+		return nil, err
+	}
+	if len(r.Extents) == 0 {
+		return nil, model.Errorf(model.CodeCorrupt, "read manifest", "the manifest of %s ends before the file", m.Path)
+	}
+	c.holders.learn(r)
+	return r, checkLost(m.Path, r.Extents, r.Volumes)
 }
 
 // checkLost returns an error if a piece of a file is lost (docs/design.md "lost").

@@ -13,6 +13,7 @@ import (
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/upstream"
 	"tiercel/internal/env"
+	"tiercel/messages"
 )
 
 // Hugging Face clients time out after 10 seconds without a byte.
@@ -86,9 +87,12 @@ func (r *Reader) open(ctx context.Context) error {
 	if r.upload != nil && whole.Row.Meta[multipart.MetaUpload] != uploadID(r.upload) {
 		return model.Errorf(model.CodeCorrupt, op, "the download of %s was restarted", r.file.Path)
 	}
-	extents, err := store.Extents(ctx, r.c.req.Tenant, whole.Path, whole.Row)
+	found, from, to := &messages.ReadManifestReply{Extents: whole.Row.Extents}, uint64(r.at), uint64(r.to)
+	if whole.Row.Manifest != 0 {
+		found, err = store.ManifestRange(ctx, r.c.req.Tenant, whole.Path, whole.Row, from, to)
+	}
 	if err == nil {
-		r.content, r.final = store.OpenExtents(r.ctx, extents, uint64(r.at), uint64(r.to)), true
+		r.content, r.final = store.OpenExtents(r.ctx, found.Extents, from-found.Start, to-found.Start), true
 	}
 	return storeError(err)
 }
