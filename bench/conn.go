@@ -3,6 +3,8 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +20,9 @@ type conn struct {
 	addr    string
 	timeout time.Duration // of one request, whole
 	signer  *s3Signer     // nil: requests are not signed
+	tls     *tls.Config   // nil: in clear
 	header  string        // lines for every request
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	c       net.Conn
 	r       *bufio.Reader
 	out     []byte // request head, reused
@@ -29,7 +33,8 @@ type conn struct {
 const readBuffer = 64 << 10
 
 func newConn(addr string, timeout time.Duration) *conn {
-	return &conn{addr: addr, timeout: timeout, r: bufio.NewReaderSize(nil, readBuffer)}
+	dialer := &net.Dialer{Timeout: timeout}
+	return &conn{addr: addr, timeout: timeout, dial: dialer.DialContext, r: bufio.NewReaderSize(nil, readBuffer)}
 }
 
 // request is one exchange. Path is already escaped.
@@ -65,9 +70,12 @@ func (c *conn) connect() error {
 	if c.c != nil {
 		return nil
 	}
-	dialed, err := net.DialTimeout("tcp", c.addr, c.timeout)
+	dialed, err := c.dial(context.Background(), "tcp", c.addr)
 	if err != nil {
 		return fmt.Errorf("connect to the server: %w", err)
+	}
+	if c.tls != nil {
+		dialed = tls.Client(dialed, c.tls)
 	}
 	c.c = dialed
 	c.r.Reset(dialed)

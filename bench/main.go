@@ -15,6 +15,7 @@ const usage = `usage: bench <command> [flags]
 
   suite      the standard set, side by side, on a dedicated server
   compare    programs by turns in one run, as ratios (--old, --new)
+  cost       rate, CPU and device bytes under sustained load, compared with MinIO (needs root)
   million    many small files: memory and disk per file, time to restart
   directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
@@ -63,6 +64,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return suiteCommand(ctx, w, rest)
 	case "compare":
 		return compareCommand(ctx, w, rest)
+	case "cost":
+		return costCommand(ctx, w, rest)
 	case "million":
 		return millionCommand(w, rest)
 	case "directory":

@@ -15,3 +15,7 @@ func (p *process) cpu() (time.Duration, error) {
 
 // datasync makes contents and size durable.
 func datasync(f *os.File) error { return f.Sync() }
+
+func deviceWrites(string) (int64, error) { return 0, errors.ErrUnsupported }
+
+func evict(string) error { return errors.ErrUnsupported }

@@ -1,0 +1,325 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"tiercel/internal/loadgen"
+	"tiercel/tools/procs"
+)
+
+// costPart is a cluster, and what is measured on it.
+type costPart struct {
+	key, name            string
+	nodes, clients, size int
+	rule                 string // fields of Tiercel's encoding rule
+	content              func(size int) []byte
+	alone                func(*costBench, *costStore) error // replaces the comparison with MinIO
+}
+
+var costParts = []costPart{
+	{"coded", "64 MiB, 4+2", 6, 2, 64 << 20, `"erasure":"4+2"`, loadgen.Random, nil},
+	{"weights", "64 MiB of bf16, 4+2, compressed", 6, 2, 64 << 20, `"erasure":"4+2","compress":true`, bf16Weights, nil},
+	{"one8m", "8 MiB, one node", 1, 1, 8 << 20, "", loadgen.Random, nil},
+	{"one4k", "4 KiB, one node", 1, 1, 4 << 10, "", loadgen.Random, nil},
+	{"six4k", "4 KiB, six nodes", 6, 1, 4 << 10, `"erasure":"4+2"`, loadgen.Random, nil},
+	{key: "range", nodes: 4, rule: `"compress":true`, alone: (*costBench).ranges},
+	{key: "lookups", nodes: 12, alone: (*costBench).lookups},
+}
+
+// bf16Weights returns normally distributed numbers, which compress like trained weights.
+func bf16Weights(size int) (b []byte) {
+	for r := rand.New(rand.NewPCG(1, 2)); len(b) < size; {
+		b = binary.LittleEndian.AppendUint16(b, uint16(math.Float32bits(float32(r.NormFloat64()/50))>>16))
+	}
+	return b
+}
+
+// costRounds is the number of turns into which each row is divided.
+const costRounds = 8
+
+// costBench measures sustained load over S3, including the background work that it causes.
+type costBench struct {
+	rig
+	ctx             context.Context
+	out             io.Writer
+	minio           string
+	bytes, huge     byteSize
+	duration, quiet time.Duration
+
+	dir, transport string
+	network        *procs.Network
+	tls            *tls.Config
+}
+
+func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
+	b := &costBench{ctx: ctx, out: w, bytes: 8 << 30, huge: 100 << 30}
+	flags := b.flags("cost")
+	flags.StringVar(&b.minio, "minio", "minio", "the `program` of MinIO")
+	flags.Var(&b.bytes, "bytes", "a row ends after this much content in each store, or after --duration")
+	flags.DurationVar(&b.duration, "duration", time.Minute, "see --bytes")
+	flags.DurationVar(&b.quiet, "quiet", 15*time.Second, "background work has ended after this time without writes")
+	flags.Var(&b.huge, "huge", "size of the larger file of the part range")
+	parts := flags.String("parts", "coded,weights,one8m,one4k,six4k,range,lookups", "what to measure")
+	transports := flags.String("transports", "clear,TLS", "for clients, and between servers")
+	if err := parse(flags, arguments, "bytes", "duration", "huge"); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "%s\n| Tiercel; MinIO | | per second | rate : MinIO | CPU | device bytes | charged bytes |\n"+
+		"|---|---|--:|--:|--:|--:|--:|\n", machine())
+	for key := range strings.SplitSeq(*parts, ",") {
+		for b.transport = range strings.SplitSeq(*transports, ",") {
+			i := slices.IndexFunc(costParts, func(p costPart) bool { return p.key == key })
+			if i < 0 || b.transport != "clear" && b.transport != "TLS" {
+				return fmt.Errorf("%w: there is no part %q with the transport %q", errUsage, key, b.transport)
+			}
+			if err := inDirectory(b.dataDir, func(dir string) error { return b.run(dir, costParts[i]) }); err != nil {
+				return fmt.Errorf("%s, %s: %w", key, b.transport, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *costBench) run(dir string, part costPart) error {
+	network, err := procs.NewNetwork(part.nodes, procs.Path{})
+	if err != nil {
+		return err
+	}
+	defer network.Close()
+	b.dir, b.tls, b.network = dir, nil, network
+	if b.transport == "TLS" {
+		if err := b.issueCertificates(part.nodes); err != nil {
+			return err
+		}
+	}
+	stores := [2]*costStore{{}, {}}
+	defer stores[0].stop()
+	defer stores[1].stop()
+	if err := b.startTiercel(stores[0], part); err != nil {
+		return err
+	}
+	if part.alone != nil {
+		return part.alone(b, stores[0])
+	}
+	if err := b.startMinIO(stores[1], part.nodes); err != nil {
+		return err
+	}
+	content := part.content(part.size)
+	err = b.row(part, "PUT", content, stores)
+	if err == nil && part.clients > 1 {
+		err = b.row(part, "GET", content, stores)
+	}
+	return err
+}
+
+// costTally is what one store has done for a row.
+type costTally struct {
+	rates           []float64 // requests per second, by round
+	requests        uint64
+	seconds         float64
+	cpu             time.Duration
+	device, charged int64
+	chargedInTurns  int64
+}
+
+// row lets the stores take turns. Their processor time counts from the first turn until both are quiet. The device
+// cannot tell them apart, so what a store writes outside its turns counts as the kernel has charged it.
+func (b *costBench) row(part costPart, method string, content []byte, stores [2]*costStore) error {
+	var before, tallies [2]costTally
+	for i, s := range stores {
+		before[i].cpu, before[i].charged = s.counters()
+	}
+	for round := 0; round < costRounds || !b.enough(part, tallies[0]) || !b.enough(part, tallies[1]); round++ {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			err := b.turn(part, method, content, stores[i], stores[1-i], &tallies[i])
+			if err = cmp.Or(b.ctx.Err(), err); err != nil {
+				return fmt.Errorf("%s, %s: %w", method, [2]string{"Tiercel", "MinIO"}[i], err)
+			}
+		}
+	}
+	if method == "PUT" {
+		b.awaitQuiet(b.quiet, stores[:]...)
+	}
+	for i, s := range stores {
+		t := &tallies[i]
+		cpu, charged := s.counters()
+		t.cpu, t.charged = cpu-before[i].cpu, charged-before[i].charged
+		t.device += t.charged - t.chargedInTurns
+	}
+	b.report(part, method, tallies)
+	return nil
+}
+
+func (b *costBench) enough(part costPart, t costTally) bool {
+	return t.requests*uint64(part.size) >= uint64(b.bytes) || t.seconds >= b.duration.Seconds()
+}
+
+// turn writes or reads the next files. Each turn uses other servers, and includes the writes that follow it at once.
+func (b *costBench) turn(part costPart, method string, content []byte, s, other *costStore, t *costTally) error {
+	want, first := crc32.Checksum(content, castagnoli), len(t.rates)*part.clients%part.nodes
+	l := loop{
+		conns: s.conns[first:][:part.clients], first: t.requests, duration: b.duration / costRounds,
+		count: uint64(max(1, int(b.bytes)/costRounds/part.size)),
+	}
+	l.op = func(w *worker, n uint64) (int64, string) {
+		q, sum := request{method: method, path: fmt.Sprint(costBucket, "/", n), body: content}, crc32.New(castagnoli)
+		if method == "GET" {
+			q.path, q.body, q.sink = fmt.Sprint(costBucket, "/", n%s.files), nil, sum
+		}
+		a, err := w.conn.do(q)
+		if code := failure(a, err, 200); code != "" || q.sink == nil || sum.Sum32() == want {
+			return 0, code
+		}
+		return 0, codeWrongContent
+	}
+	syscall.Sync()
+	if method == "GET" { // a file may be read twice
+		if err := evict(b.dir); err != nil {
+			return err
+		}
+	}
+	_, otherBefore := other.counters()
+	_, chargedBefore := s.counters()
+	deviceBefore, beforeErr := deviceWrites(b.dir)
+	m, err := l.runWithoutFailures()
+	m.Seconds += b.awaitQuiet(time.Second/4, s).Seconds()
+	syscall.Sync()
+	device, afterErr := deviceWrites(b.dir)
+	_, otherAfter := other.counters()
+	device = max(deviceBefore, device-(otherAfter-otherBefore))
+	_, charged := s.counters()
+	for _, c := range l.conns {
+		c.close() // a server may close it before its next turn
+	}
+	t.rates = append(t.rates, float64(m.Operations)/m.Seconds)
+	t.requests, t.seconds = t.requests+m.Operations, t.seconds+m.Seconds
+	t.device, t.chargedInTurns = t.device+device-deviceBefore, t.chargedInTurns+charged-chargedBefore
+	if method == "PUT" {
+		s.files = t.requests
+	}
+	return errors.Join(beforeErr, err, afterErr)
+}
+
+// awaitQuiet waits for an interval in which the stores write at most 16 MiB. It returns the time before that.
+func (b *costBench) awaitQuiet(interval time.Duration, stores ...*costStore) (busy time.Duration) {
+	written := func() (sum int64) {
+		for _, s := range stores {
+			_, charged := s.counters()
+			sum += charged
+		}
+		return sum
+	}
+	for ; b.ctx.Err() == nil; busy += interval {
+		before := written()
+		time.Sleep(interval)
+		if written()-before <= 16<<20 {
+			break
+		}
+	}
+	return busy
+}
+
+func (b *costBench) report(part costPart, method string, t [2]costTally) {
+	both := func(digits int, unit string, of func(t costTally, requests float64) float64) string {
+		return fmt.Sprintf("%.*f; %.*f%s", digits, of(t[0], float64(t[0].requests)), digits,
+			of(t[1], float64(t[1].requests)), unit)
+	}
+	size := float64(part.size)
+	rateUnit, rateScale, cpuUnit, cpuScale := " MB", size/1e6, " s/GiB", 1<<30/size
+	if part.size < 1<<20 {
+		rateUnit, rateScale, cpuUnit, cpuScale = "", 1, " ms", 1e3
+	}
+	fmt.Fprintf(b.out, "| %s %s | %s | %s | %s | %s | %s | %s |\n", method, part.name, b.transport,
+		both(0, rateUnit, func(t costTally, n float64) float64 { return n / t.seconds * rateScale }),
+		quotient(t[0].rates, t[1].rates),
+		both(2, cpuUnit, func(t costTally, n float64) float64 { return t.cpu.Seconds() / n * cpuScale }),
+		both(2, "", func(t costTally, n float64) float64 { return float64(t.device) / n / size }),
+		both(2, "", func(t costTally, n float64) float64 { return float64(t.charged) / n / size }))
+}
+
+// ranges compares reads of 4 KiB in a huge file and in one of 128 MiB, through a node without a vote. The files are
+// compressed zeros. Both have 256 ranges that are read, so that the caches of content help equally.
+func (b *costBench) ranges(s *costStore) error {
+	zeros, err := os.Open("/dev/zero")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = zeros.Close() }() // it was only read
+	sizes, rest := []int64{int64(b.huge), 128 << 20}, b.newConn(s.cluster.Nodes[0].HTTP)
+	defer rest.close()
+	for _, size := range sizes {
+		path := fmt.Sprint(filesRoute, costBucket, "/", size)
+		a, err := rest.do(request{method: "PUT", path: path, stream: zeros, size: size})
+		if code := failure(a, err, 201); code != "" {
+			return fmt.Errorf("store %s: %s", path, code)
+		}
+	}
+	var seconds, cpu [2][]float64
+	l, want := loop{conns: s.conns[3:], duration: b.duration / (2 * costRounds)}, make([]byte, 4096)
+	for turn := range 2 * costRounds {
+		i := turn % 2
+		l.op = func(w *worker, _ uint64) (int64, string) {
+			from := w.random.Int64N(256)*(sizes[i]/256) + 100_000
+			a, err := w.conn.do(request{method: "GET", path: fmt.Sprint(costBucket, "/", sizes[i]),
+				header: fmt.Sprintf("Range: bytes=%d-%d\r\n", from, from+4095)})
+			if code := failure(a, err, 206); code != "" || bytes.Equal(a.body, want) {
+				return 0, code
+			}
+			return 0, codeWrongContent
+		}
+		before := cpuOf(s.cluster)
+		m, err := l.runWithoutFailures()
+		if err != nil {
+			return err
+		}
+		seconds[i] = append(seconds[i], m.Seconds/float64(m.Operations))
+		cpu[i] = append(cpu[i], (cpuOf(s.cluster)-before).Seconds()/float64(m.Operations))
+	}
+	fmt.Fprintf(b.out, "\n%s: a range in %s takes %s times as long as in 128 MiB (%.2f ms), and %s times the CPU.\n",
+		b.transport, sizeName(sizes[0]), quotient(seconds[0], seconds[1]), 1e3*median(seconds[1]),
+		quotient(cpu[0], cpu[1]))
+	return nil
+}
+
+// lookups sends HEAD requests through all nodes, and reports the share that the master's catalog has answered.
+func (b *costBench) lookups(s *costStore) error {
+	before := cpuOf(s.cluster)
+	m, err := loop{conns: s.conns, duration: b.duration, op: func(w *worker, _ uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "HEAD", path: costBucket + "/first"})
+		return 0, failure(a, err, 200)
+	}}.runWithoutFailures()
+	master, masterErr := s.cluster.Master(b.ctx)
+	if err = cmp.Or(err, masterErr); err != nil {
+		return err
+	}
+	answered, all := make([]float64, len(s.conns)), 0.0
+	for i := range answered {
+		c := b.newConn(s.cluster.Nodes[i].HTTP)
+		a, err := c.do(request{method: "GET", path: "/metrics"})
+		c.close()
+		if code := failure(a, err, 200); code != "" {
+			return fmt.Errorf("read the metrics: %s", code)
+		}
+		answered[i] = numberAfter(a.body, "\ntiercel_catalog_lookups_total ")
+		all += answered[i]
+	}
+	fmt.Fprintf(b.out, "\n%s: the master of %d nodes answers %.0f %% of %.0f lookups a second, at %.2f ms of CPU.\n",
+		b.transport, len(answered), 100*answered[master.Number()-1]/all, float64(m.Operations)/m.Seconds,
+		(cpuOf(s.cluster)-before).Seconds()*1e3/float64(m.Operations))
+	return nil
+}

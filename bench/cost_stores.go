@@ -1,0 +1,159 @@
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"tiercel/tools/procs"
+)
+
+const costBucket = "/models"
+
+// costStore is Tiercel or MinIO, with a server on each host.
+type costStore struct {
+	cluster *procs.Cluster // nil for MinIO
+	conns   []*conn        // to the S3 port of each server
+	pids    []int
+	kills   []func()
+	files   uint64 // written so far
+}
+
+func (s *costStore) stop() {
+	for _, kill := range s.kills {
+		kill()
+	}
+}
+
+// counters returns the processor time of the servers, and the bytes for which the kernel has charged them as written.
+func (s *costStore) counters() (cpu time.Duration, charged int64) {
+	for _, pid := range s.pids { // requests fail if one has exited
+		used, _ := (&process{pid: pid}).cpu()
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+		cpu, charged = cpu+used, charged+int64(numberAfter(text, "\nwrite_bytes:"))
+	}
+	return cpu, charged
+}
+
+// numberAfter returns the number that follows a label in text, or 0.
+func numberAfter(text []byte, label string) (n float64) {
+	_, rest, _ := strings.Cut(string(text), label)
+	_, _ = fmt.Sscan(rest, &n)
+	return n
+}
+
+// issueCertificates creates a CA and certificates in the layouts of both stores, and makes the clients trust them.
+func (b *costBench) issueCertificates(nodes int) error {
+	names := "localhost"
+	for _, h := range b.network.Hosts {
+		names += "," + h.IP
+	}
+	script := fmt.Sprintf(`"$0" certs init-ca --dir "$1"
+		for n in $(seq 0 %d); do "$0" certs node n$n --dir "$1" --names %s; done
+		cd "$1"; mkdir CAs; cp ca.crt CAs; cp n0.crt public.crt; cp n0.key private.key`, nodes, names)
+	if out, err := exec.CommandContext(b.ctx, "sh", "-ec", script, b.binary, b.cert("")).CombinedOutput(); err != nil {
+		return fmt.Errorf("issue certificates: %w: %s", err, out)
+	}
+	ca, err := os.ReadFile(b.cert("ca.crt"))
+	b.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost", MinVersion: tls.VersionTLS13}
+	b.tls.RootCAs.AppendCertsFromPEM(ca)
+	return err
+}
+
+func (b *costBench) cert(name string) string { return filepath.Join(b.dir, "certs", name) }
+
+// connect creates the connections to a port of all hosts. They dial with their first request.
+func (b *costBench) connect(s *costStore, port, secret string) {
+	for _, h := range b.network.Hosts {
+		c := b.newConn(net.JoinHostPort(h.IP, port))
+		c.signer = &s3Signer{secret: secret}
+		s.conns, s.kills = append(s.conns, c), append(s.kills, c.close)
+	}
+}
+
+func (b *costBench) newConn(addr string) *conn {
+	c := newConn(addr, time.Hour)
+	c.tls, c.dial = b.tls, b.network.Client.Dial
+	return c
+}
+
+func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
+	b.connect(s, s3Port, "")
+	s.cluster, err = procs.Start(procs.Options{
+		Binary: b.binary, Dir: b.dir, Nodes: part.nodes, TLS: b.tls, Network: b.network,
+		ArgsOf: func(n int) []string {
+			args := []string{"--s3", s.conns[n-1].addr}
+			if name := b.cert(fmt.Sprint("n", n)); b.tls != nil {
+				args = append(args, "--tls-ca", b.cert("ca.crt"), "--tls-cert", name+".crt", "--tls-key", name+".key")
+			}
+			return args
+		},
+	})
+	if err != nil {
+		return err
+	}
+	for _, n := range s.cluster.Nodes {
+		s.pids, s.kills = append(s.pids, n.PID()), append(s.kills, n.Kill)
+	}
+	if part.rule != "" {
+		err = s.cluster.Do(s.cluster.Nodes[0], "PUT", "/encoding", http.Header{"Content-Type": {"application/json"}},
+			fmt.Sprintf(`{"prefix":"%s/",%s}`, costBucket, part.rule), nil)
+	}
+	return errors.Join(err, s.awaitWrites())
+}
+
+func (b *costBench) startMinIO(s *costStore, nodes int) error {
+	b.connect(s, minioPort, minioSecret)
+	args, scheme := []string{"server", "--certs-dir", b.cert("")}, "http"
+	if b.tls != nil {
+		scheme = "https"
+	}
+	for i, c := range s.conns {
+		drive := fmt.Sprint(b.dir, "/minio/", i)
+		if nodes > 1 {
+			drive = scheme + "://" + c.addr + drive
+		}
+		args = append(args, drive)
+	}
+	for i, c := range s.conns {
+		cmd := minioCommand(b.ctx, b.minio, b.dir, append(args, "--address", c.addr))
+		if nodes == 1 {
+			cmd.Env = append(cmd.Env, "MINIO_STORAGE_CLASS_STANDARD=EC:0")
+		}
+		var p *procs.Process
+		err := b.network.Hosts[i].Do(func() (err error) {
+			p, err = procs.Launch(cmd)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		s.pids, s.kills = append(s.pids, p.PID()), append(s.kills, p.Kill)
+	}
+	return s.awaitWrites()
+}
+
+// awaitWrites creates the bucket, and stores the file "first" through each server.
+func (s *costStore) awaitWrites() error {
+	for _, c := range s.conns {
+		var code string
+		if !procs.Until(procs.Timeout, func() bool {
+			_, _ = c.do(request{method: "PUT", path: costBucket}) // it may exist
+			a, err := c.do(request{method: "PUT", path: costBucket + "/first", body: []byte("x")})
+			code = failure(a, err, 200)
+			return code == ""
+		}) {
+			return fmt.Errorf("%s stores nothing: %s", c.addr, code)
+		}
+		c.close() // a server may close an idle connection
+	}
+	return nil
+}
