@@ -42,7 +42,7 @@ type request struct {
 	method, path string
 	header       string // lines, each ended by \r\n
 	body         []byte
-	stream       io.Reader // instead of body: exactly size bytes
+	stream       io.Reader // instead of body: exactly size bytes, or in chunks if size is -1
 	size         int64
 	sink         io.Writer // nil: the body comes back in answer.body
 }
@@ -116,6 +116,9 @@ func (c *conn) send(q request) error {
 		out = appendAll(out, q.method, " ", q.path, " HTTP/1.1\r\nHost: ", c.addr, "\r\n")
 	}
 	out = appendAll(out, q.header, c.header)
+	if size < 0 {
+		return c.sendChunked(out, q.stream)
+	}
 	if size > 0 || q.method == "PUT" || q.method == "POST" {
 		out = append(strconv.AppendInt(append(out, "Content-Length: "...), size, 10), "\r\n"...)
 	}
@@ -135,6 +138,17 @@ func (c *conn) send(q request) error {
 	}
 	parts := net.Buffers{out, q.body}
 	_, err := parts.WriteTo(c.c)
+	return err
+}
+
+func (c *conn) sendChunked(head []byte, body io.Reader) error {
+	if _, err := c.c.Write(append(head, "Transfer-Encoding: chunked\r\n\r\n"...)); err != nil {
+		return err
+	}
+	if _, err := io.CopyBuffer(httputil.NewChunkedWriter(c.c), body, make([]byte, 1<<20)); err != nil {
+		return err
+	}
+	_, err := io.WriteString(c.c, "0\r\n\r\n")
 	return err
 }
 

@@ -264,7 +264,8 @@ func (b *costBench) ranges(s *costStore) error {
 	defer rest.close()
 	for _, size := range sizes {
 		path := fmt.Sprint(filesRoute, costBucket, "/", size)
-		a, err := rest.do(request{method: "PUT", path: path, stream: zeros, size: size})
+		// A declared size would have to fit on the disks without compression.
+		a, err := rest.do(request{method: "PUT", path: path, stream: io.LimitReader(zeros, size), size: -1})
 		if code := failure(a, err, 201); code != "" {
 			return fmt.Errorf("store %s: %s", path, code)
 		}
