@@ -169,7 +169,7 @@ func (b *costBench) enough(part costPart, t costTally) bool {
 	return t.requests*uint64(part.size) >= uint64(b.bytes) || t.seconds >= b.duration.Seconds()
 }
 
-// turn writes or reads the next files. Each turn uses other servers, and includes the writes that follow it at once.
+// turn writes or reads the next files. Each turn uses other servers, and includes the writes that follow it.
 func (b *costBench) turn(part costPart, method string, content []byte, s, other *costStore, t *costTally) error {
 	want, first := crc32.Checksum(content, castagnoli), len(t.rates)*part.clients%part.nodes
 	l := loop{

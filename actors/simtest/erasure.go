@@ -110,7 +110,7 @@ func (s *story) destroyAnother() {
 	}
 }
 
-// releaseBrake is the operator for whom the storm brake waits if several hosts are gone for good.
+// releaseBrake is the operator for whom the storm brake waits if several hosts are destroyed.
 func (s *story) releaseBrake() {
 	if c := s.masterCatalog(); s.faultsEnded && c != nil && c.Cluster().GetBrake().GetEngaged() {
 		s.sendRequest(&messages.ReleaseBrake{Header: s.header()})

@@ -118,7 +118,7 @@ func newCodedLoad(t *testing.T, seed uint64) *saturated {
 	return c
 }
 
-// The disks with a small write notice the load at once, and the idle ones only with their next probe.
+// The disks with a small write notice the load first, and the idle ones only with their next probe.
 func TestStory_DisksThatAnotherProgramLoadsEquallyAreNotSlow(t *testing.T) {
 	c := newCodedLoad(t, 4124)
 	for burst := range 3 {

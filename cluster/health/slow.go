@@ -103,7 +103,7 @@ func (s *SlowDisks) KeepsCoding(node string) bool {
 	return d != nil && d.slow && !d.stopsCoding
 }
 
-// replicasAreFaster compares two ways to store a full extent. Coded at once, it waits for a sync of the slow disk. As
+// replicasAreFaster compares two ways to store a full extent. If coded, it waits for a sync of the slow disk. As
 // replicas, it is also written whole, and read again for its conversion, which writes the same fragments.
 func replicasAreFaster(sync, peers time.Duration) bool {
 	return sync > 2*(peers+model.MaxExtentBytes>>20*OrdinaryMiB)
