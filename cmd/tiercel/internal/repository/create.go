@@ -104,6 +104,7 @@ func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
 		return nil, nil, nil
 	}
 	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(keys))), "\n")
+	//lint:ignore SA1019 Both kinds of key are accepted, because age-keygen before version 1.3 has no post-quantum keys.
 	recipients, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil {
 		return nil, nil, invalid("--recipient must be a public age key, which begins with age1; age-keygen makes one")

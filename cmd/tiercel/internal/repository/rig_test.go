@@ -129,7 +129,7 @@ type rig struct {
 	t       *testing.T
 	node    *node
 	fault   fault
-	key     *age.X25519Identity // or nil
+	key     *age.HybridIdentity // or nil
 	garbled string              // the proxy damages this content in responses
 	saved   map[string]files    // by the id of the backup
 }
@@ -151,7 +151,7 @@ func (g rig) with(f fault) rig { g.fault = f; return g }
 
 func (g rig) encrypted() rig {
 	var err error
-	g.key, err = age.GenerateX25519Identity()
+	g.key, err = age.GenerateHybridIdentity()
 	require.NoError(g.t, err)
 	return g
 }
