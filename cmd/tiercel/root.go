@@ -5,11 +5,9 @@ import (
 
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/command/auth"
-	"tiercel/cmd/tiercel/internal/command/backup"
 	"tiercel/cmd/tiercel/internal/command/files"
 	"tiercel/cmd/tiercel/internal/command/manage"
 	"tiercel/cmd/tiercel/internal/command/monitor"
-	"tiercel/cmd/tiercel/internal/command/run"
 	"tiercel/cmd/tiercel/internal/command/tools"
 )
 
@@ -37,18 +35,22 @@ it as text; --quiet omits them.`,
   tiercel config keys`,
 	}
 	group := func(title string, commands []*cli.Command) {
+		if len(commands) == 0 {
+			return
+		}
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
 		for _, cmd := range commands {
 			cmd.GroupID = title
 		}
 		root.AddCommand(commands...)
 	}
-	group("Run", run.Commands())
+	running, recovering := storageCommands()
+	group("Run", running)
 	group("Work with files", files.Commands())
 	group("Watch the cluster", monitor.Commands())
 	group("Change the cluster", manage.Commands())
 	group("Control access", auth.Commands())
-	group("Back up and recover", backup.Commands())
+	group("Back up and recover", recovering)
 	root.AddCommand(tools.Commands()...)
 	return root
 }

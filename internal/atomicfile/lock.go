@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
+	"tiercel/internal/platform"
 )
 
 // lockSuffix names the file that is locked: the file itself is replaced by an edit,
@@ -24,13 +24,7 @@ func Lock(path string) (target string, unlock func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	for {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
-		if !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if err != nil {
+	if err := platform.Lock(f); err != nil {
 		return "", nil, errors.Join(err, f.Close())
 	}
 	return path, func() { _ = f.Close() }, nil // it holds nothing but the lock

@@ -7,9 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"tiercel/cluster/model"
+	"tiercel/internal/platform"
 )
 
 // Write calls fill with a temporary file of mode 0600 in the directory of target. If fill succeeds, the file becomes
@@ -33,7 +32,7 @@ func Write(target string, fill func(*os.File) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(platform.SyncDir(dir), dir.Close())
 }
 
 // Replace is Write with a text and a mode. An existing file keeps its owner and group.
@@ -50,16 +49,20 @@ func Replace(path string, text []byte, mode os.FileMode) error {
 // keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user could
 // not read the file after root has edited it, and would continue to accept a revoked token.
 func keepOwner(f *os.File, replaced string) error {
-	var old unix.Stat_t
-	switch err := unix.Stat(replaced, &old); {
+	info, err := os.Stat(replaced)
+	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	}
-	err := f.Chown(int(old.Uid), int(old.Gid))
-	groupCanRead := old.Mode&0o040 != 0
-	if err != nil && (int(old.Uid) != os.Geteuid() || groupCanRead) {
+	old, known := platform.OwnerOf(info)
+	if !known {
+		return nil
+	}
+	err = f.Chown(old.User, old.Group)
+	groupCanRead := info.Mode()&0o040 != 0
+	if err != nil && (old.User != os.Geteuid() || groupCanRead) {
 		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"tiercel/internal/platform"
 	"tiercel/store/datadir"
 )
 
@@ -54,23 +55,16 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 
 // read reads the file of a directory. It must belong to this user or, with trustDir, to the owner of the directory.
 func read(dir string, trustDir bool) (*Node, error) {
-	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_RDONLY|platform.OpenPlain, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	var file, parent syscall.Stat_t
-	if err := errors.Join(syscall.Fstat(int(f.Fd()), &file), syscall.Stat(dir, &parent)); err != nil {
+	if err := checkOwner(f, dir, trustDir); err != nil {
 		return nil, err
 	}
-	if file.Mode&syscall.S_IFMT != syscall.S_IFREG || file.Mode&0o077 != 0 {
-		return nil, errors.New("it is not a regular file with mode 0600; restart the node")
-	}
-	if int(file.Uid) != os.Geteuid() && (!trustDir || file.Uid != parent.Uid) {
-		return nil, errors.New("it belongs to another user; run this command as that user")
-	}
 	// An unpacked archive also belongs to this user, but it cannot hold a lock.
-	if !trustDir && !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	if !trustDir && !platform.IsLocked(f) {
 		return nil, ErrStopped
 	}
 	var n Node
@@ -82,4 +76,24 @@ func read(dir string, trustDir bool) (*Node, error) {
 		err = n.fetchToken()
 	}
 	return &n, err
+}
+
+func checkOwner(f *os.File, dir string, trustDir bool) error {
+	file, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	parent, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if !file.Mode().IsRegular() || file.Mode()&0o077 != 0 {
+		return errors.New("it is not a regular file with mode 0600; restart the node")
+	}
+	owner, known := platform.OwnerOf(file)
+	dirOwner, _ := platform.OwnerOf(parent)
+	if !known || owner.User != os.Geteuid() && (!trustDir || owner.User != dirOwner.User) {
+		return errors.New("it belongs to another user; run this command as that user")
+	}
+	return nil
 }

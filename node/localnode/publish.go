@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -15,6 +14,7 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/atomicfile"
+	"tiercel/internal/platform"
 )
 
 // FileName is the name of the file in the data directory.
@@ -56,7 +56,7 @@ func (n *Node) Publish(dir string) (err error) {
 			n.locked, err = os.OpenFile(f.Name(), os.O_RDWR, 0)
 		}
 		if err == nil {
-			err = syscall.Flock(int(n.locked.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+			err = platform.Lock(n.locked)
 		}
 		return err
 	})

@@ -23,7 +23,8 @@ func diskUnder(sys, dir string) disk {
 	if err := unix.Stat(dir, &st); err != nil {
 		return disk{}
 	}
-	return diskAt(filepath.Join(sys, fmt.Sprintf("%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))))
+	device := uint64(st.Dev) //nolint:unconvert // it is another type on macOS
+	return diskAt(filepath.Join(sys, fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))))
 }
 
 func diskAt(device string) disk {

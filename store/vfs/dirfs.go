@@ -1,3 +1,5 @@
+//go:build unix
+
 package vfs
 
 import (
@@ -9,7 +11,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -244,21 +245,6 @@ func (d *DirFS) Usage() (total, free int64, err error) {
 	return int64(st.Blocks) * block, int64(st.Bavail) * block, nil
 }
 
-// A lock file says who holds it, or held it last: "process 1234 on host-a".
-const (
-	holderMark  = "process "
-	maxLockFile = 1 << 10
-)
-
-// LockHolder returns the current or last holder recorded in a lock file, or "" if there is none.
-func LockHolder(fsys FS, name string) string {
-	text, err := ReadFile(fsys, name, maxLockFile)
-	if err != nil || !strings.HasPrefix(string(text), holderMark) {
-		return ""
-	}
-	return strings.TrimSpace(string(text))
-}
-
 // Lock implements FS with flock; a lock held elsewhere is syscall.EWOULDBLOCK. The root directory is locked, too, in
 // case the lock file is deleted while the process runs. On a read-only file system, only the root is locked.
 func (d *DirFS) Lock(name string) (io.Closer, error) {
@@ -304,4 +290,37 @@ func uninterrupted(call func() error) error {
 			return err
 		}
 	}
+}
+
+// Attached implements FS.
+func (d *DirFS) Attached() error {
+	err := d.dir.Linked()
+	if errors.Is(err, ErrUnlinked) {
+		return &fs.PathError{Op: "check", Path: d.root, Err: ErrDetached}
+	}
+	return err
+}
+
+// Mount implements FS.
+func (d *DirFS) Mount() (Mount, error) {
+	root, err := filepath.EvalSymlinks(d.root)
+	if err != nil {
+		return Mount{}, err
+	}
+	point, device := root, deviceOf(d.dir.opened)
+	for ; point != filepath.Dir(point) && !isMountRoot(point); point = filepath.Dir(point) {
+		parent, err := os.Stat(filepath.Dir(point))
+		if err != nil {
+			return Mount{}, err
+		}
+		if deviceOf(parent) != device {
+			break
+		}
+	}
+	return Mount{Point: point, IsRoot: point == root, Device: device}, d.Attached()
+}
+
+func deviceOf(info fs.FileInfo) string {
+	device := uint64(info.Sys().(*syscall.Stat_t).Dev) //nolint:unconvert // it is another type on other systems
+	return fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
 }

@@ -1,3 +1,5 @@
+//go:build unix
+
 package vfs
 
 import (
@@ -25,9 +27,6 @@ func (f dirFile) writePiece(p []byte, offset int64) (int, error) {
 	f.meter.bytes.Add(int64(len(p)))
 	return f.File.WriteAt(p, offset)
 }
-
-// WritebackFrom is the size from which a write starts writeback immediately, in pieces of writebackBytes.
-const WritebackFrom = 256 << 10
 
 const writebackBytes = 1 << 20
 
@@ -77,4 +76,10 @@ func (f dirFile) Linked() error {
 		return err
 	}
 	return nil
+}
+
+// allocateQuickly reports whether the file system has allocated a range without a write.
+func allocateQuickly(f File, offset, bytes int64) bool {
+	file, ok := f.(dirFile)
+	return ok && fallocate(int(file.Fd()), offset, bytes) == nil
 }

@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"strings"
 )
 
 // ReadFile reads a whole file of at most limit bytes.
@@ -43,4 +44,19 @@ func ReadFull(r io.ReaderAt, p []byte, off int64) error {
 		return io.ErrUnexpectedEOF
 	}
 	return err
+}
+
+// A lock file says who holds it, or held it last: "process 1234 on host-a".
+const (
+	holderMark  = "process "
+	maxLockFile = 1 << 10
+)
+
+// LockHolder returns the current or last holder recorded in a lock file, or "" if there is none.
+func LockHolder(fsys FS, name string) string {
+	text, err := ReadFile(fsys, name, maxLockFile)
+	if err != nil || !strings.HasPrefix(string(text), holderMark) {
+		return ""
+	}
+	return strings.TrimSpace(string(text))
 }

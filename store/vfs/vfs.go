@@ -89,9 +89,12 @@ func IsDiskFailure(err error) bool {
 
 // Allocate makes a range at the end of a file take space on the disk. It writes zeros if there is no faster way.
 func Allocate(f File, offset, bytes int64) error {
-	if file, ok := f.(dirFile); ok && fallocate(int(file.Fd()), offset, bytes) == nil {
+	if allocateQuickly(f, offset, bytes) {
 		return nil
 	}
 	_, err := f.WriteAt(make([]byte, bytes), offset)
 	return err
 }
+
+// WritebackFrom is the size from which a write starts writeback immediately, in pieces of writebackBytes.
+const WritebackFrom = 256 << 10

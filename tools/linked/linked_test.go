@@ -38,14 +38,15 @@ type module struct {
 	dirs map[string]bool // of its linked packages, and their parents up to root
 }
 
-// linkedModules returns the modules of the packaged architectures, by their paths.
+// linkedModules returns the modules of the released platforms, by their paths.
 func linkedModules(t *testing.T) map[string]module {
 	t.Helper()
 	modules := map[string]module{}
-	for _, arch := range []string{"amd64", "arm64"} {
+	for _, platform := range []string{"linux-amd64", "linux-arm64", "darwin-amd64", "darwin-arm64", "windows-amd64"} {
+		system, arch, _ := strings.Cut(platform, "-")
 		list := exec.Command("go", "list", "-tags=grpcnotrace", "-deps", "-f",
 			"{{with .Module}}{{if not .Main}}{{.Path}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}", "tiercel/cmd/tiercel")
-		list.Env, list.Stderr = append(os.Environ(), "GOOS=linux", "GOARCH="+arch, "CGO_ENABLED=0"), t.Output()
+		list.Env, list.Stderr = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0"), t.Output()
 		out, err := list.Output()
 		require.NoError(t, err)
 		for line := range strings.Lines(string(out)) {

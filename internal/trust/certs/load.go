@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/internal/platform"
 	"tiercel/messages"
 )
 
@@ -82,7 +83,7 @@ func (l *Live) Warnings() (out []*messages.Warning) {
 		out = append(out, warning.ReloadFailed.Newf(
 			"the certificate files on disk cannot be used, and the ones read before are in force: %s", *p))
 	}
-	if info, err := os.Stat(l.files.Key); err == nil && info.Mode().Perm()&0o004 != 0 {
+	if info, err := os.Stat(l.files.Key); err == nil && platform.Permissions(info)&0o004 != 0 {
 		out = append(out, warning.KeyReadable.With("FILE", l.files.Key).Newf(
 			"anybody on this machine can read the key %s (%#o) and impersonate this node with it; chmod o-r it",
 			l.files.Key, info.Mode().Perm()))

@@ -11,17 +11,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
+	"tiercel/internal/platform"
 )
 
 // Limits of a keyring.
@@ -152,10 +151,9 @@ func Append(text []byte, name string, number uint32, tenants []string) ([]byte, 
 // Run returns the keyring that a shell command prints. It discards the command's standard error, which may have
 // secrets. When ctx ends, it kills the command and its children.
 func Run(ctx context.Context, command string) (Ring, error) {
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd := platform.Shell(ctx, command)
 	var out limitedBuffer
-	cmd.Stdout, cmd.WaitDelay, cmd.SysProcAttr = &out, 5*time.Second, &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.Stdout, cmd.WaitDelay = &out, 5*time.Second
 	switch err := cmd.Run(); {
 	case err == nil || len(out) > MaxBytes:
 		return Parse(out)

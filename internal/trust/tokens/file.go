@@ -14,6 +14,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/internal/platform"
 )
 
 // maxFileBytes bounds a token file: access.MaxTokens fit.
@@ -141,7 +142,7 @@ func readText(path string) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, errors.New("it is not a regular file")
-	case info.Mode().Perm()&0o002 != 0:
+	case platform.Permissions(info)&0o002 != 0:
 		return nil, fmt.Errorf("anybody on this machine could write it (%#o); chmod o-w it", info.Mode().Perm())
 	case info.Size() > maxFileBytes:
 		return nil, fmt.Errorf("it has %d bytes; at most %d are read", info.Size(), maxFileBytes)

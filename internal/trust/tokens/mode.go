@@ -2,17 +2,18 @@ package tokens
 
 import (
 	"os"
-	"syscall"
+
+	"tiercel/internal/platform"
 )
 
 // OthersAccess returns the permissions of a file that apply to other users. They do not include that root lets the
 // primary group of this process read it: Kubernetes gives secrets to a pod in that way.
 func OthersAccess(info os.FileInfo) os.FileMode {
-	owner, ok := info.Sys().(*syscall.Stat_t)
+	owner, ok := platform.OwnerOf(info)
 	if !ok {
-		return info.Mode() & 0o077
+		return platform.Permissions(info) & 0o077
 	}
-	return othersAccess(info.Mode(), ids{int(owner.Uid), int(owner.Gid)}, ids{os.Geteuid(), os.Getegid()})
+	return othersAccess(info.Mode(), ids{owner.User, owner.Group}, ids{os.Geteuid(), os.Getegid()})
 }
 
 type ids struct{ user, group int }

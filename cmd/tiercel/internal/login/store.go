@@ -23,7 +23,8 @@ type Store string
 
 // UserStore returns the store in the configuration directory that the environment names.
 func UserStore(getenv func(string) string) Store {
-	dir := cmp.Or(getenv("XDG_CONFIG_HOME"), filepath.Join(getenv("HOME"), ".config"))
+	home := cmp.Or(getenv("HOME"), getenv("USERPROFILE")) // the latter is that of Windows
+	dir := cmp.Or(getenv("XDG_CONFIG_HOME"), filepath.Join(home, ".config"))
 	if !filepath.IsAbs(dir) {
 		return ""
 	}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/table"
+	"tiercel/internal/platform"
 )
 
 // The key prefixes of the scratch database.
@@ -88,8 +88,8 @@ func removeAbandoned() {
 }
 
 func ownedBySelf(info fs.FileInfo) bool {
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(stat.Uid) == os.Getuid()
+	owner, ok := platform.OwnerOf(info)
+	return ok && owner.User == os.Getuid()
 }
 
 func (s *scratch) close() {

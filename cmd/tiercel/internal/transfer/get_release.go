@@ -15,6 +15,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/platform"
 )
 
 // releasePart is the directory in the target in which the files of a release are collected until all have arrived.
@@ -155,7 +156,7 @@ func lockDirectory(ctx context.Context, root *os.Root) (unlock func(), err error
 	}
 	locked := make(chan struct{})
 	go func() {
-		_ = waitForLock(dir) // without locks, the caller continues unprotected
+		_ = platform.Lock(dir) // without locks, the caller continues unprotected
 		close(locked)
 	}()
 	unlock = func() { _ = dir.Close() }

@@ -18,6 +18,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/platform"
 )
 
 // resumeBytes is the smallest file whose interrupted download is kept for the next run. The part's name identifies the
@@ -166,7 +167,7 @@ func removeOtherVersions(root *os.Root, dir, prefix, except string) {
 		if err != nil {
 			continue
 		}
-		if mine, err := lockFile(f); err == nil && mine {
+		if mine, err := platform.TryLock(f); err == nil && mine {
 			_ = root.Remove(filepath.FromSlash(name))
 		}
 		_ = f.Close()
@@ -176,7 +177,7 @@ func removeOtherVersions(root *os.Root, dir, prefix, except string) {
 // lock makes sure that this process alone writes the part, and that it still
 // has its name: another may have finished it meanwhile.
 func (p *part) lock() (bool, error) {
-	if ok, err := lockFile(p.file); err != nil || !ok {
+	if ok, err := platform.TryLock(p.file); err != nil || !ok {
 		return false, err
 	}
 	held, err := p.file.Stat()
@@ -275,6 +276,21 @@ func (p *part) replaces() bool {
 	return p.old == nil || p.root == p.below && sameOwner(p.file, p.old) && p.file.Chmod(p.old.Mode().Perm()) == nil
 }
 
+// sameOwner gives f the owner and group of old, and reports whether f can take its place. It cannot if old has other
+// hard links, which would keep the old content.
+func sameOwner(f *os.File, old fs.FileInfo) bool {
+	was, known := platform.OwnerOf(old)
+	if !known {
+		return true
+	}
+	info, err := f.Stat()
+	if err != nil || was.Links > 1 {
+		return false
+	}
+	is, _ := platform.OwnerOf(info)
+	return is.User == was.User && is.Group == was.Group || f.Chown(was.User, was.Group) == nil
+}
+
 // writeInto copies the content into the existing file. A failure destroys the old content, so the part is then kept.
 func (p *part) writeInto(fsync bool) error {
 	old, err := p.below.OpenFile(p.path, os.O_WRONLY, 0)
@@ -295,7 +311,7 @@ func copyInto(old *os.File, root *os.Root, name string, fsync bool) error {
 		return err
 	}
 	defer content.Close()
-	if err := waitForLock(old); err != nil { // another run may write it at the same time
+	if err := platform.Lock(old); err != nil { // another run may write it at the same time
 		return err
 	}
 	if err := old.Truncate(0); err != nil {
@@ -315,7 +331,7 @@ func syncDir(root *os.Root, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(platform.SyncDir(d), d.Close())
 }
 
 // abandon keeps an intact part for the next run and returns its name. It removes other parts, for example after a write

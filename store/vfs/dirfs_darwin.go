@@ -1,11 +1,20 @@
-//go:build !linux
-
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"errors"
 
-// fdatasync falls back to fsync.
-func fdatasync(fd int) error { return unix.Fsync(fd) }
+	"golang.org/x/sys/unix"
+)
+
+// fdatasync uses F_FULLFSYNC, because fsync(2) of macOS leaves the data in the drive's cache. Network file systems
+// lack that call, and get an fsync. No other error falls back, because the second call could hide it.
+func fdatasync(fd int) error {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_FULLFSYNC, 0)
+	if errors.Is(err, unix.ENOTSUP) {
+		return unix.Fsync(fd)
+	}
+	return err
+}
 
 func fallocate(int, int64, int64) error { return unix.ENOTSUP }
 

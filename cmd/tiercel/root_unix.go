@@ -1,0 +1,12 @@
+//go:build unix
+
+package main
+
+import (
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/command/backup"
+	"tiercel/cmd/tiercel/internal/command/run"
+)
+
+// storageCommands returns the groups of commands that use data directories.
+func storageCommands() (running, recovering []*cli.Command) { return run.Commands(), backup.Commands() }
