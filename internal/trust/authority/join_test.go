@@ -22,7 +22,7 @@ func must[T any](value T, err error) T {
 
 func TestExchange_TheTokenGoesOnlyToANodeOfThePinnedAuthority(t *testing.T) {
 	now, key := time.Now(), must(certs.NewKey())
-	ours, other := must(certs.NewAuthority(now)), must(certs.NewAuthority(now))
+	ours, other := must(certs.NewAuthority()), must(certs.NewAuthority())
 	leaf := func(a *certs.Authority, lifetime time.Duration) []byte {
 		return must(a.SignNode("n-1", key.Public(), nil, now, lifetime))
 	}

@@ -29,9 +29,7 @@ const (
 	pollEvery     = 200 * time.Millisecond
 	// gracePeriod is how long maintenance may fail before that is reported. A new node first fetches the sealing key.
 	gracePeriod = 30 * time.Second
-	// warnBefore is how long before the expiry of the authority the warning starts.
-	warnBefore = 180 * 24 * time.Hour
-	firstToken = "first"
+	firstToken  = "first"
 )
 
 // Cluster is what a running node provides.
@@ -201,7 +199,7 @@ func (n *Node) lastAuthority(s state) (*certs.Authority, error) {
 			return a, nil
 		}
 	}
-	return certs.NewAuthority(n.cfg.Env.Now())
+	return certs.NewAuthority()
 }
 
 // offerToken adds the first join token to change. It stores the secret first, so that a crash does not lose it.
@@ -241,16 +239,11 @@ func (n *Node) writeCommand() error {
 	return os.RemoveAll(n.path(CommandFile))
 }
 
-// Warnings reports a failing renewal, and an authority near its expiry.
+// Warnings reports a failing renewal.
 func (n *Node) Warnings() (out []*messages.Warning) {
-	ends := n.Certs.Expiries()
 	if err := n.problem.Load(); err != nil {
 		out = append(out, warning.RenewalFailing.Newf("it cannot update its certificate, which is valid until %s: %v",
-			ends["node"].Format(time.RFC3339), *err))
-	}
-	if ends["authority"].Sub(n.cfg.Env.Now()) < warnBefore {
-		out = append(out, warning.RenewalFailing.Newf("its authority expires at %s; run 'tiercel access ca rotate'",
-			ends["authority"].Format(time.RFC3339)))
+			n.Certs.Expiries()["node"].Format(time.RFC3339), *err))
 	}
 	return out
 }

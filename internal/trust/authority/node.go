@@ -134,7 +134,7 @@ func (n *Node) startProvisionally(s state) (err error) {
 			return err
 		}
 	}
-	if n.provisional, err = certs.NewAuthority(n.cfg.Env.Now()); err != nil {
+	if n.provisional, err = certs.NewAuthority(); err != nil {
 		return err
 	}
 	if err := n.sign(&s, n.provisional); err != nil {

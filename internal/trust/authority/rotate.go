@@ -74,7 +74,7 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 		return model.Errorf(model.CodeConflict, op, "%v. If it is lost, use force; clients then need the new CA at "+
 			"once, and stopped nodes need a rejoin token", err)
 	}
-	next, err := certs.NewAuthority(n.cfg.Env.Now())
+	next, err := certs.NewAuthority()
 	if err != nil {
 		return err
 	}

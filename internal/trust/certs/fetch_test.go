@@ -15,7 +15,7 @@ func TestFetch_ReturnsOnlyThePinnedRootThatVerifiesTheServer(t *testing.T) {
 	var cas [3]*Authority
 	for i := range cas {
 		var err error
-		cas[i], err = NewAuthority(time.Now())
+		cas[i], err = NewAuthority()
 		require.NoError(t, err)
 	}
 	old, signer, foreign := cas[0], cas[1], cas[2]

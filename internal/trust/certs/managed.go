@@ -20,15 +20,20 @@ type Authority struct {
 	Key  *ecdsa.PrivateKey
 }
 
+// noExpiry is the date of a certificate that does not expire (RFC 5280, section 4.1.2.5).
+var noExpiry = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
+
 // NewAuthority creates an authority in memory. Its subject is unique, and it can sign its successor.
-func NewAuthority(now time.Time) (*Authority, error) {
+// It is valid at any date until it is withdrawn. Replacing it needs a quorum, and so a valid authority: an expiry, or a
+// wrong clock at its creation, would stop the cluster permanently.
+func NewAuthority() (*Authority, error) {
 	key, err := NewKey()
 	if err != nil {
 		return nil, err
 	}
 	a := &Authority{Key: key, Cert: &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "Tiercel cluster authority " + rand.Text()[:12]},
-		NotBefore: now.Add(-skew), NotAfter: now.AddDate(0, 0, CADays),
+		NotBefore: time.Unix(0, 0), NotAfter: noExpiry,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}}
 	der, err := x509.CreateCertificate(rand.Reader, a.Cert, a.Cert, key.Public(), key)

@@ -35,7 +35,7 @@ data:
     {{- if lookup "v1" "Secret" $namespace .Values.secrets.tls }}
       {{- fail (print "the secret " $caName " is missing; restore it, or delete " .Values.secrets.tls " for a new CA") }}
     {{- end }}
-    {{- $ca = genCAWithKey "Tiercel CA" 3650 (genPrivateKey "ecdsa") }}
+    {{- $ca = genCAWithKey "Tiercel CA" 36500 (genPrivateKey "ecdsa") }}
   {{- end }}
   {{- /* The first name marks the certificate of a node. */}}
   {{- $names := list "node.tiercel.invalid" "localhost" (print "*." (include "tiercel.domain" .)) }}

@@ -1,0 +1,28 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAuthority_SignsUsableCertificatesAtAnyDate(t *testing.T) {
+	a, err := NewAuthority()
+	require.NoError(t, err)
+	key, err := NewKey()
+	require.NoError(t, err)
+	for _, year := range []int{1971, 2039, 2200} {
+		now := time.Date(year, time.June, 1, 0, 0, 0, 0, time.UTC)
+		der, err := a.SignNode("n-0123456789abcdef", key.Public(), nil, now, time.Hour)
+		require.NoError(t, err)
+		leaf, err := x509.ParseCertificate(der)
+		require.NoError(t, err)
+		live, roots := NewManaged(func() time.Time { return now }), []*x509.Certificate{a.Cert}
+		require.NoError(t, live.Set(tls.Certificate{Leaf: leaf}, roots), "in %d", year)
+		now = now.Add(2 * time.Hour)
+		require.Error(t, live.Set(tls.Certificate{Leaf: leaf}, roots), "the certificate of a node still expires")
+	}
+}
