@@ -1,8 +1,11 @@
 package tiercel
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -285,4 +288,36 @@ func (c *Client) changeAuthorities(ctx context.Context, o order, force bool) (ap
 		o.query = url.Values{"force": {"true"}}
 	}
 	return doJSON[api.AuthorityChange](ctx, c, o)
+}
+
+// Ready returns nil if the server in use accepts writes and has caught up since its start. Otherwise it returns
+// unavailable, with what the node waits for. It makes one attempt, and sends no credentials.
+func (c *Client) Ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	s := c.servers.now()
+	for _, path := range []string{"/readyz?writes=true", "/startedz"} {
+		if err := probe(ctx, cmp.Or(s.http, c.http), s.url.String()+path); err != nil {
+			return c.errorf(model.CodeUnavailable, "", "%s: %w", s.url, rootCause(err))
+		}
+	}
+	return nil
+}
+
+func probe(ctx context.Context, client *http.Client, address string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusOK {
+		return nil
+	}
+	var body struct{ Error struct{ Message string } }
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 4<<10)).Decode(&body) // a proxy may send another format
+	return errors.New(cmp.Or(body.Error.Message, resp.Status))
 }

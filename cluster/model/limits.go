@@ -1,6 +1,7 @@
 package model
 
 import (
+	"net/netip"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -145,4 +146,22 @@ func CheckTenant(tenant string) error {
 			"the tenant must be 1 to %d of a-z, 0-9, _ and -, and start with a letter or digit", MaxTenantBytes)
 	}
 	return nil
+}
+
+// IsBucketName reports whether S3 can address a directory of this name as a bucket.
+func IsBucketName(name string) bool {
+	other := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '.' }
+	if len(name) < 3 || len(name) > 63 || strings.Trim(name, "-.") != name || strings.ContainsFunc(name, other) {
+		return false
+	}
+	if !strings.Contains(name, ".") {
+		return true
+	}
+	_, err := netip.ParseAddr(name)
+	return err != nil && !strings.Contains(name, "..")
+}
+
+// IsNewBucketName is like IsBucketName, but also requires valid DNS labels, as the creation of a bucket does.
+func IsNewBucketName(name string) bool {
+	return IsBucketName(name) && !strings.Contains(name, ".-") && !strings.Contains(name, "-.")
 }

@@ -41,7 +41,7 @@ func (r *request) listBuckets() error {
 			"Argument max-buckets must be an integer between 1 and 10000.")
 	}
 	prefix, after, region := r.param("prefix"), r.param("continuation-token"), r.param("bucket-region")
-	if after != "" && !isBucketName(after) {
+	if after != "" && !model.IsBucketName(after) {
 		return s3err.InvalidArgument("continuation-token", after, "The continuation token provided is incorrect")
 	}
 	records, err := r.findBuckets(prefix, after)
@@ -57,7 +57,7 @@ func (r *request) listBuckets() error {
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		created := time.Unix(records[name].GetCreatedUnixMs()/1000, 0).UTC()
 		entry := bucketEntry{name, timestamp(created), regionOf(records[name])}
-		if !isBucketName(name) || !strings.HasPrefix(name, prefix) || name <= after ||
+		if !model.IsBucketName(name) || !strings.HasPrefix(name, prefix) || name <= after ||
 			region != "" && region != entry.BucketRegion || r.grantedIn(name) == 0 {
 			continue
 		}
@@ -126,7 +126,7 @@ func (r *request) createBucket() error {
 		}
 	}
 	switch {
-	case strings.Contains(r.bucket, ".-") || strings.Contains(r.bucket, "-."):
+	case !model.IsNewBucketName(r.bucket):
 		return errBucketName.With("BucketName", r.bucket)
 	case !shortName.MatchString(in.LocationConstraint):
 		return s3err.New(http.StatusBadRequest, "InvalidLocationConstraint",

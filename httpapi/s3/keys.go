@@ -2,7 +2,6 @@ package s3
 
 import (
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
@@ -29,20 +28,6 @@ func errNoBucket(name string) error { return s3err.NoSuchBucket.With("BucketName
 func errKeyTooLong(key string) error {
 	return s3err.New(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").
 		With("Size", len(key)).With("MaxSizeAllowed", model.MaxS3KeyBytes)
-}
-
-// isBucketName reports whether a name has 3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit
-// at each end, and is no IP address.
-func isBucketName(name string) bool {
-	other := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '.' }
-	if len(name) < 3 || len(name) > 63 || strings.Trim(name, "-.") != name || strings.ContainsFunc(name, other) {
-		return false
-	}
-	if !strings.Contains(name, ".") {
-		return true
-	}
-	_, err := netip.ParseAddr(name)
-	return err != nil && !strings.Contains(name, "..")
 }
 
 // prefixOf returns how the paths begin whose keys begin with a prefix.
@@ -77,7 +62,7 @@ func pathOf(bucket, key string) (string, error) {
 // policyKey returns the key or prefix that a policy sees. A staged file has the access rules of its destination.
 func policyKey(bucket, key string) string {
 	path := prefixOf(bucket, key)
-	if destination := model.Destination(path); destination != path && isBucketName(bucket) {
+	if destination := model.Destination(path); destination != path && model.IsBucketName(bucket) {
 		return access.KeyOf(bucket, destination)
 	}
 	return key
@@ -96,7 +81,7 @@ func parseSource(text string) (*object, error) {
 	switch {
 	case badPath != nil || badVersion != nil:
 		return nil, bad("encoding")
-	case !isBucketName(o.bucket):
+	case !model.IsBucketName(o.bucket):
 		return nil, bad("bucket name")
 	case o.key == "" || strings.Contains("/"+o.key+"/", "/./") || strings.Contains("/"+o.key+"/", "/../"):
 		return nil, bad("object key")

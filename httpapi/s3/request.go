@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/access/policy"
+	"tiercel/cluster/model"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/form"
 	"tiercel/httpapi/s3/s3err"
@@ -146,7 +147,7 @@ func (r *request) parseTarget() (err error) {
 	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
 		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
 	}
-	if (r.bucket != "" || r.key != "") && !isBucketName(r.bucket) {
+	if (r.bucket != "" || r.key != "") && !model.IsBucketName(r.bucket) {
 		return errBucketName.With("BucketName", r.bucket)
 	}
 	return nil

@@ -223,7 +223,7 @@ func (r *request) setOwnership(ownership string) error {
 // corsRules returns the CORS rules of the bucket, or nil. A request that was not authenticated gets the rules in the
 // tenant of the key that it claims. They only choose headers of the response.
 func (r *request) corsRules() (*cors.Config, error) {
-	if r.Tenant == "" && isBucketName(r.bucket) {
+	if r.Tenant == "" && model.IsBucketName(r.bucket) {
 		claimed, _ := r.identify(signature.ClaimedKey(&r.wire), signature.ClaimedToken(&r.wire)) // an error: no tenant
 		r.Tenant = claimed.Tenant
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -32,7 +33,12 @@ func checkAccess(s *Server) []error {
 	if s.Keyring != "" && s.KeyringCommand != "" {
 		problems = append(problems, errors.New("keyring and keyring-command: give only one of them"))
 	}
-	return append(problems, checkExposure(s)...)
+	return slices.Concat(problems, checkRootKey(s), checkExposure(s))
+}
+
+// Authenticates reports whether clients need credentials.
+func (s *Server) Authenticates() bool {
+	return s.AuthTokens != "" || s.RootAccessKey != "" || s.Managed()
 }
 
 // Parts of messages that name a missing protection and how to add it.
@@ -51,7 +57,7 @@ func checkExposure(s *Server) []error {
 		return nil
 	}
 	var http, rpc []string
-	if s.AuthTokens == "" {
+	if !s.Authenticates() {
 		http = append(http, lacksTokens)
 	}
 	if s.TLSCert == "" {
@@ -84,7 +90,7 @@ func (s *Server) Warnings() []string {
 	if missing := s.Exposed(); s.Insecure && missing != "" {
 		out = append(out, "other machines can reach this node unprotected, as --insecure allows: "+missing)
 	}
-	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.AuthTokens != "" &&
+	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.Authenticates() &&
 		!s.Managed() && (s.TLSCA == "" || s.TLSCert == "") {
 		out = append(out, "tokens guard --http only: every process of this machine can speak to --rpc as if it were "+
 			"a node, without a token; "+

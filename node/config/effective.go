@@ -33,7 +33,7 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 			value = *address
 		case set.name == "advertise":
 			value = s.Advertise
-		case set.name == "join-token" && value != "":
+		case set.secret && value != "":
 			value = "(hidden)"
 		case set.name == "secure" && !s.Secure && s.marked:
 			value, where = "true", "the data directory"

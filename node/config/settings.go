@@ -21,6 +21,7 @@ type Server struct {
 	HTTP       string   // host:port; port 0 picks a free one
 	S3         string   // host:port of the S3 interface; port 0 picks a free one; empty: off
 	S3Domain   string   // buckets are also its subdomains; empty: only paths name them
+	Buckets    []string // of the default tenant; created at each start if they are missing
 	RPC        string   // host:port; port 0 picks a free one
 	Advertise  string   // host:port for other nodes; empty: RPC as bound
 	Join       []string // rpc addresses of nodes of the cluster to join; none: found one
@@ -65,6 +66,8 @@ type Access struct {
 	TLSCA       string // authorities of the other nodes' certificates
 	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
 
+	RootAccessKey, RootSecretKey string // instead of AuthTokens: the S3 key of an admin; see Server.RootKey
+
 	Secure      bool // see Server.Managed
 	JoinToken   string
 	TLSNames    []string // additional names of a managed certificate
@@ -96,6 +99,7 @@ const listSeparator = ";"
 type setting struct {
 	name, value, usage string // value: the default
 	boolean            bool
+	secret             bool // Explain hides its value
 	list               bool // a repeatable flag, and a list in the file; parse gets the items joined
 	parse              func(s *Server, value string) error
 }
@@ -115,6 +119,7 @@ var settings = []setting{
 	{name: "s3-domain",
 		usage: "`DOMAIN` for virtual-hosted buckets: s3.example.com for https://BUCKET.s3.example.com/KEY",
 		parse: func(s *Server, v string) error { return parseLabel(&s.S3Domain, v) }},
+	{name: "buckets", parse: parseBuckets, usage: "`NAME,…` of buckets that each start creates if they are missing"},
 	{name: "rpc", value: "127.0.0.1:8892", usage: "`HOST:PORT` for other nodes; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.RPC, v) }},
 	{name: "advertise", usage: "`HOST:PORT` at which other nodes reach this one (default: the --rpc address)",
@@ -128,7 +133,7 @@ var settings = []setting{
 		usage: "use TLS and authentication, with certificates that the cluster issues and renews; the node then " +
 			"listens on all interfaces, and advertises the machine's address. The data directory stays secure",
 		parse: func(s *Server, v string) error { return parseBool(&s.Secure, v) }},
-	{name: "join-token", parse: parseJoinToken,
+	{name: "join-token", secret: true, parse: parseJoinToken,
 		usage: "`TOKEN` with which a new node joins a secure cluster; implies --secure. It may expire afterwards"},
 	{name: "tls-names", parse: parseTLSNames,
 		usage: "`NAME,…` additional DNS names and IP addresses for the certificate of --secure, as of a load balancer"},
@@ -236,6 +241,13 @@ var settings = []setting{
 	{name: "auth-tokens",
 		usage: "`FILE` of bearer tokens, from 'tiercel token create'; if set, every request needs a token",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
+	{name: "root-access-key",
+		usage: "S3 access `KEY` of an admin, instead of --auth-tokens; if set, every request needs credentials",
+		parse: func(s *Server, v string) error { s.RootAccessKey = v; return nil }},
+	{name: "root-secret-key", secret: true,
+		usage: "`SECRET` of --root-access-key, at least 16 characters. Local users can read flags, so prefer the " +
+			"environment or --config",
+		parse: func(s *Server, v string) error { s.RootSecretKey = v; return nil }},
 	{name: "keyring", usage: "`FILE` of encryption keys, from 'tiercel keyring create'; the same on every node",
 		parse: func(s *Server, v string) error { return parsePath(&s.Keyring, v) }},
 	{name: "keyring-command",

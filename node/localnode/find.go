@@ -69,8 +69,12 @@ func read(dir string, trustDir bool) (*Node, error) {
 	}
 	var n Node
 	err = yaml.NewDecoder(io.LimitReader(f, maxFileBytes)).Decode(&n)
-	if err != nil || !strings.HasPrefix(n.Server, "https://") {
+	if err != nil || !strings.HasPrefix(n.Server, "http") {
 		return nil, errors.New("it is damaged; restart the node") // the parser's error may quote the token
+	}
+	// Without TLS, only the lock shows that the port still belongs to the node.
+	if !strings.HasPrefix(n.Server, "https://") && !platform.IsLocked(f) {
+		return nil, ErrStopped
 	}
 	if n.Socket != "" {
 		err = n.fetchToken()

@@ -24,7 +24,7 @@ const FileName = "local.yaml"
 type Node struct {
 	Server     string `yaml:"server"`     // the URL for this machine
 	Advertised string `yaml:"advertised"` // the URL for other machines
-	CA         string `yaml:"tls-ca"`
+	CA         string `yaml:"tls-ca"`     // empty: the node has no CA file
 	Token      string `yaml:"token,omitempty"`
 	Socket     string `yaml:"token-socket,omitempty"` // in the file instead of Token; see Listen
 
@@ -40,8 +40,10 @@ func (n *Node) Publish(dir string) (err error) {
 	if n.Token, err = access.NewSecret(rand.Reader); err != nil {
 		return err
 	}
-	if n.CA, err = filepath.Abs(n.CA); err != nil {
-		return err
+	if n.CA != "" {
+		if n.CA, err = filepath.Abs(n.CA); err != nil {
+			return err
+		}
 	}
 	return atomicfile.Write(filepath.Join(dir, FileName), func(f *os.File) error {
 		stored := *n

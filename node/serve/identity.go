@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 
+	"tiercel/cluster/access"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/identity"
 	"tiercel/internal/trust/issuers"
@@ -18,14 +19,14 @@ type clusterAccess struct {
 	*sealing.Sealer
 }
 
-// authenticates reports whether clients need credentials.
-func (s *serving) authenticates() bool { return s.secrets.tokens != nil || s.cfg.Managed() }
-
 // openIdentity creates the node's copy of the access table.
 func (s *serving) openIdentity() {
 	cfg := identity.Config{Cluster: s.client, Env: s.env}
 	if s.secrets.tokens != nil {
 		cfg.File, cfg.FileStale = s.secrets.tokens.Table, s.secrets.tokenWatch.Stale
+	} else if s.cfg.RootAccessKey != "" {
+		root, _ := access.NewTable(nil, s.cfg.RootKey()) // package config has checked the key
+		cfg.File = func() *access.Table { return root }
 	}
 	s.identity = identity.New(cfg)
 	s.issuers = issuers.New(s.env, s.identity)
@@ -35,7 +36,7 @@ func (s *serving) openIdentity() {
 
 // awaitIdentity delays the ready line until the cluster's credentials work.
 func (s *serving) awaitIdentity(ctx context.Context) {
-	if !s.authenticates() {
+	if !s.cfg.Authenticates() {
 		return
 	}
 	if _, err := s.identity.Refresh(ctx); err != nil {
@@ -45,27 +46,28 @@ func (s *serving) awaitIdentity(ctx context.Context) {
 
 // tokenFile returns the digest of the token file, or 0 without authentication.
 func (s *serving) tokenFile() uint64 {
-	if !s.authenticates() {
+	if !s.cfg.Authenticates() {
 		return 0
 	}
 	return s.identity.File().Digest()
 }
 
-// publishLocal creates the local token of a node with authentication and mutual TLS. The node also runs without it, for
-// example on a full disk.
+// publishLocal creates the local token of a node with authentication and mutual TLS, or with a root key. The node also
+// runs without it, for example on a full disk.
 func (s *serving) publishLocal() {
 	err := localnode.Remove(s.cfg.DataDir)
 	files := certFiles(s.cfg)
 	if s.cfg.Managed() {
 		files.CA = s.cfg.ManagedCA()
 	}
-	if s.authenticates() && files.CA != "" {
+	// A root key works only for S3, so the local token is the only way to create the first token.
+	if s.cfg.Authenticates() && files.CA != "" || s.cfg.RootAccessKey != "" {
 		url := s.httpURL(s.node.Address())
 		local := &localnode.Node{Server: url, Advertised: url, CA: files.CA}
 		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.
 		names, _ := certs.Names(files.Cert)
 		for _, host := range []string{"localhost", "127.0.0.1"} {
-			if s.cfg.Managed() || slices.Contains(names, host) {
+			if files.Cert == "" || slices.Contains(names, host) {
 				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
 			}
 		}

@@ -19,7 +19,7 @@ func keyringSource(cfg config.Server) keyring.Source {
 	source := keyring.Source{
 		File: cfg.Keyring, Command: cfg.KeyringCommand, DataDir: cfg.DataDir,
 		Secrets:      []string{cfg.AuthTokens, cfg.LinkSecrets, cfg.TLSKey, cfg.Hub.Upstream.TokenFile},
-		NeedsDefault: cfg.Managed() || cfg.AuthTokens != "",
+		NeedsDefault: cfg.Authenticates(),
 	}
 	for _, disk := range cfg.Disks {
 		source.Disks = append(source.Disks, disk.Path)

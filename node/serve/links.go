@@ -17,7 +17,7 @@ type nodeLinks struct {
 
 func (s *serving) newLinks() *nodeLinks {
 	cfg := links.Config{Cluster: s.client, Env: s.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink}
-	if s.authenticates() {
+	if s.cfg.Authenticates() {
 		cfg.Policies = s.policies.All
 	}
 	return &nodeLinks{client: s.client, Service: links.New(cfg)}

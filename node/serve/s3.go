@@ -1,7 +1,9 @@
 package serve
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"syscall"
@@ -11,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/messages"
 )
 
 // listenS3 opens the port of the S3 interface. The default one may belong to another node of this machine.
@@ -56,7 +59,7 @@ func (openKeys) HasPrincipal(_, name string) bool { return name == model.Anonymo
 
 func (s *serving) serveS3() error {
 	keys, sessions := s3.Keys(openKeys{}), &sts.Sessions{Sealer: s.sealer, Rows: s.identity}
-	if s.authenticates() {
+	if s.cfg.Authenticates() {
 		keys, sessions.WebIdentity = s.identity, s.issuers.Principals
 	}
 	sessions.Keys = keys.Key
@@ -65,4 +68,22 @@ func (s *serving) serveS3() error {
 		Audit: s.auditS3, AdmitAudit: s.admitS3, WithAuthor: s.withS3Author, Watched: s.watched,
 		Sessions: sessions, Leases: s.http.Leases(), Mirror: s.mirror,
 	}))
+}
+
+// createBuckets creates those of --buckets that are missing.
+func (s *serving) createBuckets(ctx context.Context) error {
+	for _, name := range s.cfg.Buckets {
+		// Read first, so that a restart also works while the disks are full.
+		query := &messages.BucketsQuery{NamePrefix: name, Limit: 1}
+		page, err := messages.Ask(ctx, s.client, model.DefaultTenant, query)
+		if err == nil && page.Bucket(name) == nil {
+			err = s.client.ChangeBucket(ctx, &messages.ChangeBucket{
+				Tenant: model.DefaultTenant, Name: name, Row: &messages.BucketRow{}, IfVersion: new(uint64),
+			})
+		}
+		if err != nil && ctx.Err() == nil && model.CodeOf(err) != model.CodePreconditionFailed {
+			return fmt.Errorf("cannot create the bucket %s of --buckets: %w", name, err)
+		}
+	}
+	return nil
 }

@@ -147,7 +147,7 @@ func (s *serving) readAgain(what, path, changes string, err error) {
 // guard adds tokens, TLS and auditing to the HTTP configuration.
 func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	cfg.Access = clusterAccess{Directory: s.identity, Sealer: s.sealer}
-	if s.authenticates() {
+	if s.cfg.Authenticates() {
 		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
 		cfg.Issuers = s.issuers
 	}

@@ -85,6 +85,10 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	case <-s.certified:
 		s.awaitIdentity(ctx)
 		s.awaitDisks(ctx)
+		if err := s.createBuckets(ctx); err != nil {
+			return err
+		}
+		s.hasBuckets.Store(true)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		s.printJoinCommand(stdout)
@@ -151,6 +155,7 @@ type serving struct {
 	failed      chan error
 	state       atomic.Pointer[readiness]
 	once        atomic.Bool // the node has served
+	hasBuckets  atomic.Bool // those of --buckets exist
 	catchUp     catchUp
 	secrets     secrets
 	ofFiles     atomic.Pointer[[]*messages.Warning] // the last result of fileWarnings

@@ -31,7 +31,7 @@ func (s *serving) tasks() []task.Task {
 	}
 	addIf(s.cfg.Audit.Collector != "", task.Task{Name: "audit-delivery", Run: s.deliverAudit})
 	addIf(sec.managed != nil, task.Task{Name: "certificate", Run: s.renewCertificate})
-	addIf(s.authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
+	addIf(s.cfg.Authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
 	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
 	addIf(sec.local != nil && sec.local.Socket != "", task.Task{Name: "local-token", Run: sec.local.Serve})

@@ -27,7 +27,7 @@ func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
 	}
 	o.Server = node.Server
 	c.localToken = node.Token
-	if o.Authorities == nil {
+	if o.Authorities == nil && node.CA != "" {
 		o.Authorities, err = certs.Authorities(node.CA)
 	}
 	return err

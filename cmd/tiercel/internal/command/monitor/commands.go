@@ -6,6 +6,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		statusCommand(), workersCommand(), masterCommand(), jobsCommand(), eventsCommand(), replicationCommand(),
-		explainCommand(), actorsCommand(), disksCommand(), whatIfCommand(),
+		explainCommand(), actorsCommand(), disksCommand(), whatIfCommand(), readyCommand(),
 	}
 }

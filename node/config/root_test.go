@@ -1,0 +1,23 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRootKey_MistakesAreRejectedWithoutQuotingTheSecret(t *testing.T) {
+	const key, secret = "TIERCEL_ROOT_ACCESS_KEY=admin", "TIERCEL_ROOT_SECRET_KEY=hunter2-hunter2-hunter2"
+	for want, environ := range map[string][]string{
+		"root-access-key: must have":    {secret},
+		"root-secret-key: must have":    {key},
+		"root-secret-key: must have 16": {key, "TIERCEL_ROOT_SECRET_KEY=hunter2"},
+		"give only one":                 {key, secret, "TIERCEL_AUTH_TOKENS=tokens.yaml"},
+		"without TLS":                   {key, secret, "TIERCEL_S3=0.0.0.0:9000"},
+		`"Models" is not a bucket name`: {key, secret, "TIERCEL_BUCKETS=data,Models"},
+	} {
+		_, err := load(t, "", environ)
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+}
