@@ -32,7 +32,7 @@ func (c *Client) Retier(ctx context.Context, request api.RetierRequest) (api.Ret
 // Quotas returns a page of tenants with their limits and usage, or only one tenant; cursor
 // is empty at first.
 func (c *Client) Quotas(ctx context.Context, tenant, cursor string) (api.QuotaList, error) {
-	return get[api.QuotaList](ctx, c, "quota list", "/quotas", given("tenant", tenant, "cursor", cursor))
+	return get[api.QuotaList](ctx, c, "quota ls", "/quotas", given("tenant", tenant, "cursor", cursor))
 }
 
 // SetQuota sets a tenant's limit in bytes, or removes it if limitBytes is nil. It returns the tenant's limit and usage.

@@ -148,7 +148,8 @@ func CheckTenant(tenant string) error {
 	return nil
 }
 
-// IsBucketName reports whether S3 can address a directory of this name as a bucket.
+// IsBucketName reports whether a name has 3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit
+// at each end, and is no IP address.
 func IsBucketName(name string) bool {
 	other := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '.' }
 	if len(name) < 3 || len(name) > 63 || strings.Trim(name, "-.") != name || strings.ContainsFunc(name, other) {

@@ -82,7 +82,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	o = c.run("token", "revoke", "ops", "--file", file)
 	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Equal(t, "revoked ops in "+file+"\n", o.stdout)
-	assert.Contains(t, o.stderr, "'tiercel token list --file "+file+"'")
+	assert.Contains(t, o.stderr, "'tiercel token ls --file "+file+"'")
 	_, err = live.Reload()
 	require.NoError(t, err)
 	_, err = live.Table().Identify(ops, time.Now())

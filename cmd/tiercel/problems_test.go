@@ -60,7 +60,7 @@ func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"name":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
 	assert.Equal(t, "1 of 2 workers is down: east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
-		"start the workers that are down; 'tiercel workers remove WORKER' removes one that is permanently lost",
+		"start the workers that are down; 'tiercel workers rm WORKER' removes one that is permanently lost",
 		firstLines(out, 2))
 	assert.Regexp(t, `east-2 +decommissioned \(unplanned\), no heartbeat for [0-9]+h`, out)
 }

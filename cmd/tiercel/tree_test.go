@@ -42,6 +42,25 @@ func TestTree_EveryCommandSaysWhatItDoesAndShowsAnExample(t *testing.T) {
 	}
 }
 
+func TestTree_SubcommandsUseTheStandardVerbs(t *testing.T) {
+	for _, c := range tree(t) {
+		if c.Parent().HasParent() {
+			assert.NotContains(t, []string{"list", "get", "remove", "delete", "unset"}, c.Name(), c.CommandPath())
+		}
+	}
+	for line, want := range map[string]string{
+		"workers remove": "rm", "quota list": "ls", "config get": "show", "access token rm": "revoke",
+		"backup list": "ls", "jobs list": "ls",
+	} {
+		found, _, err := new(cli.App).Prepare(rootCommand()).Find(strings.Fields(line))
+		require.NoError(t, err)
+		assert.Equal(t, want, found.Name(), line)
+	}
+	c := newShell(t)
+	c.server.Say("GET /cluster/workers", said(`{"workers":[]}`))
+	assert.JSONEq(t, `{"workers":[]}`, c.must("workers", "ls", "--output", "json"))
+}
+
 // exampleCall finds one call of tiercel in a line of an example, up to the next
 // shell operator or comment.
 var exampleCall = regexp.MustCompile(`\btiercel ([^|&>#<)]*)`)

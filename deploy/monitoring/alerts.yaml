@@ -77,7 +77,7 @@ groups:
         annotations:
           summary: Workers miss their heartbeats.
           description: >-
-            Run 'tiercel workers' and start them. For one that will not return, run 'tiercel workers remove WORKER'.
+            Run 'tiercel workers' and start them. For one that will not return, run 'tiercel workers rm WORKER'.
 
       # A full quota (507) and an S3 call that Tiercel lacks (501) are no failures of the cluster.
       - alert: TiercelManyErrors
@@ -173,7 +173,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: At the pace of the last six hours, the cluster is full within three days.
-          description: Run 'tiercel quota list' to see which tenant grows. Delete files, or add capacity or a worker.
+          description: Run 'tiercel quota ls' to see which tenant grows. Delete files, or add capacity or a worker.
 
       - alert: TiercelCriticalDataLacksCopies
         expr: max by (job) (last_over_time(tiercel_cluster_debt_bytes{tier="1"}[2m])) > 0
@@ -258,7 +258,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The tenant {{ $labels.tenant }} uses more than 90 % of its quota.
-          description: Run 'tiercel quota list'. Raise the limit, or have the tenant delete files.
+          description: Run 'tiercel quota ls'. Raise the limit, or have the tenant delete files.
 
       - alert: TiercelLicenseExpires
         expr: max by (job) (last_over_time(tiercel_cluster_license_remaining_seconds[2m])) < 30 * 86400

@@ -44,7 +44,7 @@ func TestFind_SkipsAnUnsafeFile(t *testing.T) {
 	for name, replace := range map[string]func(good, path string) error{
 		"a link":   os.Symlink,
 		"a pipe":   func(_, path string) error { return syscall.Mkfifo(path, 0o600) },
-		"no TLS":   func(_, path string) error { return os.WriteFile(path, []byte("server: http://a"), 0o600) },
+		"no URL":   func(_, path string) error { return os.WriteFile(path, []byte("server: a"), 0o600) },
 		"writable": func(good, path string) error { return errors.Join(os.Rename(good, path), os.Chmod(path, 0o620)) },
 	} {
 		good, dir := t.TempDir(), t.TempDir()
@@ -78,4 +78,17 @@ func TestFind_ReportsAStoppedNodeByEitherOfItsFiles(t *testing.T) {
 		_, err := Find(dir, "")
 		require.ErrorIs(t, err, want, name)
 	}
+}
+
+func TestFind_WithoutTLSEveryDirectoryNeedsARunningNode(t *testing.T) {
+	dir, n := t.TempDir(), &Node{Server: "http://127.0.0.1:1"}
+	require.NoError(t, n.Publish(dir))
+	got, err := Find(dir, "")
+	require.NoError(t, err)
+	require.EqualExportedValues(t, n, got)
+
+	require.NoError(t, n.locked.Close())
+	got, err = Find(dir, "")
+	require.Nil(t, got)
+	require.ErrorIs(t, err, ErrStopped)
 }

@@ -82,7 +82,7 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 // load checks an entry, and reads its authority.
 func (s *secret) load(dir string) (err error) {
 	if _, err := access.HashOf(s.Token); err != nil {
-		return errors.New("token: it is not one that 'tiercel token create' has printed")
+		return errors.New("token: it is not one that 'tiercel access token create' has printed")
 	}
 	for i, text := range s.Endpoints {
 		u, ok := parseEndpoint(text)

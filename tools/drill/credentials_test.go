@@ -112,10 +112,10 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	for _, d := range doors {
 		require.True(t, procs.Until(procs.Timeout, func() bool { return d.head(leaked, "llm/a") == unknown }))
 	}
-	assert.NotContains(t, doors[0].run("access principal list"), "leaked")
+	assert.NotContains(t, doors[0].run("access principal ls"), "leaked")
 
 	doors[0].run("config set access.lease_seconds=5")
-	assert.Contains(t, doors[0].run("access key list"), kept.AccessKey) // the node has read the new lease with it
+	assert.Contains(t, doors[0].run("access key ls"), kept.AccessKey) // the node has read the new lease with it
 	c.Nodes[1].Pause()
 	c.Nodes[2].Pause()
 	require.True(t,
@@ -132,9 +132,9 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	d := frontDoor{t, strings.TrimSuffix(s.base, "/api/v1/storage"), s3At(4), admin}
 	assert.Equal(t, unknown, d.answer(leaked, "llm/a"))
 	assert.Equal(t, unknown, d.answer(kept, "llm/a"))
-	assert.Regexp(t, `leaked .* suspended`, d.run("access token list"))
+	assert.Regexp(t, `leaked .* suspended`, d.run("access token ls"))
 	assert.Equal(t, "resumed 1 token", d.run("access resume token kept"))
-	d.run("access principal delete leaked")
+	d.run("access principal rm leaked")
 	assert.Equal(t, "resumed 1 credential", d.run("access resume --all"))
 	d.run("put " + file + " /models/llm/b")
 	assert.Equal(t, works, d.answer(kept, "llm/b"))

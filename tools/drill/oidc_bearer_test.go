@@ -74,10 +74,10 @@ func TestOIDC_AServiceAccountWorksOnAllNodesUntilItsTrustIsWithdrawn(t *testing.
 	assert.Equal(t, 403, c.rest(token, "DELETE", "/issuers/"+token[:200]+"."+token[len(token)-100:]))
 	assert.Contains(t, c.run("audit --principal trainer -o json"), `"identity":"`+subject)
 
-	c.run("access principal delete trainer")
+	c.run("access principal rm trainer")
 	c.run("access token create trainer --tenant acme --role read-write")
 	c.expect(401, token)
-	assert.Contains(t, c.run("access issuer list"), "principal deleted")
+	assert.Contains(t, c.run("access issuer ls"), "principal deleted")
 
 	resp, err := p.client.Get(p.url + "/jwks")
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestOIDC_AServiceAccountWorksOnAllNodesUntilItsTrustIsWithdrawn(t *testing.
 	_, err = fmt.Fprintf(upload, "PUT /api/v1/storage/files/models/a HTTP/1.1\r\nHost: h\r\n"+
 		"Authorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s", token, 32<<20, make([]byte, 16<<20))
 	require.NoError(t, err)
-	c.run("access issuer delete k8s")
+	c.run("access issuer rm k8s")
 	response, _ := io.ReadAll(upload)
 	assert.Contains(t, string(response), "while it was in flight")
 	c.expect(401, token)

@@ -44,9 +44,9 @@ func TestOIDC_SessionsEndWithTheirIssuerOrPrincipal(t *testing.T) {
 		c.trust(p, "job-*")
 		return c.session(assume(p.token("job-1", time.Hour)))
 	}
-	c.requireEnd(session(), func() { c.doors[0].run("access issuer delete idp") })
+	c.requireEnd(session(), func() { c.doors[0].run("access issuer rm idp") })
 	c.requireEnd(session(), func() { c.trust(p, "job-2") })
-	c.requireEnd(session(), func() { c.doors[0].run("access principal delete trainer") })
+	c.requireEnd(session(), func() { c.doors[0].run("access principal rm trainer") })
 	_, err := assume(p.token("job-1", -time.Hour)).Retrieve(t.Context())
 	require.ErrorContains(t, err, "ExpiredTokenException")
 	_, err = assume(p.token("stranger", time.Hour)).Retrieve(t.Context())

@@ -236,7 +236,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 		"absent      3 workers of the catalog", "1. start " + n.Dir() + " first",
 		"2. start the workers that were not named here",
 		"tiercel recover --worker --discard-log --data-dir ITS-DIR --yes",
-		"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
+		"3. a worker of the catalog that never comes back: 'tiercel workers rm WORKER'",
 	} {
 		require.Contains(t, out, says)
 	}

@@ -200,7 +200,7 @@ func (t *trusted) verify(token *token, table *access.Table, now time.Time) ([]mo
 	}
 	if reason == nil {
 		reason = rejected("the cluster does not trust the issuer of this token; compare its claim iss with " +
-			"'tiercel access issuer list'")
+			"'tiercel access issuer ls'")
 	}
 	return nil, reason
 }

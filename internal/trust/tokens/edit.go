@@ -57,7 +57,7 @@ func remove(path, kind, name string) error {
 			return nil
 		}
 		return model.Errorf(model.CodeNotFound, op,
-			"there is no %s %q in %s; 'tiercel %[1]s list --file %[3]s' shows them", kind, name, path)
+			"there is no %s %q in %s; 'tiercel %[1]s ls --file %[3]s' shows them", kind, name, path)
 	})
 	if e, ok := errors.AsType[*model.Error](err); ok && (e.Code == model.CodeNotFound || errors.Is(e, os.ErrNotExist)) {
 		return model.Errorf(e.Code, op,

@@ -188,7 +188,7 @@ func TestEdit_KeepsWhatPeopleWroteAndChangesNothingThatIsWrong(t *testing.T) {
 	require.Len(t, table.Entries(), 1)
 	err = tokens.Remove(path, "a")
 	assert.Equal(t, model.CodeNotFound, model.CodeOf(err))
-	require.ErrorContains(t, err, "'tiercel token list --file "+path+"'")
+	require.ErrorContains(t, err, "'tiercel token ls --file "+path+"'")
 
 	require.NoError(t, os.WriteFile(path, []byte("tokens:\n  - {name: x}\n"), 0o600))
 	assert.ErrorContains(t, tokens.Add(path, entry), "must be corrected before it can be changed")

@@ -38,6 +38,15 @@ type Call struct {
 	localSkipped error // why a node of this machine could not be used
 }
 
+// synonyms are the other names under which each subcommand with a standard verb runs.
+var synonyms = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}}
+
+func addSynonyms(c *Command) {
+	if c.HasParent() && c.Parent().HasParent() {
+		c.Aliases = append(c.Aliases, synonyms[c.Name()]...)
+	}
+}
+
 // Plain completes a command that has no common flags.
 func Plain(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
 	if cmd.Args == nil {
@@ -61,6 +70,17 @@ func Plain(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comman
 // Group completes a command that only groups subcommands.
 func Group(cmd *Command, subcommands ...*Command) *Command {
 	return Plain(cmd, func(*Call) error { return missingSubcommand(cmd, nil) }, subcommands...)
+}
+
+// Listing adds the subcommand ls to a complete command that lists something when it has no subcommand.
+func Listing(cmd *Command) *Command {
+	ls := &Command{
+		Use: "ls", Short: "List them, as 'tiercel " + cmd.Name() + "' does", Long: cmd.Long,
+		Example: "  tiercel " + cmd.Name() + " ls", Args: checkArguments, RunE: cmd.RunE,
+	}
+	ls.Flags().AddFlagSet(cmd.Flags())
+	cmd.AddCommand(ls)
+	return cmd
 }
 
 // Local completes a command that has --output and calls no server.

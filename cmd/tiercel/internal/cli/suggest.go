@@ -102,7 +102,7 @@ func ExplainFlag(c *Command, err error) error {
 	}
 	if short := unknown.GetSpecifiedShortnames(); short != "" && strings.Trim(short, "0123456789") == "" {
 		if c.CommandPath() == "tiercel quota set" {
-			return fmt.Errorf("-%s: a limit cannot be negative; 'tiercel quota remove TENANT' removes a limit", short)
+			return fmt.Errorf("-%s: a limit cannot be negative; 'tiercel quota rm TENANT' removes a limit", short)
 		}
 		return fmt.Errorf("-%s is not a flag, and arguments cannot be negative numbers", short)
 	}

@@ -21,6 +21,7 @@ func (a *App) Prepare(root *Command) *Command {
 	root.FParseErrWhitelist = cobra.FParseErrWhitelist{UnknownFlags: true}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(ExplainFlag)
+	walkCommands(root, addSynonyms)
 	completeValues(root)
 	checkTopics(root)
 	return root

@@ -29,7 +29,7 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	}
 	file := filepath.Join(dir, "tokens.yaml")
 	for _, want := range []string{
-		"token create --file " + file, "token list --file " + file, "token revoke me --file " + file,
+		"token create --file " + file, "token ls --file " + file, "token revoke me --file " + file,
 		"TIERCEL_TLS_CA=" + filepath.Join(dir, "certs", "ca.crt"),
 		"TIERCEL_TOKEN=$(cat " + filepath.Join(dir, "admin.token") + ")", "https://127.0.0.1:1",
 	} {

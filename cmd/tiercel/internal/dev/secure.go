@@ -134,7 +134,7 @@ func (s *secured) more() string {
 The tokens that all nodes know are in %[1]s; make, see and revoke others:
 
   tiercel token create --file %[1]s --name me --role read-write --tenant acme
-  tiercel token list --file %[1]s
+  tiercel token ls --file %[1]s
   tiercel token revoke me --file %[1]s
 `, s.tokens)
 }

@@ -119,9 +119,9 @@ func (j *Job) next() string {
 		return ""
 	}
 	if j.DiskID != "" {
-		return fmt.Sprintf("disk %s is empty: 'tiercel disks remove %[1]s' removes it from the cluster", j.subject())
+		return fmt.Sprintf("disk %s is empty: 'tiercel disks rm %[1]s' removes it from the cluster", j.subject())
 	}
-	return fmt.Sprintf("%s is empty: 'tiercel workers remove %[1]s' removes it from the cluster, "+
+	return fmt.Sprintf("%s is empty: 'tiercel workers rm %[1]s' removes it from the cluster, "+
 		"'tiercel drain %[1]s --cancel' lets it accept new data", j.subject())
 }
 

@@ -115,7 +115,7 @@ func formatExpiry(at *api.Timestamp) string {
 
 func (k credentialKind) listCommand() *cli.Command {
 	return scopedCommand(&cli.Command{
-		Use: "list [NAME]", Aliases: []string{"ls"},
+		Use:   "ls [NAME]",
 		Short: "List " + k.title + ", without their secrets",
 		Long: "Lists the " + k.title + ` of all tenants that you manage. Those with the source "file" are in
 the token file of the responding node.`,
@@ -135,7 +135,7 @@ the token file of the responding node.`,
 
 func (k credentialKind) revokeCommand() *cli.Command {
 	return scopedCommand(&cli.Command{
-		Use:   "revoke NAME",
+		Use: "revoke NAME", Aliases: []string{"rm"},
 		Short: "Revoke a " + k.noun + " on all nodes",
 		Long: "Nodes reject the " + k.noun + ` within seconds, and end its requests in flight. A node that is cut
 off accepts it until its lease ends (access.lease_seconds). Other credentials of its
@@ -170,7 +170,7 @@ func revokePersonCommand() *cli.Command {
 		Long: `Revokes the tokens, keys, sign-ins and STS sessions of a person, and all credentials, issuers and
 mappings that go back to them through any number of delegations. Try --dry-run first.
 
-PERSON is a name from the column CREATED BY of 'tiercel access token list': ISSUER:SUBJECT,
+PERSON is a name from the column CREATED BY of 'tiercel access token ls': ISSUER:SUBJECT,
 TENANT/PRINCIPAL, or /PRINCIPAL for the cluster. The access key of an STS session ends that session.
 Also disable the person at their issuer, or remove them from the token file.`,
 		Example: "  tiercel access revoke corp:alice@example.com --dry-run\n  tiercel access revoke acme/owner",
@@ -181,7 +181,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
 		if err == nil && len(done.Revoked) == 0 {
-			c.Notef("warning: no stored credential goes back to %q; 'tiercel access token list' shows the names",
+			c.Notef("warning: no stored credential goes back to %q; 'tiercel access token ls' shows the names",
 				r.Person)
 		}
 		for _, principal := range done.Review {

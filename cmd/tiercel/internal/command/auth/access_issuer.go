@@ -18,7 +18,7 @@ func issuerCommand() *cli.Command {
 		Short: "Trust OpenID Connect providers, and map their tokens to principals",
 		Long: `The tokens of a trusted issuer work as bearer tokens, so people and jobs need no stored
 secret. These commands need an admin of the cluster.`,
-		Example: "  tiercel access issuer list",
+		Example: "  tiercel access issuer ls",
 	}, setIssuerCommand(), listIssuersCommand(), deleteIssuerCommand())
 }
 
@@ -142,10 +142,10 @@ func printIssuers(c *cli.Call, list []api.Issuer) {
 
 func listIssuersCommand() *cli.Command {
 	return cli.Client(&cli.Command{
-		Use: "list", Aliases: []string{"ls"},
+		Use:     "ls",
 		Short:   "List issuers and their mappings",
 		Long:    "Lists all issuers, and warns of those that the responding node cannot reach.",
-		Example: "  tiercel access issuer list",
+		Example: "  tiercel access issuer ls",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Issuers(c.Context())
 		return c.Show(list, err, func() { printIssuers(c, list.Issuers) })
@@ -154,10 +154,10 @@ func listIssuersCommand() *cli.Command {
 
 func deleteIssuerCommand() *cli.Command {
 	return cli.Writes(cli.Client(&cli.Command{
-		Use: "delete NAME", Aliases: []string{"rm"},
+		Use:     "rm NAME",
 		Short:   "Stop trusting an issuer",
 		Long:    "Deletes an issuer. Its tokens and STS sessions stop working within seconds. Its principals stay.",
-		Example: "  tiercel access issuer delete corp",
+		Example: "  tiercel access issuer rm corp",
 	}, func(c *cli.Call) error {
 		err := c.Conn.DeleteIssuer(c.Context(), c.Arg())
 		return c.Result(map[string]any{"name": c.Arg(), "deleted": true}, err, "deleted the issuer %s\n", c.Arg())

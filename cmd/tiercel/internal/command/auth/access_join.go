@@ -12,10 +12,10 @@ import (
 
 func joinTokenCommand() *cli.Command {
 	list := cli.Client(&cli.Command{
-		Use: "list", Aliases: []string{"ls"},
+		Use:     "ls",
 		Short:   "List join tokens, without their secrets",
 		Long:    "An expired token is listed for one more day.",
-		Example: "  tiercel access join-token list",
+		Example: "  tiercel access join-token ls",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.JoinTokens(c.Context())
 		return c.Show(list, err, func() {
@@ -25,7 +25,7 @@ func joinTokenCommand() *cli.Command {
 		})
 	})
 	revoke := cli.Client(&cli.Command{
-		Use:     "revoke NAME",
+		Use: "revoke NAME", Aliases: []string{"rm"},
 		Short:   "Revoke a join token",
 		Long:    "Nodes that have used the token stay. 'tiercel audit' lists them.",
 		Example: "  tiercel access join-token revoke first",

@@ -14,7 +14,7 @@ func principalCommand() *cli.Command {
 		Long: `A principal holds the rights that its tokens, keys and sessions share. Bucket policies
 refer to it by name.`,
 		Example: `  tiercel access principal set trainer --tenant acme --grant read:/datasets/
-  tiercel access principal list`,
+  tiercel access principal ls`,
 	}, setPrincipalCommand(), listPrincipalsCommand(), deletePrincipalCommand())
 }
 
@@ -48,10 +48,10 @@ applies to its credentials within seconds. The principal then stays until it is 
 
 func listPrincipalsCommand() *cli.Command {
 	return scopedCommand(&cli.Command{
-		Use: "list [NAME]", Aliases: []string{"ls"},
+		Use:     "ls [NAME]",
 		Short:   "List principals and their rights",
 		Long:    "Lists the principals of all tenants that you manage. It omits those of token files.",
-		Example: "  tiercel access principal list --tenant acme",
+		Example: "  tiercel access principal ls --tenant acme",
 	}, func(c *cli.Call, s tiercel.Scope) error {
 		list, err := cli.Collect(c.Conn.Principals(c.Context(), s, c.Arg()))
 		return c.Show(map[string]any{"principals": list}, err, func() {
@@ -64,11 +64,11 @@ func listPrincipalsCommand() *cli.Command {
 
 func deletePrincipalCommand() *cli.Command {
 	return scopedCommand(&cli.Command{
-		Use: "delete NAME", Aliases: []string{"rm"},
+		Use:   "rm NAME",
 		Short: "Delete a principal, and revoke its credentials",
 		Long: `Deletes a principal with its tokens and keys, and ends its sessions. Its files stay, and so do
 entries of token files. --tenant or --cluster is needed only if the name is ambiguous.`,
-		Example: "  tiercel access principal delete trainer --tenant acme",
+		Example: "  tiercel access principal rm trainer --tenant acme",
 	}, func(c *cli.Call, s tiercel.Scope) error {
 		err := c.Conn.DeletePrincipal(c.Context(), s, c.Arg())
 		return c.Result(map[string]any{"name": c.Arg(), "deleted": true}, err,

@@ -12,7 +12,7 @@ import (
 func keyCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "key",
-		Short: "Create and revoke the S3 keys in a node's token file",
+		Short: "Edit S3 keys in a node's token file, for emergencies; otherwise use 'access key'",
 		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads, which also holds the
 tokens of the HTTP API. A key is a pair: the access key identifies the client, and the
 secret key signs its requests. The server must know the secret to check a signature, so the
@@ -23,7 +23,7 @@ These commands neither see nor revoke the keys that the cluster stores: 'tiercel
 does. Rights, tenants and the cluster mean the same as for tokens ('tiercel token --help').
 Without authentication the access key and the secret key are both tiercel-dev.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
-  tiercel key list
+  tiercel key ls
   tiercel key revoke backup`,
 	}, createKeyCommand(), listKeysCommand(), revokeKeyCommand())
 }
@@ -59,6 +59,7 @@ lines that set environment variables in a shell.`,
 			})
 		}
 		c.Notef("added %s to %s", k.Name, file)
+		c.Notef(fileNote, "key")
 		if remark := k.Warning(); remark != "" {
 			c.Notef("note: %s: %s", k.Name, remark)
 		}
@@ -78,9 +79,9 @@ type shownKey struct {
 
 func listKeysCommand() *cli.Command {
 	return fileCommand(&cli.Command{
-		Use: "list", Short: "Show the keys in a file, without their secrets",
+		Use: "ls", Short: "Show the keys in a file, without their secrets",
 		Long:    "Shows the keys by name: their access keys, roles, what they are bound to and when they expire.",
-		Example: "  tiercel key list\n  tiercel key list --file /etc/tiercel/tokens.yaml --output json",
+		Example: "  tiercel key ls\n  tiercel key ls --file /etc/tiercel/tokens.yaml --output json",
 	}, func(c *cli.Call, file string) error {
 		table, err := tokens.Read(file)
 		if err != nil {
@@ -99,7 +100,8 @@ func listKeysCommand() *cli.Command {
 
 func revokeKeyCommand() *cli.Command {
 	return fileCommand(&cli.Command{
-		Use: "revoke NAME", Short: "Remove a key from the file; servers that read it reject the key within seconds",
+		Use: "revoke NAME", Aliases: []string{"rm"},
+		Short: "Remove a key from the file; servers that read it reject the key within seconds",
 		Long: `Removes the key of that name from the file. Each node reads its own copy: give the file to
 all of them. It does not revoke a key that the cluster stores: 'tiercel access key revoke' does.`,
 		Example: "  tiercel key revoke backup",

@@ -135,7 +135,7 @@ func showVersion(v keyring.Version) shownVersion {
 
 func listKeyringCommand() *cli.Command {
 	return cli.Client(&cli.Command{
-		Use: "ls [FILE]", Aliases: []string{"list"},
+		Use:   "ls [FILE]",
 		Short: "List the cluster's keys with their bytes, or those in a file",
 		Long: `Lists each version that the cluster knows, with the live content that it encrypts and its state:
 

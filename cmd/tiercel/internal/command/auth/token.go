@@ -17,6 +17,9 @@ import (
 	"tiercel/internal/trust/tokens"
 )
 
+// fileNote follows the creation of a "token" or "key".
+const fileNote = "the file is for bootstrap and emergencies; for people and jobs, use 'tiercel access %s create'"
+
 // fileCommand completes a command that reads or edits the token file.
 func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
 	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
@@ -26,7 +29,7 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 func tokenCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "token",
-		Short: "Create and revoke the bearer tokens in a node's token file",
+		Short: "Edit a node's token file, for bootstrap and emergencies; otherwise use 'access token'",
 		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads. The file holds
 only hashes; a token is shown once, when it is created. Give the same file to
 every node: servers reload it within seconds of a change, without a restart.
@@ -52,7 +55,6 @@ The format of the file, which allows no other fields:
 
 ` + audit.Help,
 		Example: `  tiercel token create --name ops --role admin --cluster
-  tiercel token create --name trainer --role read-write --tenant acme --expires 90d
   tiercel server --auth-tokens tokens.yaml
   TIERCEL_TOKEN=tiercel_… tiercel status`,
 	}, createTokenCommand(), listTokensCommand(), revokeTokenCommand(), hashTokenCommand())
@@ -97,6 +99,7 @@ the token alone to standard output. It cannot be shown again.
 			})
 		}
 		c.Notef("added %s to %s; keep the token, it is not shown again", e.Name, file)
+		c.Notef(fileNote, "token")
 		if remark := e.Warning(); remark != "" {
 			c.Notef("note: %s: %s", e.Name, remark)
 		}
@@ -184,11 +187,11 @@ func showToken(e *access.Entry) shownToken {
 
 func listTokensCommand() *cli.Command {
 	return fileCommand(&cli.Command{
-		Use: "list", Short: "Check a token file and list its tokens",
+		Use: "ls", Short: "Check a token file and list its tokens",
 		Long: `Reads the file as a server would, reports all errors in it, and shows the
 tokens by name: their roles, what they are bound to and when they expire. It shows no
 secrets.`,
-		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
+		Example: "  tiercel token ls\n  tiercel token ls --file /etc/tiercel/tokens.yaml --output json",
 	}, func(c *cli.Call, file string) error {
 		table, err := tokens.Read(file)
 		if err != nil {
@@ -222,7 +225,8 @@ func printTokens(c *cli.Call, list []shownToken) {
 
 func revokeTokenCommand() *cli.Command {
 	return fileCommand(&cli.Command{
-		Use: "revoke NAME", Short: "Remove a token from the file; servers that read it reject the token within seconds",
+		Use: "revoke NAME", Aliases: []string{"rm"},
+		Short: "Remove a token from the file; servers that read it reject the token within seconds",
 		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
 all of them, or the token stays valid on nodes with the old file. A node's audit log records
 the reload ('tiercel audit --action "reload tokens"') and later uses of the token
@@ -238,7 +242,7 @@ It does not revoke a token that the cluster stores: 'tiercel access token revoke
 // showRevoked reports the removal of a "token" or "key" from a file, and what stays valid.
 func showRevoked(c *cli.Call, kind, file string, err error) error {
 	remark := fmt.Sprintf("nodes that read %s refuse it within seconds; give the file to nodes that read another "+
-		"copy. 'tiercel %s list --file %[1]s' lists the rest. If the cluster stores a %s of this name, it stays "+
+		"copy. 'tiercel %s ls --file %[1]s' lists the rest. If the cluster stores a %s of this name, it stays "+
 		"valid until 'tiercel access %[2]s revoke %s'", file, kind, c.Arg())
 	return c.Show(map[string]any{"name": c.Arg(), "file": file, "revoked": true, "remark": remark}, err, func() {
 		fmt.Fprintf(c, "revoked %s in %s\n", c.Arg(), file)

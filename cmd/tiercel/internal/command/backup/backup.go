@@ -73,9 +73,8 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 func listBackupsCommand() *cli.Command {
 	var f targetFlags
 	cmd := cli.Client(&cli.Command{
-		Use:     "ls",
-		Aliases: []string{"list"}, // which would otherwise be taken for a FILE
-		Short:   "List the backups in a target, or those that the cluster pins",
+		Use:   "ls",
+		Short: "List the backups in a target, or those that the cluster pins",
 		Long: `With --from, lists the backups in TARGET, oldest first. That needs no cluster and no key.
 
 Otherwise it lists the backups whose content the workers still keep. 'tiercel status' shows

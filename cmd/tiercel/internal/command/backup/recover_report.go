@@ -106,7 +106,7 @@ func dirNames(dirs []recovery.DirReport) string {
 }
 
 // neverAgain is the last step wherever workers of the catalog may be gone.
-const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. " +
+const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers rm WORKER'. " +
 	"Until it returns, files that only it\n" +
 	"holds answer 503; with --force they are lost. New, empty nodes may join at any time"
 

@@ -28,7 +28,7 @@ func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {
 		{"some are elsewhere", recovery.Report{Generation: 2, Dirs: dirs[:1], Absent: []model.NodeID{"n-1"}},
 			[]string{
 				"2. start the workers that were not named here", oldVoter,
-				"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
+				"3. a worker of the catalog that never comes back: 'tiercel workers rm WORKER'",
 			}, []string{"when it is ready"}},
 		{"one worker", recovery.Report{Dirs: dirs[1:2]},
 			[]string{"1. make sure that the cluster runs", "2. start /b with --join"}, []string{"first,", "any order"}},

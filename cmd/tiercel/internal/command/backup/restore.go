@@ -28,7 +28,7 @@ backup FILE, one generation higher. Then:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
    The workers' volumes are matched with the catalog. A --secure cluster gets a new CA: its
    nodes need 'tiercel access join-token create --rejoin', and clients the new tls/ca.crt;
-3. remove workers that will not return: 'tiercel workers remove WORKER', with --force
+3. remove workers that will not return: 'tiercel workers rm WORKER', with --force
    to give up the data that only they hold. New, empty nodes may join at any time.
 
 The catalog is as it was when the backup was made. For later changes this means:

@@ -21,7 +21,7 @@ func configCommand() *cli.Command {
 		Short: "Show the configuration of the cluster and change it",
 		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It applies to all
 nodes, is kept in the log, and can be changed while they run: 'config keys' lists the keys,
-'config get' reads one value, 'config set' changes some. The version is the index in the log
+'config show KEY' reads one value, 'config set' changes some. The version is the index in the log
 of the last change.
 
 The configuration of one node is separate. It comes from the flags of 'tiercel server', the
@@ -30,20 +30,21 @@ environment (TIERCEL_…) and a YAML file, which 'config example' prints with co
 Changes are recorded in the audit log of the node that received
 them (audit/audit.log in its data directory). Run 'tiercel audit --action config' to
 see them, and 'tiercel audit --help' for more about that log.`,
-		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n" +
+		Example: "  tiercel config\n  tiercel config keys\n  tiercel config show placement.weights.latency\n" +
 			"  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
-	}, showConfig, showConfigCommand(), getConfigCommand(), setConfigCommand(), configKeysCommand(),
+	}, showConfig, showConfigCommand(), setConfigCommand(), configKeysCommand(),
 		configExampleCommand())
 }
 
-func getConfigCommand() *cli.Command {
+func showConfigCommand() *cli.Command {
 	return cli.Client(&cli.Command{
-		Use:   "get [KEY]",
-		Short: "Show the configuration, or the exact value of one KEY",
+		Use:     "show [KEY]",
+		Aliases: []string{"get"},
+		Short:   "Show the configuration, or the exact value of one KEY",
 		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. A note marks
 values that have no effect at the current licence level; for one KEY it goes to standard
 error. 'tiercel config keys' lists the keys.`,
-		Example:           "  tiercel config get\n  tiercel config get disk.warn_used_share",
+		Example:           "  tiercel config show\n  tiercel config show disk.warn_used_share",
 		ValidArgsFunction: completeConfigKeys(""),
 	}, showConfig)
 }

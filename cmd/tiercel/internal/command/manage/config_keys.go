@@ -8,16 +8,6 @@ import (
 	"tiercel/node/config"
 )
 
-func showConfigCommand() *cli.Command {
-	return cli.Client(&cli.Command{
-		Use:   "show",
-		Short: "Show the configuration of the cluster",
-		Long: `Shows every key of the cluster's configuration with its value, and its version: the log
-index of the last change. 'tiercel config keys' explains the keys.`,
-		Example: "  tiercel config show\n  tiercel config show --output json | jq .placement",
-	}, showConfig)
-}
-
 func configKeysCommand() *cli.Command {
 	return cli.Local(&cli.Command{
 		Use:   "keys",

@@ -26,10 +26,10 @@ func drainCommand() *cli.Command {
 		Use:   "drain DISK|WORKER|HOST",
 		Short: "Empty a disk, a worker or a whole host, so that it can be removed",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
-elsewhere. When the worker is empty, 'tiercel workers remove' removes it permanently.
+elsewhere. When the worker is empty, 'tiercel workers rm' removes it permanently.
 --cancel lets it accept new data again; moved copies do not move back.
 
-WORKER:PATH or the id of a disk drains only that disk; 'tiercel disks remove' removes it.
+WORKER:PATH or the id of a disk drains only that disk; 'tiercel disks rm' removes it.
 The name of a host drains all its workers. If a worker has the same name, add --host.
 For a reboot, use 'tiercel maintenance' instead.
 

@@ -23,7 +23,6 @@ To move the writes while both clusters run, use 'switch'. If the source is lost,
   tiercel dev --sites 2       # two linked clusters to try it on`,
 	}, listLinks, cli.Client(&cli.Command{
 		Use:     "ls",
-		Aliases: []string{"list"},
 		Short:   "List the links of this cluster",
 		Long:    "Lists the links of this cluster. LAG is the age of the oldest change that may not have arrived.",
 		Example: "  tiercel link ls",
@@ -70,7 +69,8 @@ This cluster makes all connections, also after the roles have changed. Name seve
 endpoints, so that the link works while one node is down.
 
 If the other cluster requires tokens, create one there with
-'tiercel token create --role link'. Give it to every node of this cluster in the file of
+'tiercel access token create NAME --role link'.
+Give it to every node of this cluster in the file of
 'tiercel server --link-secrets':
 
   secrets:
@@ -142,9 +142,8 @@ the link was added. For other directories or another mode, remove the link and a
 
 func removeLinkCommand() *cli.Command {
 	return cli.Client(&cli.Command{
-		Use:     "rm LINK",
-		Aliases: []string{"remove"},
-		Short:   "Remove a link; all files stay",
+		Use:   "rm LINK",
+		Short: "Remove a link; all files stay",
 		Long: `Removes a link. All files stay and become writable; changes that were not sent yet are never
 sent. In the cluster in which the link was added, this removes the other cluster's end, too.`,
 		Example: "  tiercel link rm west",

@@ -166,7 +166,6 @@ func awaitWorkers(c *cli.Call, wait time.Duration) {
 func listMaintenanceCommand() *cli.Command {
 	return cli.Client(&cli.Command{
 		Use:     "ls",
-		Aliases: []string{"list"},
 		Short:   "List the hosts in maintenance",
 		Long:    "Shows when each maintenance ends, how many workers are up, and whether a stop is safe now.",
 		Example: "  tiercel maintenance ls",

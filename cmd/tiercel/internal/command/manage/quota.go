@@ -28,20 +28,20 @@ A write that would exceed it is refused and leaves nothing behind. A write that 
 than 8 MiB is checked before its body is read, and its length is then RESERVED. A smaller
 write is checked when it has arrived, and a write of unknown length after every 8 MiB.
 Without a subcommand, this lists all tenants.`,
-		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n" +
+		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota rm research\n" +
 			"  tiercel quota verify",
 	}, listQuotas, listQuotasCommand(), setQuotaCommand(), removeQuotaCommand(), verifyQuotasCommand())
 }
 
 func listQuotasCommand() *cli.Command {
 	return cli.Client(&cli.Command{
-		Use:   "list [TENANT]",
+		Use:   "ls [TENANT]",
 		Short: "Show limits and usage of all tenants, or of one",
 		Long: `Shows every tenant that has files or a limit. If TENANT has neither, and no write in flight,
 the exit status is 1. RESERVED is the space held for in-flight writes. FULL is when usage
 will reach the limit at its current trend; it is - if usage is not growing or the current
 master has too few samples.`,
-		Example: "  tiercel quota list\n  tiercel quota list research --output json",
+		Example: "  tiercel quota ls\n  tiercel quota ls research --output json",
 	}, listQuotas)
 }
 
@@ -57,7 +57,7 @@ func listQuotas(c *cli.Call) error {
 	}))
 	if err == nil && tenant != "" && (len(quotas) == 0 || nothingOf(&quotas[0])) {
 		return model.Errorf(model.CodeNotFound, "", "tenant %s was not found: "+
-			"it has no files, no limit and no writes in flight; list all with 'tiercel quota list', "+
+			"it has no files, no limit and no writes in flight; list all with 'tiercel quota ls', "+
 			"or limit it with 'tiercel quota set %s SIZE'", tenant, tenant)
 	}
 	return c.Show(map[string]any{"quotas": quotas}, err, func() { printQuotas(c, quotas) })
@@ -129,10 +129,10 @@ files yet.`,
 func removeQuotaCommand() *cli.Command {
 	var onlyFiles bool
 	cmd := cli.Client(&cli.Command{
-		Use:     "remove TENANT",
+		Use:     "rm TENANT",
 		Short:   "Remove the limits of a tenant",
 		Long:    "Removes the limits of a tenant; its files stay. A tenant without one is left as it is.",
-		Example: "  tiercel quota remove research\n  tiercel quota remove research --files",
+		Example: "  tiercel quota rm research\n  tiercel quota rm research --files",
 	}, func(c *cli.Call) (err error) {
 		if err := checkTenantArgument(c.Args[0]); err != nil {
 			return err

@@ -5,7 +5,8 @@ import "tiercel/cmd/tiercel/internal/cli"
 // Commands returns the commands of this package.
 func Commands() []*cli.Command {
 	return []*cli.Command{
-		statusCommand(), workersCommand(), masterCommand(), jobsCommand(), eventsCommand(), replicationCommand(),
-		explainCommand(), actorsCommand(), disksCommand(), whatIfCommand(), readyCommand(),
+		statusCommand(), cli.Listing(workersCommand()), masterCommand(), cli.Listing(jobsCommand()), eventsCommand(),
+		replicationCommand(), explainCommand(), actorsCommand(), cli.Listing(disksCommand()), whatIfCommand(),
+		readyCommand(),
 	}
 }

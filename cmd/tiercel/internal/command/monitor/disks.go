@@ -168,14 +168,14 @@ new data immediately; 'tiercel rebalance' also moves old data to it.`,
 func removeDiskCommand() *cli.Command {
 	var force bool
 	cmd := cli.Client(&cli.Command{
-		Use:   "remove DISK",
+		Use:   "rm DISK",
 		Short: "Permanently remove a disk from the cluster",
 		Long: `Permanently removes a disk, which is given as WORKER:PATH or by its id. Empty it first with
 'tiercel drain'. The command is refused while the disk holds the only verified copy of any
 live data. --force removes it anyway, unless it is healthy, and reports how much is lost.
 The disk is not erased.
 If the worker's settings name the disk, delete it there, too.`,
-		Example: "  tiercel disks remove store-2:/mnt/e",
+		Example: "  tiercel disks rm store-2:/mnt/e",
 	}, func(c *cli.Call) error {
 		warnings, err := removeOrForce(force, func(force bool) error {
 			return c.Conn.RemoveDisk(c.Context(), c.Args[0], force)

@@ -167,7 +167,7 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), cli.Count(len(workers), "worker"), are,
 			strings.Join(down, "; "))
 		t.remedy = "start the workers that are down; " +
-			"'tiercel workers remove WORKER' removes one that is permanently lost"
+			"'tiercel workers rm WORKER' removes one that is permanently lost"
 	}
 	if unchecked {
 		t.what = strings.TrimSuffix("there is no master; "+t.what, "; ")
@@ -246,7 +246,7 @@ func (w *worker) print(out io.Writer) {
 func removeWorkerCommand() *cli.Command {
 	var force bool
 	cmd := cli.Client(&cli.Command{
-		Use:   "remove WORKER",
+		Use:   "rm WORKER",
 		Short: "Permanently remove a worker from the cluster",
 		Long: `Permanently removes a worker from the cluster: its id is rejected from then on, and its
 process stops when it learns of the removal. Empty it first with 'tiercel drain'. The
@@ -256,7 +256,7 @@ printed as warnings.
 
 A drain does not move the worker's audit log. Unless a collector has the records, copy
 audit/ from its data directory before you erase the disk.`,
-		Example: "  tiercel workers remove store-2",
+		Example: "  tiercel workers rm store-2",
 	}, func(c *cli.Call) error {
 		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
 		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
