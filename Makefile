@@ -363,22 +363,31 @@ HOST_ARCH   := $(shell go env GOHOSTARCH)
 ARCH        ?= $(HOST_ARCH)
 MAINTAINER  ?= $(shell git log -1 --format='%an <%ae>')
 COMMIT_TIME ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
-.PHONY: packages image-push packages-test FORCE
+PLATFORMS   := linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64
+.PHONY: packages release image-push packages-test FORCE
 
-bin/linux-%/tiercel: FORCE
-	GOOS=linux GOARCH=$* go build -ldflags "-s -w $(STAMP)" -o $@ ./cmd/tiercel
+$(PLATFORMS:%=bin/%/tiercel): bin/%/tiercel: FORCE
+	GOOS=$(subst -, GOARCH=,$*) go build -ldflags "-s -w $(STAMP)" -o $@ ./cmd/tiercel
+
+# Packages the programs among a target's prerequisites, and writes the checksums of all files in bin/dist.
+PACKAGE = go -C deploy/packages run . -dir ../../bin/dist -version "$(VERSION)" -time $(COMMIT_TIME) \
+	-maintainer "$(MAINTAINER)" -native ../../bin/tiercel $(addprefix ../../,$(filter bin/%,$^)) && ls -1sh bin/dist
 
 packages: build $(ARCH:%=bin/linux-%/tiercel)
 	rm -rf bin/dist
-	go -C deploy/packages run . -dir ../../bin/dist -version "$(VERSION)" -time $(COMMIT_TIME) \
-		-maintainer "$(MAINTAINER)" -native ../../bin/tiercel $(ARCH:%=../../bin/linux-%/tiercel)
-	@ls -1sh bin/dist
+	$(PACKAGE)
+
+# All files of a release. The same commit gives the same bytes with the same versions of Go, setuptools and wheel.
+release: build $(PLATFORMS:%=bin/%/tiercel)
+	rm -rf bin/dist
+	PYTHON='$(PYTHON)' SOURCE_DATE_EPOCH=$(COMMIT_TIME) deploy/packages/wheel.sh bin/dist
+	$(PACKAGE)
 
 image-push:
 	go -C deploy/packages run . -dir ../../bin/dist -push "$(or $(IMAGE),$(error set IMAGE=REGISTRY/NAME:TAG))"
 
 packages-test: bin/linux-$(HOST_ARCH)/tiercel
-	@for tool in lintian rpm shellcheck systemd-analyze curl; do \
+	@for tool in lintian rpm shellcheck systemd-analyze curl unzip; do \
 		command -v $$tool >/dev/null || { $(MISSING) "packages" "$$tool"; exit; }; \
 	done; \
 	skip=; deploy/packages/testdata/sandbox.sh "$(CURDIR)/bin" true 2>/dev/null || { skip=TestAsRoot; \

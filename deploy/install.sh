@@ -41,6 +41,7 @@ suffix() {
 	case $(uname -sm) in
 	'Linux x86_64') arch=amd64 ;;
 	'Linux aarch64') arch=arm64 ;;
+	Darwin*) fail "on macOS, unpack tiercel_*_darwin_*.tar.gz instead" ;;
 	*) fail "there are no packages for $(uname -sm); build from source with 'make build'" ;;
 	esac
 	if [ -n "$prefix" ]; then

@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"errors"
 	"fmt"
@@ -28,8 +29,28 @@ func (r release) writeArchive(p program) error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("tiercel_%s_linux_%s.tar.gz", r.packageVersion(), p.arch)
+	name := fmt.Sprintf("tiercel_%s_%s_%s.tar.gz", r.packageVersion(), p.system, p.arch)
 	return os.WriteFile(filepath.Join(r.dir, name), archive, 0o644)
+}
+
+// writeZip is writeArchive for Windows.
+func (r release) writeZip(p program) error {
+	var out bytes.Buffer
+	archive := zip.NewWriter(&out)
+	for _, e := range []entry{{name: "tiercel.exe", content: p.content}, {name: noticesName, content: r.notices}} {
+		file, err := archive.CreateHeader(&zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: r.time})
+		if err != nil {
+			return err
+		}
+		if _, err := file.Write(e.content); err != nil {
+			return err
+		}
+	}
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	name := fmt.Sprintf("tiercel_%s_%s_%s.zip", r.packageVersion(), p.system, p.arch)
+	return os.WriteFile(filepath.Join(r.dir, name), out.Bytes(), 0o644)
 }
 
 func (r release) tarGzip(entries []entry) ([]byte, error) {

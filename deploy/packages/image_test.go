@@ -42,9 +42,14 @@ func TestPush_ARegistryServesEveryArchitectureUnderOneTag(t *testing.T) {
 	}
 }
 
-func TestAsRoot_TheImageRunsFromItsUnpackedLayers(t *testing.T) {
-	t.Parallel()
-	tag, err := name.NewTag("tiercel:v1.0.0")
+// container is an unpacked image.
+type container struct {
+	v1.Config
+	root string
+}
+
+func unpackImage(t *testing.T, reference string) container {
+	tag, err := name.NewTag(reference)
 	require.NoError(t, err)
 	image, err := tarball.ImageFromPath(only(t, built.dir, "*"+imageSuffix), &tag)
 	require.NoError(t, err)
@@ -57,16 +62,22 @@ func TestAsRoot_TheImageRunsFromItsUnpackedLayers(t *testing.T) {
 
 	file, err := image.ConfigFile()
 	require.NoError(t, err)
-	config := file.Config
-	require.Equal(t, "65532:65532", config.User)
-	inImage := func(args ...string) *exec.Cmd {
-		cmd := command(t, config.Entrypoint[0], slices.Concat(config.Entrypoint[1:], args)...)
-		cmd.Env, cmd.Dir, cmd.Stderr = config.Env, "/", t.Output()
-		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: 65532, Gid: 65532}}
-		return cmd
-	}
+	require.Equal(t, "65532:65532", file.Config.User)
+	return container{file.Config, root}
+}
 
-	node := inImage(append(config.Cmd, "--http=127.0.0.1:0", "--rpc=127.0.0.1:0", "--s3=off")...)
+// command returns a call of the entry point.
+func (c container) command(t *testing.T, args ...string) *exec.Cmd {
+	cmd := command(t, c.Entrypoint[0], slices.Concat(c.Entrypoint[1:], args)...)
+	cmd.Env, cmd.Dir, cmd.Stderr = c.Env, "/", t.Output()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: c.root, Credential: &syscall.Credential{Uid: 65532, Gid: 65532}}
+	return cmd
+}
+
+func TestAsRoot_TheImageRunsFromItsUnpackedLayers(t *testing.T) {
+	t.Parallel()
+	c := unpackImage(t, "tiercel:v1.0.0")
+	node := c.command(t, append(c.Cmd, "--http=127.0.0.1:0", "--rpc=127.0.0.1:0", "--s3=off")...)
 	node.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID // in a container the node is process 1
 	stdout, err := node.StdoutPipe()
 	require.NoError(t, err)
@@ -76,13 +87,13 @@ func TestAsRoot_TheImageRunsFromItsUnpackedLayers(t *testing.T) {
 	_, err = fmt.Fscanf(bufio.NewReader(stdout), "ready http=%s", &address)
 	require.NoError(t, err)
 
-	put := inImage("put", "--server", "http://"+address, "-", "/models/a")
+	put := c.command(t, "put", "--server", "http://"+address, "-", "/models/a")
 	put.Stdin = strings.NewReader("weights")
 	require.NoError(t, put.Run())
-	content, err := inImage("get", "--server", "http://"+address, "/models/a", "-").Output()
+	content, err := c.command(t, "get", "--server", "http://"+address, "/models/a", "-").Output()
 	require.NoError(t, err)
 	require.Equal(t, "weights", string(content))
-	require.FileExists(t, root+"/var/lib/tiercel/node.yaml")
+	require.FileExists(t, c.root+"/var/lib/tiercel/node.yaml")
 	require.NoError(t, node.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, node.Wait())
 }

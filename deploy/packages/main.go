@@ -24,7 +24,7 @@ func main() {
 	case *target != "":
 		err = push(r.dir, *target)
 	case r.dir == "" || r.native == "" || r.maintainer == "" || flag.NArg() == 0:
-		err = errors.New("give -dir, -version, -maintainer, -native and one program for each architecture")
+		err = errors.New("give -dir, -version, -maintainer, -native and one program for each platform")
 	default:
 		err = r.build(flag.Args())
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"debug/elf"
+	"debug/macho"
+	"debug/pe"
 	"errors"
 	"fmt"
 	"os"
@@ -30,9 +32,10 @@ type release struct {
 	notices    []byte // content of noticesFile; build reads it
 }
 
-// program is Tiercel, built for one architecture.
+// program is Tiercel, built for one platform.
 type program struct {
 	path    string
+	system  string // as GOOS
 	arch    string // as GOARCH
 	content []byte
 }
@@ -40,7 +43,7 @@ type program struct {
 // validVersion matches the versions that can be the tag of an image and, converted, the version of a package.
 var validVersion = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z.-]{0,63}$`)
 
-// build writes the packages of each program, the install script and SHA256SUMS.
+// build writes the packages of each program, the install script, the Compose file and SHA256SUMS.
 func (r release) build(programs []string) error {
 	if !validVersion.MatchString(r.version) {
 		return fmt.Errorf("version %q must be 1 to 64 letters, digits, dots and dashes, such as v1.2.3", r.version)
@@ -61,8 +64,15 @@ func (r release) build(programs []string) error {
 		if err != nil {
 			return err
 		}
-		err = errors.Join(r.writePackage("deb", p, help), r.writePackage("rpm", p, help),
-			r.writeArchive(p), r.writeImage(p))
+		switch p.system {
+		case "linux":
+			err = errors.Join(r.writePackage("deb", p, help), r.writePackage("rpm", p, help),
+				r.writeArchive(p), r.writeImage(p))
+		case "darwin":
+			err = r.writeArchive(p)
+		case "windows":
+			err = r.writeZip(p)
+		}
 		if err != nil {
 			return err
 		}
@@ -74,24 +84,40 @@ func (r release) build(programs []string) error {
 	if err := os.WriteFile(filepath.Join(r.dir, "install.sh"), script, 0o755); err != nil {
 		return err
 	}
+	if err := r.writeCompose(); err != nil {
+		return err
+	}
 	return writeChecksums(r.dir)
 }
 
-// readProgram takes the architecture from the file itself, so that no package can be mislabelled.
-func readProgram(path string) (program, error) {
-	content, err := os.ReadFile(path)
+// writeCompose writes the Compose file with the tag of this release's image.
+func (r release) writeCompose() error {
+	text, err := os.ReadFile("../compose.yaml")
 	if err != nil {
-		return program{}, err
+		return err
 	}
-	file, err := elf.NewFile(bytes.NewReader(content))
-	if err != nil {
-		return program{}, fmt.Errorf("%s is not a Linux program: %w", path, err)
+	text = bytes.ReplaceAll(text, []byte("tiercel:VERSION"), []byte("tiercel:"+r.version))
+	return os.WriteFile(filepath.Join(r.dir, "compose.yaml"), text, 0o644)
+}
+
+// readProgram takes the platform from the file itself, so that no package can be mislabelled.
+func readProgram(path string) (p program, err error) {
+	p.path = path
+	if p.content, err = os.ReadFile(path); err != nil {
+		return p, err
 	}
-	arch, ok := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[file.Machine]
-	if !ok {
-		return program{}, fmt.Errorf("%s is built for %s; only amd64 and arm64 are packaged", path, file.Machine)
+	content := bytes.NewReader(p.content)
+	if f, err := elf.NewFile(content); err == nil {
+		p.system, p.arch = "linux", map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
+	} else if f, err := macho.NewFile(content); err == nil {
+		p.system, p.arch = "darwin", map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu]
+	} else if f, err := pe.NewFile(content); err == nil && f.Machine == pe.IMAGE_FILE_MACHINE_AMD64 {
+		p.system, p.arch = "windows", "amd64"
 	}
-	return program{path, arch, content}, nil
+	if p.arch == "" {
+		return p, fmt.Errorf("%s is not a program for Linux or macOS on amd64 or arm64, or for Windows on amd64", path)
+	}
+	return p, nil
 }
 
 // writeChecksums lists all files of dir in the format of sha256sum.

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"debug/elf"
+	"debug/macho"
+	"debug/pe"
 	"encoding/binary"
 	"log"
 	"os"
@@ -62,15 +64,21 @@ func only(t *testing.T, dir, pattern string) string {
 	return paths[0]
 }
 
-// tinyRelease builds a release for amd64 and arm64 whose programs are bare ELF headers, and returns its directory.
+// tinyRelease builds a release for four platforms whose programs are bare headers, and returns its directory.
 func tinyRelease(t *testing.T) string {
 	t.Helper()
 	r := built
 	r.dir, r.native = t.TempDir(), "testdata/usage.sh"
 	var programs []string
-	for _, machine := range []elf.Machine{elf.EM_X86_64, elf.EM_AARCH64} {
-		header, err := binary.Append(nil, binary.LittleEndian,
-			elf.Header64{Ident: [16]byte{0x7f, 'E', 'L', 'F', 2, 1, 1}, Machine: uint16(machine), Version: 1})
+	ident := [16]byte{0x7f, 'E', 'L', 'F', 2, 1, 1}
+	for _, fields := range []any{
+		elf.Header64{Ident: ident, Machine: uint16(elf.EM_X86_64), Version: 1},
+		elf.Header64{Ident: ident, Machine: uint16(elf.EM_AARCH64), Version: 1},
+		macho.FileHeader{Magic: macho.Magic64, Cpu: macho.CpuArm64},
+		pe.FileHeader{Machine: pe.IMAGE_FILE_MACHINE_AMD64},
+	} {
+		header := make([]byte, 128)
+		_, err := binary.Encode(header, binary.LittleEndian, fields)
 		require.NoError(t, err)
 		path := filepath.Join(t.TempDir(), "tiercel")
 		require.NoError(t, os.WriteFile(path, header, 0o700))
@@ -82,15 +90,18 @@ func tinyRelease(t *testing.T) string {
 
 func TestRelease_HasEveryFormatForEveryArchitectureAndIsReproducible(t *testing.T) {
 	dir := tinyRelease(t)
-	require.Equal(t, `install.sh: OK
+	require.Equal(t, `compose.yaml: OK
+install.sh: OK
 tiercel-1.0.0-1.aarch64.rpm: OK
 tiercel-1.0.0-1.x86_64.rpm: OK
 tiercel_1.0.0_amd64.deb: OK
 tiercel_1.0.0_amd64.image.tar: OK
 tiercel_1.0.0_arm64.deb: OK
 tiercel_1.0.0_arm64.image.tar: OK
+tiercel_1.0.0_darwin_arm64.tar.gz: OK
 tiercel_1.0.0_linux_amd64.tar.gz: OK
 tiercel_1.0.0_linux_arm64.tar.gz: OK
+tiercel_1.0.0_windows_amd64.zip: OK
 `, run(t, "env", "-C", dir, "LC_ALL=C", "sha256sum", "--check", "SHA256SUMS"))
 	run(t, "diff", "-r", dir, tinyRelease(t))
 }
@@ -100,6 +111,7 @@ func TestRelease_EveryFormatHasTheThirdPartyNotices(t *testing.T) {
 	dir := tinyRelease(t)
 	for pattern, check := range map[string]string{
 		"*amd64.tar.gz":    `tar -xzOf "$1" ` + noticesName + ` | cmp - "$2"`,
+		"*.zip":            `unzip -p "$1" ` + noticesName + ` | cmp - "$2"`,
 		"*amd64.deb":       `dpkg-deb --fsys-tarfile "$1" | tar -xO ./` + installed + ` | cmp - "$2"`,
 		"*amd64.image.tar": `tar -xOf "$1" --wildcards '*.tar.gz' | tar -xzO ` + installed + ` | cmp - "$2"`,
 		"*x86_64.rpm":      `rpm -qp --dump "$1" | grep "^/` + installed + ` .* $(sha256sum <"$2" | cut -c-64) "`,
