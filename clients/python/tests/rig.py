@@ -61,6 +61,7 @@ class Node:
             with open(os.path.join(self.dir, "log")) as log_text:
                 raise RuntimeError("the node did not start: " + log_text.read()[-2000:])
         self.http, self.rpc = (re.findall(rf" {name}=(\S+)", line)[0] for name in ("http", "rpc"))
+        self.s3 = "".join(re.findall(r" s3=(\S+)", line))
 
     def kill(self) -> None:
         """kill -9"""

@@ -1,0 +1,139 @@
+"""Real clients reach three secure nodes through HAProxy with deploy/haproxy.cfg, while one of the nodes dies."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import ssl
+import subprocess
+import sys
+import threading
+import time
+
+import boto3
+import botocore.config
+import httpx
+import pytest
+import rig
+
+MIB = 1 << 20
+FRONT = "127.0.0.100"  # the nodes' certificates cover it only through --tls-names
+
+PUSH_AND_LOAD = """
+import filecmp, sys
+from huggingface_hub import HfApi
+from huggingface_hub.utils._runtime import is_xet_available
+
+assert is_xet_available() == (sys.argv[1] == "xet")
+api, repo = HfApi(), "acme/" + sys.argv[1]
+api.create_repo(repo, exist_ok=True)
+commit = api.upload_file(repo_id=repo, path_or_fileobj="weights.bin", path_in_repo="weights.bin").oid
+for revision in ("main", commit):
+    copy = api.hf_hub_download(repo, "weights.bin", revision=revision, force_download=True)
+    assert filecmp.cmp(copy, "weights.bin", shallow=False)
+"""
+
+
+def run(*command, **options):
+    return subprocess.check_output(command, text=True, timeout=2 * rig.PATIENCE_SECONDS, **options).strip()
+
+
+def wait_for(condition):
+    deadline = time.monotonic() + rig.PATIENCE_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+
+
+class Site:
+    def __init__(self, stack, folder):
+        self.folder, self.nodes = folder, []
+        (folder / "license").write_text(run(rig.BINARY, "license", "issue", "--level", "enterprise"))
+        flags = ["--secure", "--license", str(folder / "license")]
+        for host in "abc":
+            self.nodes.append(rig.Node("--host", host, "--s3", "127.0.0.1:0", "--tls-names", FRONT, *flags))
+            stack.callback(self.nodes[-1].close)
+            flags = self.admin("access join-token create").split()[2:]
+        wait_for(lambda: sorted(self.roles().values()) == ["master", "voter", "voter"])
+        self.ca = f"{self.nodes[0].dir}/data/tls/ca.crt"
+        self.token = self.admin("access token create pusher --role read-write")
+        self.key = json.loads(self.admin("access key create loader --role read-write -o json"))
+        self.start_haproxy(stack)
+
+    def admin(self, line):
+        return run(rig.BINARY, *line.split(), env={"TIERCEL_DATA_DIR": f"{self.nodes[0].dir}/data"})
+
+    def roles(self):
+        return {w["address"]: w["role"] for w in json.loads(self.admin("workers -o json"))["workers"]}
+
+    def start_haproxy(self, stack):
+        text = (pathlib.Path(__file__).parents[4] / "deploy/haproxy.cfg").read_text()
+        text = re.sub(r"(user|group) haproxy", "", text).replace("/etc/haproxy/tiercel-ca.crt", self.ca)
+        for number, node in enumerate(self.nodes, 1):
+            text = text.replace(f"10.0.0.{number}:8880", node.http).replace(f"10.0.0.{number}:8890", node.s3)
+        (self.folder / "haproxy.cfg").write_text(text.replace("bind :", f"bind {FRONT}:1"))
+        self.api, self.s3 = f"https://{FRONT}:18880", f"https://{FRONT}:18890"
+        proxy = stack.enter_context(subprocess.Popen(["/usr/sbin/haproxy", "-f", self.folder / "haproxy.cfg"]))
+        stack.callback(proxy.kill)
+        wait_for(lambda: subprocess.call([rig.BINARY, "ready", "--server", self.api, "--tls-ca", self.ca]) == 0)
+
+    def new_file(self, size):
+        content = os.urandom(size)
+        (self.folder / "weights.bin").write_bytes(content)
+        return content
+
+    def use_hub_and_command_line(self):
+        env = dict(os.environ, HF_ENDPOINT=self.api + "/hub", HF_TOKEN=self.token, SSL_CERT_FILE=self.ca)
+        for protocol in ("xet", "lfs"):
+            content = self.new_file(20 * MIB)
+            env["HF_HUB_DISABLE_XET"] = str(int(protocol == "lfs"))
+            run(sys.executable, "-c", PUSH_AND_LOAD, protocol, env=env, cwd=self.folder)
+        # A client need not be able to reach the nodes, so no redirect may lead to one.
+        with httpx.Client(verify=self.tls(), headers={"Authorization": "Bearer " + self.token}) as http:
+            got = http.get(self.api + "/hub/acme/lfs/resolve/main/weights.bin", follow_redirects=True, timeout=None)
+        assert got.content == content and {step.url.host for step in (*got.history, got)} == {FRONT}
+        env = {"TIERCEL_SERVER": self.api, "TIERCEL_TLS_CA": self.ca, "TIERCEL_TOKEN": self.token}
+        run(rig.BINARY, "get", "/models/acme/lfs/weights.bin", "copy", env=env, cwd=self.folder)
+        assert (self.folder / "copy").read_bytes() == content
+
+    def tls(self):
+        return ssl.create_default_context(cafile=self.ca)
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    monkeypatch.setenv("no_proxy", "*")
+    monkeypatch.setenv("NO_PROXY", FRONT)
+    with contextlib.ExitStack() as stack:
+        yield Site(stack, tmp_path)
+
+
+def test_clients_work_through_haproxy_while_the_master_dies(site):
+    site.use_hub_and_command_line()
+    s3 = boto3.client(
+        "s3",
+        endpoint_url=site.s3,
+        verify=site.ca,
+        aws_access_key_id=site.key["access_key"],
+        aws_secret_access_key=site.key["secret_key"],
+        config=botocore.config.Config(signature_version="s3v4"),
+    )
+    s3.create_bucket(Bucket="data")
+    odd = {"Bucket": "data", "Key": "a b+c%2F/ü?.bin"}  # a proxy that normalizes it would break the signature
+    content = site.new_file(160 * MIB)
+    s3.put_object(Body=content, **odd)
+    assert httpx.get(s3.generate_presigned_url("get_object", odd), verify=site.tls(), timeout=None).content == content
+
+    roles, sent, once = site.roles(), [], threading.Lock()
+    master = next(node for node in site.nodes if roles[node.rpc] == "master")
+
+    def progress(count):
+        sent.append(count)
+        if sum(sent) > 40 * MIB and once.acquire(blocking=False):
+            master.kill()
+
+    s3.upload_file(str(site.folder / "weights.bin"), "data", "parts", Callback=progress)
+    assert master.process.returncode is not None
+    assert s3.get_object(Bucket="data", Key="parts")["Body"].read() == content
+    site.use_hub_and_command_line()
