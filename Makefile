@@ -1,7 +1,7 @@
 # Tiercel. You need Go, make and git; the rest comes with the module.
 #
 #   make run     build and start one node on ./tiercel-data
-#   make test    the checks that find most, in about six minutes on two cores
+#   make test    the checks that find most, in about ten minutes on two cores
 #   make ci      the gate that every change must pass: .ci/run
 #   make soak    all other checks; run it before closing an issue
 #
@@ -195,7 +195,7 @@ drill-partitions: modules
 		$(MISSING) "partitions" "root, unshare, ip and iptables"; \
 	fi
 
-# The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
+# The commands of README.md and two guides. They use the default ports, so they get a network namespace if possible.
 .PHONY: drill-readme
 drill-readme: modules
 	@export PYTHON='$(PYTHON)'; \
@@ -409,6 +409,10 @@ format:
 lint: format
 	go vet -tags $(TAGS),readme ./...
 	go tool staticcheck ./...
+
+.PHONY: vulncheck
+vulncheck:
+	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/tiercel
 
 fuzz:
 	@.ci/fuzz $(FUZZTIME)

@@ -68,6 +68,7 @@ func (r release) contents(p program, help string) files.Contents {
 		{Destination: "/usr/share/doc/tiercel", Type: files.TypeDir},
 		{Source: noticesFile, Destination: "/usr/share/doc/tiercel/" + noticesName},
 		{Destination: "/usr/share/doc/tiercel/operations", Type: files.TypeDir},
+		{Source: "../haproxy.cfg", Destination: "/usr/share/doc/tiercel/haproxy.cfg"},
 		{Source: "../../docs/operations/*.md", Destination: "/usr/share/doc/tiercel/operations/"},
 		{Source: "lintian-overrides", Destination: "/usr/share/lintian/overrides/tiercel", Packager: "deb"},
 	}

@@ -23,15 +23,18 @@ import (
 
 // expected has, for the start of some commands, a pattern that their output must match.
 var expected = map[string]string{
+	"tiercel server":            `ready http=127.0.0.1:8880`,
+	"curl http":                 `hello`,
+	"tiercel get /notes/":       `important`,
 	"make run":                  `ready http=127.0.0.1:8880`,
-	"bin/tiercel dev --nodes":   `(?s)TIERCEL_SERVER=http://127.0.0.1:8880.*Ctrl-C`,
-	"bin/tiercel dev kill":      `node-2 is down`,
-	"bin/tiercel dev start":     `node-2 is ready`,
-	"bin/tiercel workers":       `(?m)^node-2 `,
-	"bin/tiercel jobs --watch":  `: (running|done)|no job is running`,
-	"bin/tiercel events":        `node-2 joined`,
-	"bin/tiercel explain":       `^/models/weights.bin is on node-`,
-	"bin/tiercel ls -l":         `(?s)^TIER .*/models/my-model/`,
+	"tiercel dev --nodes":       `(?s)TIERCEL_SERVER=http://127.0.0.1:8880.*Ctrl-C`,
+	"tiercel dev kill":          `node-. is down`,
+	"tiercel dev start":         `node-. is ready`,
+	"tiercel workers":           `(?m)^node-2 `,
+	"tiercel jobs --watch":      `: (running|done)|no job is running`,
+	"tiercel events":            `node-2 joined`,
+	"tiercel explain":           `^/models/weights.bin is on node-`,
+	"tiercel ls -l":             `(?s)^TIER .*/models/my-model/`,
 	"bin/tiercel license issue": `enterprise`,
 }
 
@@ -51,15 +54,25 @@ type reader struct {
 }
 
 func TestReadme_ItsCommandsWorkAsWritten(t *testing.T) {
+	var all []byte
+	for _, page := range []string{"README.md", "docs/operations/try.md", "docs/operations/rehearse-recovery.md"} {
+		text, err := os.ReadFile(filepath.Join(repositoryRoot, page))
+		require.NoError(t, err)
+		all = append(all, text...)
+		t.Run(filepath.Base(page), func(t *testing.T) { followPage(t, string(text)) })
+	}
+	for start := range expected {
+		require.Contains(t, string(all), "\n"+start)
+	}
+}
+
+// followPage runs the fenced blocks of a page in an empty directory.
+func followPage(t *testing.T, text string) {
 	root, err := filepath.Abs(repositoryRoot)
 	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "README.md"))
-	require.NoError(t, err)
-	for start := range expected {
-		require.Contains(t, string(text), "\n"+start)
-	}
 	env := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") })
 	r := reader{t, t.TempDir(), append(env, "PYTHONPATH="+root+"/clients/python")}
+	r.env = append(r.env, "PATH="+r.dir+"/bin:"+os.Getenv("PATH"))
 	// The program is built already, and CI runs the tests by itself.
 	makefile := "include " + root + "/Makefile\nbuild: ;\nunit: ;\ntest: ;\n"
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "Makefile"), []byte(makefile), 0o644))
@@ -67,7 +80,7 @@ func TestReadme_ItsCommandsWorkAsWritten(t *testing.T) {
 	require.NoError(t, os.Symlink(build(t), filepath.Join(r.dir, "bin", "tiercel")))
 
 	blocks := regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
-	for section := range strings.SplitSeq(string(text), "\n## ") {
+	for section := range strings.SplitSeq(text, "\n## ") {
 		title, _, _ := strings.Cut(section, "\n")
 		t.Run(title, func(t *testing.T) { // its servers are stopped at its end
 			r.t = t

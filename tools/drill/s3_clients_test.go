@@ -165,13 +165,13 @@ func TestS3_ClientsBringBackWhatTheyStored(t *testing.T) {
 	}
 }
 
-func TestS3_TheLinesOfTheReadmeWorkOnANewNode(t *testing.T) {
+func TestS3_TheLinesOfTheGuideWorkOnANewNode(t *testing.T) {
 	if !canRun(t, "rclone", "boto3") {
 		return
 	}
-	readme, err := os.ReadFile(repositoryRoot + "/README.md")
+	guide, err := os.ReadFile(repositoryRoot + "/docs/operations/try.md")
 	require.NoError(t, err)
-	lines := regexp.MustCompile("export AWS_ACCESS_KEY_ID[^`]*").FindString(string(readme))
+	lines := regexp.MustCompile("export AWS_ACCESS_KEY_ID[^`]*").FindString(string(guide))
 	ports, err := procs.FreePorts(1)
 	require.NoError(t, err)
 	e := s3Endpoint{scheme: "http", address: fmt.Sprintf("127.0.0.1:%d", ports[0])}

@@ -7,12 +7,17 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
 // execKubectl runs commands in the pod, and prints the keys of the API server.
@@ -74,4 +79,44 @@ func (d *drill) addServiceAccount() {
 	}
 	d.requireConfined(tokenOf("training:trainer"), "job")
 	require.Contains(d.t, d.as(tokenOf("other:trainer")).ask("GET", "/files/models/llm/job-0"), "401 Unauthorized")
+	d.loadModel(tokenOf)
+}
+
+// loadModel runs the init container of the example, pinned to the older of two releases.
+func (d *drill) loadModel(tokenOf func(account string) string) {
+	c := d.service.client()
+	defer c.http.CloseIdleConnections()
+	publish := func(name string) (id string) {
+		require.Regexp(d.t, "^20", answer(c.do("PUT", "/files/models/llm/weights", name)))
+		published := answer(c.do("POST", "/releases", `{"directory":"/models/llm/","name":"`+name+`"}`))
+		match := regexp.MustCompile(`"id":"([0-9a-f]{40})"`).FindStringSubmatch(published)
+		require.NotNil(d.t, match, published)
+		return match[1]
+	}
+	text := strings.ReplaceAll(string(must(os.ReadFile("../../kubernetes/load-model.yaml"))), "RELEASE_ID]",
+		`"`+publish("v1")+`"]`)
+	publish("v2")
+	var example core.Pod
+	require.NoError(d.t, yaml.UnmarshalStrict([]byte(text), &example))
+
+	spec, root := &example.Spec, filepath.Join(d.dir, example.Name)
+	for _, m := range spec.InitContainers[0].VolumeMounts {
+		dir := filepath.Join(root, m.MountPath)
+		shell(d.t, "mkdir -p -m 777 %s", dir)
+		v := spec.Volumes[slices.IndexFunc(spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name })]
+		switch {
+		case v.ConfigMap != nil:
+			require.Contains(d.t, commandsOfGuide(serviceAccountBlock), "configmap "+v.ConfigMap.Name+" ")
+			require.NoError(d.t, os.WriteFile(dir+"/ca.crt", d.secrets.read("tiercel-tls", "ca.crt"), 0o644))
+		case v.Projected != nil:
+			source := v.Projected.Sources[0].ServiceAccountToken
+			require.Equal(d.t, "tiercel", source.Audience)
+			token := tokenOf(example.Namespace + ":" + spec.ServiceAccountName)
+			require.NoError(d.t, os.WriteFile(filepath.Join(dir, source.Path), []byte(token), 0o644))
+		}
+	}
+	spec.Containers, spec.Volumes = spec.InitContainers, nil
+	d.network.names.Store("tiercel.tiercel.svc.cluster.local.", d.pods[1].ip)
+	d.succeeds(d.run(example.Name, spec))
+	require.Equal(d.t, "v1", string(must(os.ReadFile(root+"/models/llm/weights"))))
 }

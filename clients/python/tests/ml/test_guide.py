@@ -1,0 +1,28 @@
+"""The commands of docs/operations/serve-models.md, as written."""
+
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import rig
+
+
+def test_the_guide_to_serving_models_works(tmp_path):
+    text = (pathlib.Path(__file__).parents[4] / "docs/operations/serve-models.md").read_text()
+    script = "".join(
+        code if language == "sh" else f"'{sys.executable}' <<'END'\n{code}END\n"
+        for language, code in re.findall(r"```(sh|python)\n(.*?)```", text, re.S)
+    )
+    with contextlib.closing(rig.Node()) as node:
+        path = os.path.dirname(os.path.abspath(rig.BINARY)) + os.pathsep + os.environ["PATH"]
+        out = subprocess.check_output(
+            ["sh", "-exc", script.replace("127.0.0.1:8880", node.http)],
+            cwd=tmp_path,
+            env=dict(os.environ, PATH=path, TIERCEL_SERVER=f"http://{node.http}"),
+            text=True,
+            timeout=3 * rig.PATIENCE_SECONDS,
+        )
+    assert '"hidden_size": 48' in out
