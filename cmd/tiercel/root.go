@@ -23,7 +23,7 @@ get, ls, rm, mv and cp files. 'tiercel status' and 'tiercel workers' show the cl
 state, 'tiercel explain' shows where files go and why, and 'tiercel config' and
 'tiercel tier' change its settings. Commands find the server through --server or
 TIERCEL_SERVER, and authenticate with --token or TIERCEL_TOKEN. They print tables, or JSON
-with --output json or TIERCEL_OUTPUT=json.
+with --output json or TIERCEL_OUTPUT=json. Nodes, backups and recovery need Linux or macOS.
 
 Exit status: 0 done; 1 failed; 2 wrong usage or configuration. With --output json the reason
 is the last line of standard error, in the API's format:

@@ -76,6 +76,10 @@ func TestAsRoot_TheComposeFileGivesAKeyAndBucketsWithoutAnotherCommand(t *testin
 	require.Regexp(t, "401$", curl(file))
 	token, err := c.command(t, "access", "token", "create", "me", "--cluster", "--role", "admin").Output()
 	require.NoError(t, err)
+	const policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` +
+		`"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::models/*"}]}`
+	require.Equal(t, "204", s3("admin:"+first, "/models?policy=", "-X", "PUT", "-d", policy))
+	require.NoError(t, c.command(t, "backup", "create", "--to", "/tmp/backups").Run())
 	settings, err := c.command(t, "server", "--check").Output()
 	require.NoError(t, err)
 	require.NotContains(t, string(settings), first)
@@ -87,4 +91,13 @@ func TestAsRoot_TheComposeFileGivesAKeyAndBucketsWithoutAnotherCommand(t *testin
 	require.Equal(t, "weights200", curl(file, "--oauth2-bearer", strings.TrimSpace(string(token))))
 	stop()
 	require.Error(t, command(t, "grep", "-r", "-e", first, "-e", second, c.root+"/var").Run(), "a secret is on disk")
+
+	// The buckets that a new volume gets must not displace those of a backup.
+	run(t, "find", c.root+"/var/lib/tiercel", "-mindepth", "1", "-delete")
+	stop = s.up(t, &c, second)
+	for range 2 {
+		require.NoError(t, c.command(t, "backup", "restore", "--from", "/tmp/backups").Run())
+	}
+	require.Contains(t, s3("admin:"+second, "/models?policy="), "s3:DeleteObject")
+	stop()
 }

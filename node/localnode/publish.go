@@ -64,6 +64,9 @@ func (n *Node) Publish(dir string) (err error) {
 	})
 }
 
+// Unlock marks a published node as stopped.
+func (n *Node) Unlock() { _ = n.locked.Close() } // nothing was written through it
+
 // Identify is the identity.Bearer of a published node. Package httpapi checks that the caller is on this machine.
 func (n *Node) Identify(secret string, _ time.Time) (who *model.Principal, _ error) {
 	if subtle.ConstantTimeCompare([]byte(secret), []byte(n.Token)) == 1 {

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -71,7 +72,7 @@ func (s *serving) serveS3() error {
 }
 
 // createBuckets creates those of --buckets that are missing.
-func (s *serving) createBuckets(ctx context.Context) error {
+func (s *serving) createBuckets(ctx context.Context, _ env.Env) error {
 	for _, name := range s.cfg.Buckets {
 		// Read first, so that a restart also works while the disks are full.
 		query := &messages.BucketsQuery{NamePrefix: name, Limit: 1}
@@ -81,9 +82,10 @@ func (s *serving) createBuckets(ctx context.Context) error {
 				Tenant: model.DefaultTenant, Name: name, Row: &messages.BucketRow{}, IfVersion: new(uint64),
 			})
 		}
-		if err != nil && ctx.Err() == nil && model.CodeOf(err) != model.CodePreconditionFailed {
+		if err != nil && model.CodeOf(err) != model.CodePreconditionFailed {
 			return fmt.Errorf("cannot create the bucket %s of --buckets: %w", name, err)
 		}
 	}
+	s.hasBuckets.Store(true)
 	return nil
 }

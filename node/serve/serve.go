@@ -85,10 +85,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	case <-s.certified:
 		s.awaitIdentity(ctx)
 		s.awaitDisks(ctx)
-		if err := s.createBuckets(ctx); err != nil {
-			return err
-		}
-		s.hasBuckets.Store(true)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		s.printJoinCommand(stdout)
@@ -335,6 +331,9 @@ func (s *serving) isReady() (bool, string) {
 // close stops the open parts, newest first.
 func (s *serving) close() error {
 	var errs []error
+	if s.secrets.local != nil {
+		s.secrets.local.Unlock() // before another process can take the port
+	}
 	if s.http != nil {
 		ctx, cancel := s.env.Timeout(context.Background(), shutdownTimeout)
 		defer cancel()

@@ -30,6 +30,7 @@ func (s *serving) tasks() []task.Task {
 		}
 	}
 	addIf(s.cfg.Audit.Collector != "", task.Task{Name: "audit-delivery", Run: s.deliverAudit})
+	addIf(len(s.cfg.Buckets) > 0, task.Task{Name: "buckets", Run: s.createBuckets, After: s.ready})
 	addIf(sec.managed != nil, task.Task{Name: "certificate", Run: s.renewCertificate})
 	addIf(s.cfg.Authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})

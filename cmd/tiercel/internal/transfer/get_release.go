@@ -113,7 +113,7 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 		return err
 	}
 	defer unlock()
-	extra, err := g.extraFiles(root, names)
+	present, extra, err := g.localFiles(root, names)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,8 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 				g.tally.fail(file.Path, err)
 				return
 			}
-			if !holds(ctx, root, name, file) {
+			// On a file system that ignores case, the name may lead to an extra file, which install deletes.
+			if !present[name] || !holds(ctx, root, name, file) {
 				g.file(ctx, root, api.File{Path: file.Path, SizeBytes: file.SizeBytes, ETag: file.ETag}, staged)
 				return
 			}
@@ -145,7 +146,23 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 	if err := g.install(root, staging, slices.Sorted(maps.Keys(names)), extra); err != nil {
 		return fmt.Errorf("%s is only partly updated; fix this and repeat the command: %w", shown(root.Name()), err)
 	}
-	return nil
+	return checkDistinct(root, len(names))
+}
+
+// checkDistinct returns an error if root has fewer files than were installed. The default file systems of macOS and
+// Windows keep one file for names that differ only in case.
+func checkDistinct(root *os.Root, installed int) error {
+	err := fs.WalkDir(root.FS(), ".", func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			installed--
+		}
+		return nil // another program may be using the directory already
+	})
+	if installed > 0 {
+		return fmt.Errorf("%s has fewer files than the release, so do not use it. If their names differ only in case, "+
+			"choose a file system that distinguishes them", shown(root.Name()))
+	}
+	return err
 }
 
 // lockDirectory waits until no other process fetches a release to root. Some file systems have no such locks.
@@ -169,15 +186,20 @@ func lockDirectory(ctx context.Context, root *os.Root) (unlock func(), err error
 	}
 }
 
-// extraFiles returns the files in root that are not in the release, or an error if they may not be deleted.
-func (g *getter) extraFiles(root *os.Root, names map[string]bool) (extra []string, err error) {
+// localFiles returns the files in root that have exactly one of the names, and the others. It returns an error if those
+// may not be deleted.
+func (g *getter) localFiles(root *os.Root, names map[string]bool) (present map[string]bool, extra []string, err error) {
+	present = map[string]bool{}
 	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
 		switch name = filepath.FromSlash(name); {
 		case err != nil:
 			return fmt.Errorf("cannot read %s: %w", shown(filepath.Join(root.Name(), name)), plain(err))
 		case (name == releasePart || name == pythonState) && e.IsDir():
 			return fs.SkipDir
-		case e.IsDir() || names[name]:
+		case e.IsDir():
+			return nil
+		case names[name]:
+			present[name] = true
 			return nil
 		case !g.o.Delete:
 			return model.Errorf(model.CodeConflict, "",
@@ -188,7 +210,7 @@ func (g *getter) extraFiles(root *os.Root, names map[string]bool) (extra []strin
 		extra = append(extra, name)
 		return nil
 	})
-	return extra, err
+	return present, extra, err
 }
 
 // holds reports whether the local file name has the content of a stored file.

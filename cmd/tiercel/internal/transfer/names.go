@@ -3,6 +3,7 @@ package transfer
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -20,7 +21,7 @@ func usagef(format string, args ...any) error {
 // ownName is the name under which a local source arrives in a directory, or ""
 // when only its contents are meant.
 func ownName(source string) string {
-	if strings.HasSuffix(source, "/") {
+	if endsInSeparator(source) {
 		return ""
 	}
 	switch name := filepath.Base(source); name {
@@ -30,6 +31,9 @@ func ownName(source string) string {
 		return name
 	}
 }
+
+// endsInSeparator reports whether a local path ends in a slash or, on Windows, in a backslash.
+func endsInSeparator(name string) bool { return name != "" && os.IsPathSeparator(name[len(name)-1]) }
 
 // remoteTarget is the path at which a local source arrives: of the file, or of
 // the directory whose files go below it ("" for the root).
@@ -89,8 +93,8 @@ func localName(prefix, remote string) (string, error) {
 	if !ok || rel == "" {
 		return "", fmt.Errorf("the server lists %q below %q", remote, prefix)
 	}
-	name := filepath.FromSlash(rel)
-	if !filepath.IsLocal(name) {
+	name, err := filepath.Localize(rel) // on Windows it rejects backslashes, which could lead to another file
+	if err != nil {
 		return "", fmt.Errorf("%q cannot be a local file name", rel)
 	}
 	return name, nil
@@ -99,7 +103,7 @@ func localName(prefix, remote string) (string, error) {
 // localTarget splits where a single remote file goes into directory and name.
 // A DST that is a directory already counts as if it ended in "/".
 func localTarget(remote, dst string, isDir bool) (dir, name string) {
-	if strings.HasSuffix(dst, "/") || isDir || filepath.Base(dst) == "." || filepath.Base(dst) == ".." {
+	if endsInSeparator(dst) || isDir || filepath.Base(dst) == "." || filepath.Base(dst) == ".." {
 		return dst, path.Base(remote)
 	}
 	return filepath.Dir(dst), filepath.Base(dst)
@@ -108,7 +112,7 @@ func localTarget(remote, dst string, isDir bool) (dir, name string) {
 // localDirectory is the directory that stands for a remote one.
 func localDirectory(source, dst string) string {
 	base := filepath.Base(dst)
-	if own := !strings.HasSuffix(source, "/"); own && (strings.HasSuffix(dst, "/") || base == "." || base == "..") {
+	if own := !strings.HasSuffix(source, "/"); own && (endsInSeparator(dst) || base == "." || base == "..") {
 		return filepath.Join(dst, path.Base(source))
 	}
 	return dst
@@ -116,6 +120,7 @@ func localDirectory(source, dst string) string {
 
 // shown renders a name for messages: as it is when it is plain text.
 func shown(name string) string {
+	name = filepath.ToSlash(name)
 	if quoted := fmt.Sprintf("%q", name); quoted != `"`+name+`"` {
 		return quoted
 	}

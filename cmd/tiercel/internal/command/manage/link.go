@@ -70,8 +70,7 @@ endpoints, so that the link works while one node is down.
 
 If the other cluster requires tokens, create one there with
 'tiercel access token create NAME --role link'.
-Give it to every node of this cluster in the file of
-'tiercel server --link-secrets':
+Give it to every node of this cluster in the file of 'tiercel server --link-secrets':
 
   secrets:
     - name: west              # for --token-name
