@@ -7,6 +7,6 @@ client=$(dirname "$0")/../../clients/python
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 mkdir "$copy/tiercel"
-install -m 644 "$client/pyproject.toml" "$client/README.md" "$copy"
+(cd "$client" && install -m 644 pyproject.toml README.md "$copy")
 install -m 644 "$client"/tiercel/*.py "$client/tiercel/py.typed" "$copy/tiercel"
 "${PYTHON:-python3}" -m pip wheel --quiet --no-deps --no-index --no-build-isolation --wheel-dir "$1" "$copy"
