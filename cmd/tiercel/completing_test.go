@@ -59,7 +59,7 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 		{"jobs pause ", "7", noFiles},
 		{"jobs resume ", "8", noFiles},
 		{"jobs cancel ", "7 8", noFiles},
-		{"jobs ", "cancel pause resume 7 8 9", noFiles},
+		{"jobs ", "cancel ls pause resume 7 8 9", noFiles},
 		{"drain ", "n-aa n-bb", noFiles},
 		{"explain /x --from ", "n-aa n-bb", noFiles},
 	} {

@@ -63,12 +63,12 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 
 	for _, wrong := range [][]string{
 		{"quota", "sett"}, {"quota", "set", "a"}, {"quota", "set", "a", "10G"}, {"quota", "set", "a", "-1"},
-		{"quota", "set", "A", "1"}, {"quota", "remove"}, {"quota", "list", "a", "b"},
+		{"quota", "set", "A", "1"}, {"quota", "rm"}, {"quota", "ls", "a", "b"},
 	} {
 		assert.Equal(t, cli.ExitUsage, c.run(wrong...).status, "%v", wrong)
 	}
 	assert.Len(t, c.server.Asked, 3, "nothing was asked of the server")
-	for _, subcommand := range []string{"list", "set", "remove", "verify"} {
+	for _, subcommand := range []string{"ls", "set", "rm", "verify"} {
 		assert.Contains(t, c.must("quota", subcommand, "--help"), "tiercel quota "+subcommand, "with an example")
 	}
 }

@@ -51,7 +51,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"mv /a", "missing argument TO; usage: tiercel "},
 		{"mv -r /a /a/b", "one is inside the other"},
 		{"status now", `unexpected argument "now"`},
-		{"quota forecast", `unknown command "forecast" for "tiercel quota"; choose from list, remove, set, verify`},
+		{"quota forecast", `unknown command "forecast" for "tiercel quota"; choose from ls, rm, set, verify`},
 		{"status --output xml", `--output "xml" is neither table nor json`},
 		{"status --server ftp://x", "must begin with http:// or https://"},
 		{"ls --tenant Bad", "the tenant must be"},

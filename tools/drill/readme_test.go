@@ -25,7 +25,7 @@ import (
 var expected = map[string]string{
 	"tiercel server":            `ready http=127.0.0.1:8880`,
 	"curl http":                 `hello`,
-	"tiercel get /notes/":       `important`,
+	"tiercel get /models/notes": `important`,
 	"make run":                  `ready http=127.0.0.1:8880`,
 	"tiercel dev --nodes":       `(?s)TIERCEL_SERVER=http://127.0.0.1:8880.*Ctrl-C`,
 	"tiercel dev kill":          `node-. is down`,
