@@ -47,7 +47,7 @@ func (k credentialKind) command() *cli.Command {
 		Use:     k.noun,
 		Short:   "Create, list and revoke the cluster's " + k.title,
 		Long:    "The cluster stores these " + k.title + ", so they work on every node.",
-		Example: k.examples("create trainer --tenant acme --grant read,write:/models/llm/", "list", "revoke trainer"),
+		Example: k.examples("create trainer --tenant acme --grant read,write:/models/llm/", "ls", "revoke trainer"),
 	}, k.createCommand(), k.listCommand(), k.revokeCommand())
 }
 
@@ -119,7 +119,7 @@ func (k credentialKind) listCommand() *cli.Command {
 		Short: "List " + k.title + ", without their secrets",
 		Long: "Lists the " + k.title + ` of all tenants that you manage. Those with the source "file" are in
 the token file of the responding node.`,
-		Example: k.examples("list", "list --tenant acme --output json"),
+		Example: k.examples("ls", "ls --tenant acme --output json"),
 	}, func(c *cli.Call, s tiercel.Scope) error {
 		list, err := cli.Collect(k.list(c.Conn, c.Context(), s, c.Arg()))
 		return c.Show(map[string]any{k.noun + "s": list}, err, func() {
