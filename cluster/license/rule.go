@@ -187,7 +187,7 @@ func Sentence(facts map[string]string) string {
 			has = "that licence sets its own limit"
 		}
 		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. %s. "+
-			"Then start this node again; or remove a worker that is gone with `tiercel workers rm`",
+			"Then start this node again; or remove a worker that is gone with `tiercel workers remove`",
 			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has, toDo)
 	case facts[factDC] != "":
 		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; "+

@@ -5,7 +5,7 @@ import "strconv"
 // Format is the version of everything that Tiercel stores or sends to a peer. Data directories, backups, connections
 // between nodes and calls of links carry it, and a program rejects every other number. Raise it with each change that
 // the previous program would misread (docs/howto/format.md).
-const Format = 29
+const Format = 28
 
 // ReasonFormat marks the error of CheckFormat.
 const ReasonFormat = "other_format"

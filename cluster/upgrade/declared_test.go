@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "29 4dc7dfd88e1f2a22"
+const recordedSchema = "28 4dc7dfd88e1f2a22"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool
