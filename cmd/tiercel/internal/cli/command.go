@@ -38,7 +38,7 @@ type Call struct {
 	localSkipped error // why a node of this machine could not be used
 }
 
-// synonyms are the other names under which each subcommand with a standard verb runs.
+// synonyms has the aliases of all subcommands with these names.
 var synonyms = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}}
 
 func addSynonyms(c *Command) {
