@@ -27,8 +27,6 @@ SEED     ?= 1
 SEEDS    ?= $(if $(filter file,$(origin SEED)),100,1)
 $(if $(CLUSTER_SEEDS)$(ACTOR_SEEDS)$(LINK_SEEDS)$(SPACE_SEEDS)$(RELEASE_SEEDS),$(error every sim target takes SEEDS=N))
 MAX_BINARY_BYTES := 55000000
-# The last commit of format 1. drill-upgrade copies files from its program.
-OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # Packages that run on real threads, where the race detector pays.
 # actors/runtime/live is raced through internal/data/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
@@ -230,9 +228,9 @@ kubernetes: build
 manifests:
 	go -C deploy/helm/test test -count=1 -run TestChart_ThePlainManifests -update
 
-# A rolling upgrade to a synthetic next version, and the program of OLD_COMMIT, which needs the git history.
+# A test-only next version under load: upgrade, downgrade, finalization, and links between both.
 drill-upgrade:
-	DRILL_OLD_COMMIT=$(OLD_COMMIT) go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
+	go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
 # Issuers, STS and `tiercel login` against a third-party OpenID provider.
 OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json

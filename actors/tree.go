@@ -184,7 +184,7 @@ func (t *tree) member() runtime.Actor {
 		Join: t.opt.Join, Worker: t.opt.Worker, MetadataOnly: t.metadataOnly,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
-		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
+		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode, RaiseVersion: t.data.Dir.RaiseVersion,
 		HoldsLog: t.data.holdsLog, Bootstrap: t.data.found, License: t.opt.License.GetLicense(),
 		Announced:  t.opt.Announced,
 		RandomPort: t.opt.RandomPort, Warn: t.addressWarning.Store,
@@ -216,7 +216,7 @@ func (t *tree) children() []node.Child {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
 				FormerVoter:   func() bool { return data.Dir.Identity().FormerVoter() },
-				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys,
+				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys, Added: opt.Added,
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})

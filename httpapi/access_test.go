@@ -83,6 +83,7 @@ var allowed = map[string]string{
 	"DELETE /api/v1/storage/cluster/hosts/{id}/maintenance": "A",
 
 	"POST /api/v1/storage/cluster/init": "A", "GET /startedz": "-rwaRWA", "HEAD /startedz": "-rwaRWA",
+	"POST /api/v1/storage/cluster/upgrade/finalize":    "A",
 	"POST /api/v1/storage/cluster/storm-brake/release": "A", "POST /api/v1/storage/cluster/rebalance": "A",
 	"POST /api/v1/storage/cluster/scrub": "A", "POST /api/v1/storage/cluster/jobs/{id}/pause": "A",
 	"POST /api/v1/storage/cluster/jobs/{id}/resume": "A", "POST /api/v1/storage/cluster/jobs/{id}/cancel": "A",

@@ -185,7 +185,9 @@ func TestLinks_StatusAndMetricsShowTroubleAndDoNotWaitForAMaster(t *testing.T) {
 
 func TestLinkCalls_OfAnotherFormatAreRejected(t *testing.T) {
 	w, kind := guarded(t, Config{Links: &fakeLinks{}}), "application/vnd.tiercel.link"
-	for sent, want := range map[string]int{messages.LinkContentType: 200, kind: 400, kind + "; format=999": 400} {
+	for sent, want := range map[string]int{
+		messages.FramesType(model.LinkFormat): 200, kind + "; format=1-999": 200, kind: 400, kind + "; format=999": 400,
+	} {
 		r := w.do("POST", storageURL+"/cluster/link-calls", bytes.NewReader(framed(&messages.LinkCall{})),
 			"Authorization: Bearer all-link", "Content-Type: "+sent)
 		assert.Equal(t, want, r.status, sent)

@@ -20,6 +20,8 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 		return &messages.RemoveNodeReply{}, g.RemoveNode(ctx, m.Node, m.Forced)
 	case *messages.ReleaseBrake:
 		return &messages.ReleaseBrakeReply{}, g.ReleaseBrake(ctx)
+	case *messages.FinalizeUpgrade:
+		return &messages.FinalizeUpgradeReply{Version: 31, Raised: true}, g.note("finalize")
 	case *messages.StartRebalance:
 		return answered(g.StartRebalance(ctx, m.BytesPerSecond, m.DryRun))
 	case *messages.DrainWorker:

@@ -99,6 +99,7 @@ func clusterRoutes() []declaration {
 		{"GET", "/cluster/master", request.NeedWatch, admin.ShowMaster, nil},
 		{"POST", "/cluster/master/promote", request.NeedManage, admin.Promote, json},
 		{"POST", "/cluster/init", request.NeedManage, admin.InitCluster, nil},
+		{"POST", "/cluster/upgrade/finalize", request.NeedManage, admin.FinalizeUpgrade, nil},
 		{"POST", "/cluster/storm-brake/release", request.NeedManage, admin.ReleaseBrake, nil},
 		{"POST", "/cluster/workers/{id}/drain?dry_run", request.NeedManage, admin.StartDrain, nil},
 		{"DELETE", "/cluster/workers/{id}/drain", request.NeedManage, admin.CancelDrain, nil},

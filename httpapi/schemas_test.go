@@ -45,7 +45,7 @@ var (
 		api.Credential{}, api.TokenList{}, api.S3KeyList{}, api.Principal{}, api.PrincipalList{}, api.Resumed{},
 		api.Revoked{},
 		api.ClaimMapping{}, api.Issuer{}, api.IssuerList{}, api.SignInIssuer{}, api.SignIn{},
-		api.VersionListing{}, api.VersioningRules{}, api.InitResult{},
+		api.VersionListing{}, api.VersioningRules{}, api.InitResult{}, api.FinalizedUpgrade{},
 		api.LifecycleRule{}, api.LifecycleRules{}, api.LifecycleEffect{}, api.FileCount{}, api.BackupList{},
 		api.EncodingRule{}, api.EncodingRules{}, api.EncodingEstimate{}, api.FileEncoding{}, api.StatusEncoding{},
 		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},

@@ -74,7 +74,7 @@ func TestStatus_ForecastsAndHasEachWarningOnceTheWorstFirst(t *testing.T) {
 	w := inMemory(t, Config{Warnings: func() []*messages.Warning { return []*messages.Warning{expired} }})
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
 		return &messages.ClusterStatusReply{
-			State: "healthy", Warnings: append(warning.UpgradeHeld.Each("held"), expired),
+			State: "healthy", Warnings: append(warning.UpgradeNotFinalized.Each("held"), expired),
 			Capacity: []*messages.CapacityReport{{DiskType: "ssd", FreeBytes: 120}, {DiskType: "hdd", FreeBytes: 120}},
 		}, nil
 	}
@@ -93,5 +93,5 @@ func TestStatus_ForecastsAndHasEachWarningOnceTheWorstFirst(t *testing.T) {
 	for _, w := range s.Warnings {
 		codes = append(codes, w.Code)
 	}
-	assert.Equal(t, []string{"certificate_expired", "full_soon", "upgrade_held"}, codes)
+	assert.Equal(t, []string{"certificate_expired", "full_soon", "upgrade_not_finalized"}, codes)
 }

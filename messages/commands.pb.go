@@ -3989,8 +3989,8 @@ func (x *RaiseGeneration) GetSuperseded() []uint64 {
 	return nil
 }
 
-// The proposer's hash of the state after applying at_index; compared in apply
-// only when it is the entry right after at_index.
+// The proposer's hash of the state after applying at_index. Nodes compare it if at_index is the previous entry, or the
+// one before the previous CheckStateHash.
 type CheckStateHash struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AtIndex       uint64                 `protobuf:"varint,1,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`

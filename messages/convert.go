@@ -72,8 +72,8 @@ func SizeAtMost(c *Command) int {
 	return size + perEntry*len(f.Meta) + model.MetaBytes(f.Meta)
 }
 
-// MarshalDeterministic renders m with its map entries sorted, so that equal
-// messages are equal bytes: rows are hashed and logs are compared.
+// MarshalDeterministic encodes m with sorted map entries, so that one program always gives the same bytes. Bytes that
+// different programs compare need AppendCanonical.
 func MarshalDeterministic(m proto.Message) ([]byte, error) { return deterministic.Marshal(m) }
 
 // FromError is the wire form of err: nil for nil, code internal for an error

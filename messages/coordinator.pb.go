@@ -939,6 +939,119 @@ func (x *ChangeClusterReply) GetWarnings() []string {
 	return nil
 }
 
+// Raises the cluster version to the newest one that the programs of all nodes know.
+type FinalizeUpgrade struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinalizeUpgrade) Reset() {
+	*x = FinalizeUpgrade{}
+	mi := &file_messages_coordinator_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinalizeUpgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinalizeUpgrade) ProtoMessage() {}
+
+func (x *FinalizeUpgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_coordinator_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinalizeUpgrade.ProtoReflect.Descriptor instead.
+func (*FinalizeUpgrade) Descriptor() ([]byte, []int) {
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *FinalizeUpgrade) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+type FinalizeUpgradeReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Version       uint32                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Raised        bool                   `protobuf:"varint,4,opt,name=raised,proto3" json:"raised,omitempty"` // false: the cluster had this version already
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinalizeUpgradeReply) Reset() {
+	*x = FinalizeUpgradeReply{}
+	mi := &file_messages_coordinator_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinalizeUpgradeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinalizeUpgradeReply) ProtoMessage() {}
+
+func (x *FinalizeUpgradeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_coordinator_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinalizeUpgradeReply.ProtoReflect.Descriptor instead.
+func (*FinalizeUpgradeReply) Descriptor() ([]byte, []int) {
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *FinalizeUpgradeReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *FinalizeUpgradeReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *FinalizeUpgradeReply) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FinalizeUpgradeReply) GetRaised() bool {
+	if x != nil {
+		return x.Raised
+	}
+	return false
+}
+
 // Edge -> gateway -> membership, on the master's node, which verifies the signed text.
 type InstallLicense struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -951,7 +1064,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_coordinator_proto_msgTypes[12]
+	mi := &file_messages_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1076,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[12]
+	mi := &file_messages_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1089,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -1011,7 +1124,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_coordinator_proto_msgTypes[13]
+	mi := &file_messages_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1136,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[13]
+	mi := &file_messages_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1149,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -1153,7 +1266,14 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
 	"\acluster\x18\x03 \x01(\v2\x16.tiercel.v1.ClusterRowR\acluster\x12\x10\n" +
 	"\x03job\x18\x04 \x01(\x04R\x03job\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\x99\x01\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"s\n" +
+	"\x0fFinalizeUpgrade\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:4\x92\xf4\x180\b\x02\x12\x14FinalizeUpgradeReply\x1a\x14finalize the upgrade \x01\"\x9d\x01\n" +
+	"\x14FinalizeUpgradeReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\rR\aversion\x12\x16\n" +
+	"\x06raised\x18\x04 \x01(\bR\x06raised\"\x99\x01\n" +
 	"\x0eInstallLicense\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x19\n" +
@@ -1175,62 +1295,67 @@ func file_messages_coordinator_proto_rawDescGZIP() []byte {
 	return file_messages_coordinator_proto_rawDescData
 }
 
-var file_messages_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_messages_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_messages_coordinator_proto_goTypes = []any{
-	(*Begin)(nil),               // 0: tiercel.v1.Begin
-	(*BeginItem)(nil),           // 1: tiercel.v1.BeginItem
-	(*BeginReply)(nil),          // 2: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),          // 3: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),        // 4: tiercel.v1.ReleaseQuota
-	(*VolumesInUse)(nil),        // 5: tiercel.v1.VolumesInUse
-	(*Commit)(nil),              // 6: tiercel.v1.Commit
-	(*CommitReply)(nil),         // 7: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),       // 8: tiercel.v1.CommitOutcome
-	(*ChangeTier)(nil),          // 9: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),      // 10: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),  // 11: tiercel.v1.ChangeClusterReply
-	(*InstallLicense)(nil),      // 12: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil), // 13: tiercel.v1.InstallLicenseReply
-	nil,                         // 14: tiercel.v1.VolumesInUse.WritesEntry
-	(*Header)(nil),              // 15: tiercel.v1.Header
-	(*MultipartRef)(nil),        // 16: tiercel.v1.MultipartRef
-	(*Survival)(nil),            // 17: tiercel.v1.Survival
-	(*Error)(nil),               // 18: tiercel.v1.Error
-	(*Command)(nil),             // 19: tiercel.v1.Command
-	(*CommandResult)(nil),       // 20: tiercel.v1.CommandResult
-	(*TierRow)(nil),             // 21: tiercel.v1.TierRow
-	(*Settings)(nil),            // 22: tiercel.v1.Settings
-	(*ClusterRow)(nil),          // 23: tiercel.v1.ClusterRow
+	(*Begin)(nil),                // 0: tiercel.v1.Begin
+	(*BeginItem)(nil),            // 1: tiercel.v1.BeginItem
+	(*BeginReply)(nil),           // 2: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),           // 3: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),         // 4: tiercel.v1.ReleaseQuota
+	(*VolumesInUse)(nil),         // 5: tiercel.v1.VolumesInUse
+	(*Commit)(nil),               // 6: tiercel.v1.Commit
+	(*CommitReply)(nil),          // 7: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),        // 8: tiercel.v1.CommitOutcome
+	(*ChangeTier)(nil),           // 9: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),       // 10: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),   // 11: tiercel.v1.ChangeClusterReply
+	(*FinalizeUpgrade)(nil),      // 12: tiercel.v1.FinalizeUpgrade
+	(*FinalizeUpgradeReply)(nil), // 13: tiercel.v1.FinalizeUpgradeReply
+	(*InstallLicense)(nil),       // 14: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),  // 15: tiercel.v1.InstallLicenseReply
+	nil,                          // 16: tiercel.v1.VolumesInUse.WritesEntry
+	(*Header)(nil),               // 17: tiercel.v1.Header
+	(*MultipartRef)(nil),         // 18: tiercel.v1.MultipartRef
+	(*Survival)(nil),             // 19: tiercel.v1.Survival
+	(*Error)(nil),                // 20: tiercel.v1.Error
+	(*Command)(nil),              // 21: tiercel.v1.Command
+	(*CommandResult)(nil),        // 22: tiercel.v1.CommandResult
+	(*TierRow)(nil),              // 23: tiercel.v1.TierRow
+	(*Settings)(nil),             // 24: tiercel.v1.Settings
+	(*ClusterRow)(nil),           // 25: tiercel.v1.ClusterRow
 }
 var file_messages_coordinator_proto_depIdxs = []int32{
-	15, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	17, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	16, // 2: tiercel.v1.BeginItem.part:type_name -> tiercel.v1.MultipartRef
-	17, // 3: tiercel.v1.BeginItem.keeps:type_name -> tiercel.v1.Survival
-	15, // 4: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	18, // 2: tiercel.v1.BeginItem.part:type_name -> tiercel.v1.MultipartRef
+	19, // 3: tiercel.v1.BeginItem.keeps:type_name -> tiercel.v1.Survival
+	17, // 4: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	3,  // 5: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	18, // 6: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	14, // 7: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
-	15, // 8: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	19, // 9: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	15, // 10: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	20, // 6: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	16, // 7: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
+	17, // 8: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	21, // 9: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	17, // 10: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	8,  // 11: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	20, // 12: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	15, // 13: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	21, // 14: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	15, // 15: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	22, // 16: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	15, // 17: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	18, // 18: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	23, // 19: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	15, // 20: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	15, // 21: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	18, // 22: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	22, // 12: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	17, // 13: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	23, // 14: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	17, // 15: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	24, // 16: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	17, // 17: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	20, // 18: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	25, // 19: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	17, // 20: tiercel.v1.FinalizeUpgrade.header:type_name -> tiercel.v1.Header
+	17, // 21: tiercel.v1.FinalizeUpgradeReply.header:type_name -> tiercel.v1.Header
+	20, // 22: tiercel.v1.FinalizeUpgradeReply.error:type_name -> tiercel.v1.Error
+	17, // 23: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	17, // 24: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	20, // 25: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_messages_coordinator_proto_init() }
@@ -1249,7 +1374,7 @@ func file_messages_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_coordinator_proto_rawDesc), len(file_messages_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

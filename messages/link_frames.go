@@ -2,7 +2,6 @@ package messages
 
 import (
 	"mime"
-	"strconv"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -68,7 +67,7 @@ const (
 )
 
 // DecodeLink reads frames into m, whose pieces then point into data. admit is first asked for the memory that decoding
-// takes, and its error is returned. Malformed frames are invalid_argument.
+// takes, and its error is returned. Malformed frames are invalid_argument. Unknown fields are discarded.
 func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error {
 	head, n := protowire.ConsumeBytes(data)
 	fields := CountFields(head, m.ProtoReflect().Descriptor())
@@ -78,7 +77,7 @@ func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error
 	if err := admit(int64(len(head) + fields*decodedFieldBytes)); err != nil {
 		return err
 	}
-	if proto.Unmarshal(head, m) != nil {
+	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(head, m) != nil {
 		return errLinkFrames()
 	}
 	for _, p := range m.carried() {
@@ -121,13 +120,15 @@ func CountFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
 
 const linkMediaType = "application/vnd.tiercel.link"
 
-// LinkContentType is the media type of the frames, with their format.
-var LinkContentType = linkMediaType + "; format=" + strconv.Itoa(model.Format)
+// FramesType returns the media type of the frames of links or backups, with the versions that this program supports.
+func FramesType(format model.Format) string { return linkMediaType + "; format=" + format.Range() }
 
-// CheckLinkFormat returns the error of model.CheckFormat if contentType announces frames of another format.
-func CheckLinkFormat(sender, contentType string) error {
-	if kind, params, _ := mime.ParseMediaType(contentType); kind == linkMediaType {
-		return model.CheckFormat("link", sender, params["format"])
+// CheckFramesType reports whether contentType announces frames. If so, it returns an error unless the sender and this
+// program share a version of the format.
+func CheckFramesType(format model.Format, sender, contentType string) (frames bool, err error) {
+	kind, params, _ := mime.ParseMediaType(contentType)
+	if kind != linkMediaType {
+		return false, nil
 	}
-	return nil
+	return true, format.CheckRange(format.Name, sender, params["format"])
 }

@@ -3826,7 +3826,7 @@ type ClusterRow struct {
 	Master                   string                 `protobuf:"bytes,4,opt,name=master,proto3" json:"master,omitempty"`
 	MasterSinceUnixMs        int64                  `protobuf:"varint,5,opt,name=master_since_unix_ms,json=masterSinceUnixMs,proto3" json:"master_since_unix_ms,omitempty"`
 	NextVolume               uint64                 `protobuf:"varint,6,opt,name=next_volume,json=nextVolume,proto3" json:"next_volume,omitempty"`
-	ClusterVersion           uint32                 `protobuf:"varint,7,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`          // gates command kinds
+	ClusterVersion           uint32                 `protobuf:"varint,7,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`          // gates commands, fields and rules; see cluster/upgrade
 	ReplicationFactor        uint32                 `protobuf:"varint,8,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"` // N
 	NextReplicaGen           uint64                 `protobuf:"varint,9,opt,name=next_replica_gen,json=nextReplicaGen,proto3" json:"next_replica_gen,omitempty"`
 	CreatedUnixMs            int64                  `protobuf:"varint,10,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
@@ -4532,7 +4532,6 @@ type Settings struct {
 	RebalanceSpread              float64                `protobuf:"fixed64,14,opt,name=rebalance_spread,json=rebalanceSpread,proto3" json:"rebalance_spread,omitempty"`
 	AutoRebalance                bool                   `protobuf:"varint,15,opt,name=auto_rebalance,json=autoRebalance,proto3" json:"auto_rebalance,omitempty"`
 	QuotaCountsCopies            bool                   `protobuf:"varint,51,opt,name=quota_counts_copies,json=quotaCountsCopies,proto3" json:"quota_counts_copies,omitempty"`
-	HoldVersion                  bool                   `protobuf:"varint,90,opt,name=hold_version,json=holdVersion,proto3" json:"hold_version,omitempty"`
 	UploadExpirySeconds          uint64                 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
 	BackupKeepSeconds            uint64                 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
 	ErasureMinBytes              uint64                 `protobuf:"varint,93,opt,name=erasure_min_bytes,json=erasureMinBytes,proto3" json:"erasure_min_bytes,omitempty"`
@@ -4693,13 +4692,6 @@ func (x *Settings) GetAutoRebalance() bool {
 func (x *Settings) GetQuotaCountsCopies() bool {
 	if x != nil {
 		return x.QuotaCountsCopies
-	}
-	return false
-}
-
-func (x *Settings) GetHoldVersion() bool {
-	if x != nil {
-		return x.HoldVersion
 	}
 	return false
 }
@@ -6586,7 +6578,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\x9f\x1f\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xea\x1d\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -6626,9 +6618,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0eauto_rebalance\x18\x0f \x01(\bB\x90\x01\xe2\xf4\x18\x8b\x01\n" +
 	"\x13rebalance.automatic\x12\\Whether a rebalance starts by itself at that spread, where the licence has auto rebalancing.\x1a\x04true*\x10auto_rebalancingR\rautoRebalance\x12\xc7\x01\n" +
 	"\x13quota_counts_copies\x183 \x01(\bB\x96\x01\xe2\xf4\x18\x91\x01\n" +
-	"\x13quota.counts_copies\x12zWhether quotas count every copy: a file's size times the number of copies that its tier asks for when the file is written.R\x11quotaCountsCopies\x12\xb2\x01\n" +
-	"\fhold_version\x18Z \x01(\bB\x8e\x01\xe2\xf4\x18\x89\x01\n" +
-	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc1\x01\n" +
+	"\x13quota.counts_copies\x12zWhether quotas count every copy: a file's size times the number of copies that its tier asks for when the file is written.R\x11quotaCountsCopies\x12\xc1\x01\n" +
 	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x8c\x01\xe2\xf4\x18\x87\x01\n" +
 	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd2\x01\n" +
 	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa1\x01\xe2\xf4\x18\x9c\x01\n" +

@@ -14,14 +14,15 @@ const (
 )
 
 // UnmarshalShared decodes data into the empty message m like proto.Unmarshal, but large bytes fields point into data
-// instead of being copied. data must not change afterwards.
+// instead of being copied. data must not change afterwards. Unknown fields are discarded, so that a newer node cannot
+// put one into the log through an older master.
 func UnmarshalShared(data []byte, m proto.Message) error {
 	return mergeShared(data, m.ProtoReflect(), sharedDepth)
 }
 
 // mergeShared handles the large fields itself. The fields between them, and all malformed input, go to the library.
 func mergeShared(data []byte, m protoreflect.Message, depth int) error {
-	merge, done := proto.UnmarshalOptions{Merge: true}, 0
+	merge, done := proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}, 0
 	for at, size := 0, 0; depth > 0 && len(data)-at >= sharedBytes; at += size {
 		number, wire, n := protowire.ConsumeField(data[at:])
 		if size = n; size < 0 {

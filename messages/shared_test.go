@@ -36,7 +36,7 @@ func FuzzUnmarshalShared_AgreesWithTheLibrary(f *testing.F) {
 			&AppendRecords{}, &BulkFrame{}, &ReadExtentReply{}, &Commit{}, &Command{},
 		} {
 			got := proto.Clone(want)
-			refused := proto.Unmarshal(data, want) != nil
+			refused := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, want) != nil
 			require.Equal(t, refused, UnmarshalShared(data, got) != nil, "%T", want)
 			require.True(t, refused || proto.Equal(want, got), "%T", want)
 		}

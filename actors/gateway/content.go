@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -301,9 +302,9 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 			continue
 		}
 		if o.command == nil {
-			o.command = o.build(o)
-			if o.command == nil {
-				g.fail(ctx, o, uploadFailed())
+			var err error
+			if o.command, err = g.buildCommand(o); err != nil {
+				g.fail(ctx, o, err)
 				continue
 			}
 			o.sequence, o.command.Principal = g.window.next(), o.principal
@@ -322,6 +323,19 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 	if len(m.Commands) > 0 {
 		ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
 	}
+}
+
+// buildCommand returns the command of an op in a form that all nodes of the cluster understand.
+func (g *Gateway) buildCommand(o *op) (*messages.Command, error) {
+	cmd := o.build(o)
+	if cmd == nil {
+		return nil, uploadFailed()
+	}
+	cmd, err := upgrade.Fit(g.cfg.Added, cmd, g.master.GetCluster().GetClusterVersion())
+	if err != nil {
+		return nil, err
+	}
+	return cmd, nil
 }
 
 // onCommitted handles the outcomes of commands.

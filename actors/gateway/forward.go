@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -65,14 +66,21 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 	if h := f.msg.GetHeader(); h != nil {
 		h.Request = g.nextID
 	}
-	g.sendForward(ctx, f)
+	g.sendForward(ctx, g.nextID, f)
 }
 
-func (g *Gateway) sendForward(ctx *runtime.Context, f *forward) {
-	if g.master.GetReady() && f.sent == nil {
-		f.sent = g.master
-		ctx.Request(g.onMasterNode(ctx, masterPaths[f.kind.To]), f.msg)
+func (g *Gateway) sendForward(ctx *runtime.Context, id uint64, f *forward) {
+	if !g.master.GetReady() || f.sent != nil {
+		return
 	}
+	request, err := upgrade.Fit(g.cfg.Added, f.msg, g.master.Cluster.GetClusterVersion())
+	if err != nil {
+		delete(g.forwards, id)
+		g.refuseForward(ctx, f, err)
+		return
+	}
+	f.sent = g.master
+	ctx.Request(g.onMasterNode(ctx, masterPaths[f.kind.To]), request)
 }
 
 // onForwarded relays the master's reply. It retries after no_master, which means that nothing was done because
@@ -114,7 +122,7 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 		case lost:
 			f.sent, f.replaced = nil, time.Time{}
 		}
-		g.sendForward(ctx, f)
+		g.sendForward(ctx, id, f)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/cluster/tier"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -24,6 +25,8 @@ type Config struct {
 	Pins          *Pins // nil: the pins end with this actor
 	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
 	HeldKeys func() []uint64
+	// Added is what the master must not be sent before its cluster version: an older master would ignore it.
+	Added upgrade.Additions
 
 	DefaultBudget time.Duration // timeout of requests that set none
 	QueueBytes    int64         // limit on body bytes, queued and in flight

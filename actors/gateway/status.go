@@ -64,7 +64,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	}
 	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)
 	degraded = degraded || shortage.Waits(s.Cluster, s.WorkerNodes, s.Workers)
-	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != nil {
+	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(); notice != nil {
 		s.Warnings = append(s.Warnings, notice)
 	}
 	if out := append(affected.Warnings(s.VolumeTotals), unscanned(s)...); len(out) > 0 {

@@ -25,6 +25,8 @@ type Config struct {
 	MasterInterval    time.Duration // between two announcements of the master
 	Identity          func() datadir.NodeFile
 	UpdateNode        func(func(*datadir.NodeFile)) error
+	// RaiseVersion records a cluster version in the data directory. It blocks.
+	RaiseVersion func(uint32) error
 	// HoldsLog reports whether the data directory has ever had a log.
 	HoldsLog func() (bool, error)
 	// Bootstrap creates a cluster on this node, with License as its initial licence. It blocks.
@@ -90,6 +92,9 @@ type Member struct {
 	moved        map[string]bool
 	settings     sentSettings
 	addressCheck addressCheck
+
+	savedVersion  uint32 // cluster version that this actor has recorded in the data directory
+	savingVersion bool
 }
 
 // peer is what is known of another node.
@@ -168,6 +173,8 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onAdopted(ctx, msg)
 	case *roleSaved:
 		m.onRoleSaved(ctx, msg)
+	case *versionSaved:
+		m.onVersionSaved(ctx, msg)
 	case *peersSaved:
 		m.onSaved(ctx, msg)
 	}

@@ -199,6 +199,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
+	m.saveVersion(ctx, r.Cluster.GetClusterVersion())
 	// Orders also tell the worker where to report. But the first one may precede the start of the disk's actor, and a
 	// data directory without volumes gets no further ones.
 	if fresh || m.cfg.MetadataOnly {

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -62,4 +64,26 @@ func TestMember_TellsTheWorkerOfEachNewMaster(t *testing.T) {
 		w.world.Run(time.Second)
 	}
 	assert.Equal(t, []uint64{1, 2}, terms)
+}
+
+func TestMember_RecordsAFinalizedVersionThatItsProgramKnows(t *testing.T) {
+	const next = model.ClusterVersion + 1
+	w := newRosterRig(t, "a")
+	rt, cfg := w.nodes["a"].Runtime(), &w.members["a"].cfg
+	var saved []uint32
+	cfg.MaxClusterVersion = next
+	cfg.RaiseVersion = func(version uint32) error {
+		if saved = append(saved, version); len(saved) == 1 {
+			return errors.New("the disk is full")
+		}
+		return nil
+	}
+	for _, version := range []uint32{model.FirstVersion, next, next, next, next + 1} {
+		rt.(runtime.Host).System().Root.Send(rt.Local(messages.MemberPath), &messages.MasterReady{
+			Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true,
+			Cluster: &messages.ClusterRow{ClusterId: "c", Generation: 1, ClusterVersion: version},
+		})
+		w.world.Run(time.Second)
+	}
+	assert.Equal(t, []uint32{next, next}, saved, "once more after the failure, and never an unknown version")
 }

@@ -189,6 +189,10 @@ func (s *spaceSeed) upgradeNodes() {
 		s.a.crash(h, false)
 		s.until("the upgraded node serves", s.a.serving)
 	}
+	s.retry(func(n *siteNode) error {
+		_, err := n.edge.Ask(n.ctx, &messages.FinalizeUpgrade{})
+		return err
+	})
 	s.until("the cluster is upgraded", s.upgraded)
 	s.a.count("upgrade")
 }

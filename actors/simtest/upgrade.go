@@ -23,7 +23,7 @@ var nextAdds = upgrade.Additions{
 	{Name: "tiercel.v1.Command.move_directory", Since: nextVersion},
 }
 
-// upgradeOne restarts a node with the newest program.
+// upgradeOne restarts a node with the newest program. The operator then tries to finalize the upgrade, often too early.
 func (s *story) upgradeOne() {
 	h := s.anyHost()
 	for _, other := range s.currentHosts() {
@@ -33,24 +33,34 @@ func (s *story) upgradeOne() {
 	}
 	h.older = false
 	s.crash(h, false)
+	if s.params.Upgrade {
+		s.world.At(s.duration(time.Second, 10*time.Second), s.finalizeUpgrade)
+	}
 }
 
-// checkVersion checks that the cluster reaches the newest version that all of its nodes know, and that the log had
-// no field of that version before.
+func (s *story) finalizeUpgrade() { s.sendRequest(&messages.FinalizeUpgrade{Header: s.header()}) }
+
+// checkVersion finalizes the upgrade. It checks that the cluster reaches the newest version that all of its nodes know,
+// and that the log had no field of that version before.
 func (s *story) checkVersion() {
 	var progress upgrade.Progress
-	if !s.world.RunUntil(func() bool {
+	finalized := func() bool {
 		m := s.master()
 		if m == nil {
 			return false
 		}
 		nodes, rows := m.catalog.Workers()
 		progress = upgrade.Of(m.catalog.Cluster(), nodes, rows)
-		return progress.Version == progress.Known
-	}, 30*time.Second) {
-		s.violate("the cluster works as version %d, though all of its nodes know version %d",
-			progress.Version, progress.Known)
-		return
+		return progress.Version == progress.Newest || len(progress.Older) > 0
+	}
+	for attempt := 0; !finalized(); attempt++ {
+		if attempt == 6 {
+			s.violate("the cluster has version %d, though all of its nodes know version %d",
+				progress.Version, progress.Newest)
+			return
+		}
+		s.finalizeUpgrade()
+		s.world.RunUntil(finalized, 5*time.Second)
 	}
 	recent := s.master().catalog.Events(&messages.EventQuery{Limit: events.MaxPage}).Events
 	early := progress.Version == priorVersion

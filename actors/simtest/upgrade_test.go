@@ -1,12 +1,12 @@
 package simtest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
 )
@@ -18,6 +18,10 @@ func (h *host) restartAs(older bool) {
 	h.turnOff(false)
 	h.older = older
 	h.turnOn()
+}
+
+func (p *probe) finalize() *messages.FinalizeUpgradeReply {
+	return ask[*messages.FinalizeUpgradeReply](p, gatewayPath, &messages.FinalizeUpgrade{Header: p.header()})
 }
 
 func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
@@ -39,13 +43,19 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 		p.host = p.story.master()
 		p.requireThere(paths)
 		paths = append(paths, p.putMany("during-"+string(h.name), 5)...)
+		p.story.world.Run(5 * time.Second)
 		if i < 2 {
-			p.story.world.Run(5 * time.Second)
-			require.EqualValues(t, priorVersion, p.story.version(), "%s is not upgraded yet", p.story.hosts[2].name)
-			assert.Contains(t, rename().GetMessage(), "this needs cluster version")
+			assert.Contains(t, p.finalize().Error.GetMessage(), "upgrade it first")
 		}
+		require.EqualValues(t, priorVersion, p.story.version())
+		assert.Contains(t, rename().GetMessage(), "this needs cluster version")
 	}
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() == nextVersion }, 10*time.Second))
+	require.True(t, p.finalize().Raised)
+	again := p.finalize()
+	assert.Nil(t, again.Error)
+	assert.False(t, again.Raised)
+	assert.EqualValues(t, nextVersion, again.Version)
+	p.story.world.Run(2 * time.Second) // until the gateways have the new version
 	p.wholeAgain("with the newer program")
 	assert.Nil(t, rename())
 	p.story.checkVersion()
@@ -63,28 +73,21 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 	require.Empty(t, p.story.bad)
 }
 
-func TestStory_AnOperatorHoldsTheVersionBack(t *testing.T) {
+func TestStory_AllNodesCanGoBackUntilTheUpgradeIsFinalized(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 971, Nodes: 3, Still: true, Upgrade: true})
-	p.host = p.story.master()
-	hold := func(yes bool) {
-		settings := proto.CloneOf(p.story.master().catalog.Cluster().Settings)
-		settings.HoldVersion = yes
-		require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath,
-			&messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
+	var paths []string
+	for _, older := range []bool{false, true} {
+		for _, h := range p.story.hosts {
+			h.restartAs(older)
+			require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
+			p.host = p.story.master()
+			paths = append(paths, p.putMany(fmt.Sprint(older, h.name), 3)...)
+		}
+		p.story.world.Run(time.Minute)
+		require.EqualValues(t, priorVersion, p.story.version(), "nothing but an operator raises the version")
 	}
-	hold(true)
-	for _, h := range p.story.hosts {
-		h.restartAs(false)
-		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
-	}
-	p.story.world.Run(10 * time.Second)
-	require.EqualValues(t, priorVersion, p.story.version())
-	p.story.hosts[0].restartAs(true)
-	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), "there is a way back: %s", p.story.state())
-	p.story.hosts[0].restartAs(false)
-	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
-	p.host = p.story.master()
-	hold(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() == nextVersion }, 10*time.Second))
+	assert.False(t, p.finalize().Raised, "the catalog has forgotten the newer program")
+	p.requireThere(paths)
+	p.wholeAgain("after the downgrade")
 	require.Empty(t, p.story.bad)
 }

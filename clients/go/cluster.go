@@ -97,6 +97,14 @@ func (c *Client) Init(ctx context.Context) (api.InitResult, error) {
 	})
 }
 
+// FinalizeUpgrade raises the cluster version to that of the nodes' program, which rules out a downgrade. It returns
+// conflict if a node still has an older program. It is safe to retry after any error.
+func (c *Client) FinalizeUpgrade(ctx context.Context) (api.FinalizedUpgrade, error) {
+	return doJSON[api.FinalizedUpgrade](ctx, c, order{
+		op: "finalize the upgrade", method: http.MethodPost, path: "/cluster/upgrade/finalize", repeatable: true,
+	})
+}
+
 // ReleaseBrake releases the storm brake, so that repair proceeds even though many workers are unreachable.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
 	return c.do(ctx, order{

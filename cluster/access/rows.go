@@ -147,7 +147,7 @@ func badGrants(rows []*messages.AccessGrant) bool {
 
 // RowDigest returns what a stored row adds to the digest of the table.
 func RowDigest(row *messages.AccessRow) uint64 {
-	encoded, _ := messages.MarshalDeterministic(row) // cannot fail: it was decoded from this format
+	encoded, _ := messages.AppendCanonical(nil, row) // cannot fail: it was decoded from this format
 	sum := sha256.Sum256(encoded)
 	return binary.BigEndian.Uint64(sum[:])
 }

@@ -20,6 +20,8 @@ type Catalog struct {
 	state expiry.State
 	rules rules
 	batch bool
+
+	checked hashAt // before the newest CheckStateHash; not part of the state
 }
 
 // Apply applies the entry at a log index, which must be above Applied. A command that is not allowed returns a result

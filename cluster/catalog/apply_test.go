@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"encoding/hex"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -250,19 +251,35 @@ func TestCheckStateHash_ComparesOnlyTheStateItFinds(t *testing.T) {
 	at, hash := r.index, r.c.StateHash()
 
 	assert.Equal(t, "true", r.mustDo(checkHash(at, hash)).Details["compared"])
-	assert.Equal(t, "false", r.mustDo(checkHash(at, wrong)).Details["compared"], "other entries lie between")
+	assert.Equal(t, "false", r.mustDo(checkHash(at-1, wrong)).Details["compared"], "other entries lie between")
 	require.NoError(t, r.c.Advance(r.index+1))
 	r.index++
 	r.refuses(model.CodeInvalidArgument, checkHash(r.index+1, hash))
 	r.refuses(model.CodeInvalidArgument, checkHash(r.index, hash[:8]))
 
 	r.index++ // an entry that this catalog was not told of
-	assert.Equal(t, "false", r.mustDo(checkHash(r.index-1, wrong)).Details["compared"])
+	assert.Equal(t, "false", r.mustDo(checkHash(r.index, wrong)).Details["compared"])
 
 	_, err := r.c.Apply(r.index+1, checkHash(r.index, wrong))
 	assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
 	_, err = r.c.Apply(r.index+2, r.put("/a", 1))
 	assert.Equal(t, model.CodeCorrupt, model.CodeOf(err), "a node that has diverged applies nothing more")
+}
+
+func TestCheckStateHash_FindsADivergenceAlthoughOtherEntriesLieBetween(t *testing.T) {
+	master, equal, diverged := newRig(t), newRig(t), newRig(t)
+	var first *messages.CommandResult
+	for _, r := range []*rig{diverged, equal, master} {
+		late := checkHash(r.index, r.c.StateHash())
+		r.mustDo(r.put(map[bool]string{false: "/a", true: "/b"}[r == diverged], 10))
+		first = r.mustDo(late)
+		r.mustDo(r.put("/c", 10))
+	}
+	hash, err := hex.DecodeString(first.Details["hash"])
+	require.NoError(t, err)
+	equal.mustDo(checkHash(first.Id, hash))
+	_, err = diverged.c.Apply(diverged.index+1, checkHash(first.Id, hash))
+	assert.ErrorContains(t, err, "diverged")
 }
 
 func TestCheckStateHash_DoesNotDependOnTheBatch(t *testing.T) {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"encoding/hex"
 
 	"google.golang.org/protobuf/proto"
 
@@ -197,9 +198,17 @@ func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *mess
 	return &messages.CommandResult{Version: e.Index, Created: true}
 }
 
-// checkStateHash compares the proposer's hash of the state after entry at_index with this node's. It can compare only
-// if at_index is the last entry that was applied; otherwise the result says that nothing was compared. If the hashes
-// differ, one of the two nodes is wrong, and this node stops: it must not vote with a different state.
+// hashAt is the state hash after a log entry.
+type hashAt struct {
+	index uint64
+	hash  []byte
+}
+
+// checkStateHash compares the proposer's hash of the state after entry at_index with this node's. If they differ, one
+// of the two nodes is wrong, and this node stops: it must not vote with a different state.
+//
+// Under load, other entries lie between at_index and the check. Each node then remembers its present hash, and the
+// result has it, so that the master can log a second check for that index. A node that restarts meanwhile skips that.
 func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *messages.CommandResult {
 	at, theirs := check.GetAtIndex(), check.GetHash()
 	switch {
@@ -207,13 +216,20 @@ func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *
 		return refusal.BadField("hash")
 	case at >= e.Index:
 		return refusal.New("future_hash")
-	case at != c.state.AppliedIndex || at+1 != e.Index:
-		return &messages.CommandResult{Details: map[string]string{"compared": "false"}}
 	}
-	if ours := c.StateHash(); !bytes.Equal(ours, theirs) {
-		c.state.Halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
-			"this node has diverged, rebuild it from another voter's snapshot", at, ours, theirs)
-		return nil
+	previous := c.checked
+	c.checked = hashAt{c.state.AppliedIndex, c.StateHash()}
+	for _, ours := range []hashAt{previous, c.checked} {
+		if ours.index == at && ours.hash != nil && !bytes.Equal(ours.hash, theirs) {
+			c.state.Halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
+				"this node has diverged, rebuild it from another voter's snapshot", at, ours.hash, theirs)
+			return nil
+		}
 	}
-	return &messages.CommandResult{Details: map[string]string{"compared": "true"}}
+	if at == c.checked.index {
+		return &messages.CommandResult{Details: map[string]string{"compared": "true"}}
+	}
+	return &messages.CommandResult{
+		Id: c.checked.index, Details: map[string]string{"compared": "false", "hash": hex.EncodeToString(c.checked.hash)},
+	}
 }

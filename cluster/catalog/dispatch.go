@@ -174,8 +174,6 @@ func RefuseProposal(cmd *messages.Command) string {
 		return "the master knows no command of this kind; upgrade its node, or ask with one that it knows"
 	case r.proposer == masterOnly:
 		return fmt.Sprintf("a %T is the master's own to log; ask the master for what it is to do", cmd.GetKind())
-	case len(cmd.ProtoReflect().GetUnknown()) > 0: // programs of different versions would treat them differently
-		return "the command has fields that the master does not know; upgrade its node"
 	}
 	return ""
 }

@@ -1,29 +1,90 @@
 package model
 
-import "strconv"
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
 
-// Format is the version of everything that Tiercel stores or sends to a peer. Data directories, backups, connections
-// between nodes and calls of links carry it, and a program rejects every other number. Raise it with each change that
-// the previous program would misread (docs/howto/format.md).
-const Format = 28
+// FirstVersion is the version of each format in release 0.1. Lower numbers belong to development builds.
+const FirstVersion = 30
 
-// ReasonFormat marks the error of CheckFormat.
+// ClusterVersion is the newest cluster version that this program knows. It is also the version of CatalogFormat.
+const ClusterVersion = FirstVersion
+
+// Format is the range of versions in which this program reads one kind of data. It writes Oldest unless the cluster
+// version allows a newer one, so the previous program can read everything until the upgrade is finalized.
+type Format struct {
+	Name   string `json:"name"`
+	Oldest uint32 `json:"oldest"`
+	Newest uint32 `json:"newest"`
+}
+
+// The formats are versioned separately. docs/howto/format.md says when to raise which.
+var (
+	// ContentFormat covers volumes, their records, and disk.yaml.
+	ContentFormat = Format{"content", FirstVersion, FirstVersion}
+	// CatalogFormat covers the log, snapshots, the archive, and the other files of a data directory.
+	CatalogFormat = Format{"catalog", FirstVersion, ClusterVersion}
+	// PeerFormat covers the connections between the nodes of a cluster.
+	PeerFormat = Format{"peer", FirstVersion, FirstVersion}
+	// LinkFormat covers the calls between linked clusters.
+	LinkFormat = Format{"link", FirstVersion, FirstVersion}
+	// BackupFormat covers backups with content, and the calls that create and restore them.
+	BackupFormat = Format{"backup", FirstVersion, FirstVersion}
+)
+
+// Formats lists all formats.
+var Formats = []Format{ContentFormat, CatalogFormat, PeerFormat, LinkFormat, BackupFormat}
+
+// ReasonFormat marks the errors of Format.Check and Format.CheckRange.
 const ReasonFormat = "other_format"
 
-// CheckFormat returns invalid_argument unless found is Format in decimal. what names the thing that carried found,
-// which is empty if it had no number.
-func CheckFormat(op, what, found string) error {
-	if found == strconv.Itoa(Format) {
+// Range returns the versions as a peer announces them: "30", or "30-32".
+func (f Format) Range() string {
+	if f.Oldest == f.Newest {
+		return fmt.Sprint(f.Oldest)
+	}
+	return fmt.Sprintf("%d-%d", f.Oldest, f.Newest)
+}
+
+// Check returns invalid_argument unless this program reads a version. what names the data that has it.
+func (f Format) Check(op, what string, version uint32) error {
+	return f.overlap(op, what, Format{Oldest: version, Newest: version})
+}
+
+// CheckRange returns invalid_argument unless this program reads one of the versions in text, which has the form of
+// Range. what names the peer or the file that gave the text.
+func (f Format) CheckRange(op, what, text string) error {
+	first, last, isRange := strings.Cut(text, "-")
+	if !isRange {
+		last = first
+	}
+	oldest, badFirst := strconv.ParseUint(first, 10, 32)
+	newest, badLast := strconv.ParseUint(last, 10, 32)
+	if badFirst != nil || badLast != nil || oldest > newest {
+		return f.mismatch(op, what, "an unknown "+f.Name+" format", "Use the program that belongs to it")
+	}
+	return f.overlap(op, what, Format{Oldest: uint32(oldest), Newest: uint32(newest)})
+}
+
+func (f Format) overlap(op, what string, other Format) error {
+	var advice string
+	switch {
+	case other.Oldest > f.Newest:
+		advice = "Upgrade this program"
+	case other.Newest < FirstVersion:
+		advice = "It belongs to a development build, which cannot be upgraded"
+	case other.Newest < f.Oldest:
+		advice = "Upgrade it to an intermediate release first"
+	default:
 		return nil
 	}
-	has := "an unknown format"
-	if n, err := strconv.ParseUint(found, 10, 32); err == nil {
-		has = "format " + strconv.FormatUint(n, 10)
-	} else if found == "" {
-		has = "an older format"
-	}
+	return f.mismatch(op, what, f.Name+" format "+other.Range(), advice)
+}
+
+func (f Format) mismatch(op, what, has, advice string) error {
 	return Errorf(CodeInvalidArgument, op,
-		"%s has %s, but format %d is required; nothing was changed. Use a program of the same format, "+
-			"or copy the files to a new cluster: see 'Copying files from another format' in docs/operations/upgrade.md",
-		what, has, Format).With(DetailReason, ReasonFormat)
+		"%s has %s, but this program supports %s; nothing was changed. %s: see docs/operations/upgrade.md",
+		what, has, f.Range(), advice).With(DetailReason, ReasonFormat)
 }

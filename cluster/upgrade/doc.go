@@ -1,13 +1,12 @@
-// Package upgrade decides which cluster version the nodes of a cluster work as, and what its log may
-// hold until all of them have been upgraded.
+// Package upgrade decides what a cluster may log and request until an upgrade is finalized.
 //
-// Every node applies the same log and must arrive at the same state. A program that is older than an
-// entry cannot do that: it would halt at a command that it does not know, and pass over a field. So the
-// cluster works as a version that all nodes know (ClusterRow.cluster_version). The master lets nothing
-// newer into the log, and raises the version by a command once every node can follow.
+// Every node applies the same log and must arrive at the same state. An older program would halt at a command that it
+// does not know, and ignore a new field. So the cluster has a version that all nodes know (ClusterRow.cluster_version).
+// Gateways send nothing newer to the master, and the master logs nothing newer. An operator raises the version when
+// all nodes run the new program.
 //
-// A rolling upgrade stays within one model.Format. New commands, fields and enum values declare their version in Added.
-// A rule of cluster/catalog that changes asks Catalog.since. docs/howto/format.md shows both.
+// New commands, fields and enum values declare their version in Added. A rule of cluster/catalog that changes asks
+// State.Since. docs/howto/format.md shows both.
 //
 // The codes of its warnings are in cluster/warning.
 package upgrade

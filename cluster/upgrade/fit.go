@@ -5,27 +5,25 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/cluster/model"
-	"tiercel/messages"
 )
 
-// Newest is the newest cluster version that this program knows. The first version of a format has the format's number.
-const Newest = model.Format
+// Newest is the newest cluster version that this program knows.
+const Newest = model.ClusterVersion
 
-// Added lists what the versions after the first have added to commands. There is no such version before the first
-// tagged release; tests use a synthetic one.
-var Added Additions
+// Added lists what the versions after the first have added to commands, rows and the requests of operators.
+var Added = Additions{}
 
 // Additions is ordered by version.
 type Additions []Addition
 
-// Addition describes a field or enum value that older programs do not know.
+// Addition describes a field, an enum value or an operator's request that older programs do not know.
 type Addition struct {
 	Name     protoreflect.FullName // a kind of command is a field of Command
 	Since    uint32                // the cluster version that introduced it
-	Optional bool                  // before that version the field is omitted, and the command is not rejected
+	Optional bool                  // before that version the field is omitted, and the message is not rejected
 }
 
-// of returns the zero Addition for a field or enum value that the first version has.
+// of returns the zero Addition for anything that the first version has.
 func (a Additions) of(d protoreflect.Descriptor) Addition {
 	for _, added := range a {
 		if added.Name == d.FullName() {
@@ -35,28 +33,31 @@ func (a Additions) of(d protoreflect.Descriptor) Addition {
 	return Addition{}
 }
 
-// Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
-// returns conflict if the command requires a newer version.
-func (a Additions) Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {
-	if len(a) == 0 || a[len(a)-1].Since <= version {
-		return cmd, nil
+// Fit adapts a command or an operator's request to a cluster version. It returns m itself, or a copy without newer
+// optional fields. It returns conflict if m requires a newer version.
+func Fit[M proto.Message](added Additions, m M, version uint32) (M, error) {
+	if len(added) == 0 || added[len(added)-1].Since <= version {
+		return m, nil
 	}
-	f := fitting{added: a, version: version}
-	f.message(cmd.ProtoReflect(), false)
+	f, kind := fitting{added: added, version: version}, m.ProtoReflect().Descriptor()
+	if since := added.of(kind).Since; since > version {
+		f.need(since, kind)
+	}
+	f.message(m.ProtoReflect(), false)
 	if f.needs != 0 {
-		return nil, model.Errorf(model.CodeConflict, "upgrade",
-			"this needs cluster version %d (%s), and the cluster works as version %d until all of its nodes run a "+
-				"program that knows the newer one",
+		return m, model.Errorf(model.CodeConflict, "upgrade",
+			"this needs cluster version %d (%s), but the cluster has version %d; "+
+				"upgrade all nodes, then run 'tiercel upgrade finalize'",
 			f.needs, f.name, version)
 	}
 	if f.spare {
-		cmd = proto.CloneOf(cmd)
-		f.message(cmd.ProtoReflect(), true)
+		m = proto.CloneOf(m)
+		f.message(m.ProtoReflect(), true)
 	}
-	return cmd, nil
+	return m, nil
 }
 
-// fitting is the state of one walk over a command's fields.
+// fitting is the state of one walk over the fields of a message.
 type fitting struct {
 	added   Additions
 	version uint32
@@ -79,7 +80,7 @@ func (f *fitting) message(m protoreflect.Message, strip bool) {
 			return true
 		}
 		switch {
-		case field.IsMap(): // maps hold only strings
+		case field.IsMap(): // the maps of commands hold only strings and numbers
 		case field.IsList():
 			for i := range v.List().Len() {
 				f.value(field, v.List().Get(i), strip)

@@ -18,6 +18,7 @@ var nextAdds = Additions{
 	{Name: "tiercel.v1.Conditions.source", Since: next, Optional: true},
 	{Name: "tiercel.v1.Conditions.source_version", Since: next, Optional: true},
 	{Name: "tiercel.v1.Command.evict", Since: next},
+	{Name: "tiercel.v1.ReleaseBrake", Since: next},
 	{Name: "tiercel.v1.Extent.offset", Since: next},
 	{Name: "tiercel.v1.ChangeVersion.SET_LOCK", Since: next},
 }
@@ -33,11 +34,11 @@ func copyOnto(source string) *messages.Command {
 
 func TestFit_LeavesOutWhatAnOlderClusterDoesWithout(t *testing.T) {
 	cmd := copyOnto("/a")
-	same, err := nextAdds.Fit(cmd, next)
+	same, err := Fit(nextAdds, cmd, next)
 	require.NoError(t, err)
 	assert.Same(t, cmd, same)
 
-	older, err := nextAdds.Fit(cmd, Newest)
+	older, err := Fit(nextAdds, cmd, Newest)
 	require.NoError(t, err)
 	want := copyOnto("")
 	want.GetPutFile().File.Conditions.SourceVersion = 0
@@ -45,25 +46,26 @@ func TestFit_LeavesOutWhatAnOlderClusterDoesWithout(t *testing.T) {
 	assert.Equal(t, "/a", cmd.GetPutFile().File.Conditions.Source, "what was sent is not changed")
 
 	plain := &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{Volume: 1}}}
-	same, err = nextAdds.Fit(plain, Newest)
+	same, err = Fit(nextAdds, plain, Newest)
 	require.NoError(t, err)
 	assert.Same(t, plain, same)
 }
 
 func TestFit_RefusesWhatAnOlderClusterCannotFollow(t *testing.T) {
-	for name, cmd := range map[string]*messages.Command{
-		"Command.evict": {Kind: &messages.Command_Evict{Evict: &messages.Evict{}}},
-		"Extent.offset": {Kind: &messages.Command_PutFile{
+	for name, cmd := range map[string]proto.Message{
+		"ReleaseBrake":  &messages.ReleaseBrake{},
+		"Command.evict": &messages.Command{Kind: &messages.Command_Evict{Evict: &messages.Evict{}}},
+		"Extent.offset": &messages.Command{Kind: &messages.Command_PutFile{
 			PutFile: &messages.PutFile{Extents: []*messages.Extent{{}, {Offset: 1}}},
 		}},
-		"SET_LOCK": {Kind: &messages.Command_ChangeVersion{
+		"SET_LOCK": &messages.Command{Kind: &messages.Command_ChangeVersion{
 			ChangeVersion: &messages.ChangeVersion{Action: messages.ChangeVersion_SET_LOCK},
 		}},
 	} {
-		_, err := nextAdds.Fit(cmd, Newest)
+		_, err := Fit(nextAdds, cmd, Newest)
 		assert.Equal(t, model.CodeConflict, model.CodeOf(err), name)
 		assert.ErrorContains(t, err, name)
-		_, err = nextAdds.Fit(cmd, next)
+		_, err = Fit(nextAdds, cmd, next)
 		assert.NoError(t, err)
 	}
 }
@@ -78,24 +80,19 @@ func TestProgress_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 		return out
 	}
 	all := Of(cluster, nodes, rows(next, next, next))
-	assert.Equal(t, Progress{Version: Newest, Known: next}, all)
-	assert.True(t, all.Due(nil))
-	assert.False(t, all.Due(&messages.Settings{HoldVersion: true}))
+	assert.Equal(t, Progress{Version: Newest, Newest: next}, all)
+	assert.Equal(t, "upgrade_not_finalized", all.Notice().GetCode())
 
-	s := Of(cluster, nodes, rows(next, Newest, next))
-	assert.Equal(t, Progress{Version: Newest, Known: Newest, Older: []string{"b"}}, s)
-	assert.False(t, s.Due(nil))
-	assert.Contains(t, Of(cluster, nodes, rows(Newest, next, Newest)).Notice(nil).GetText(), "until a, c runs")
-	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}).GetText(), "upgrade.hold=false")
-	assert.Empty(t, all.Notice(nil))
-	assert.Empty(t,
-		Of(&messages.ClusterRow{ClusterVersion: next}, nodes,
-			rows(next, next, next)).Notice(&messages.Settings{HoldVersion: true}))
+	mixed := Of(cluster, nodes, rows(Newest, next, Newest))
+	assert.Equal(t, Progress{Version: Newest, Newest: next, Older: []string{"a", "c"}}, mixed)
+	assert.Contains(t, mixed.Notice().GetText(), "still runs on a, c")
+
 	gone := rows(next, Newest, next)
 	gone[1].State = messages.WorkerState_LEFT
-	assert.True(t, Of(cluster, nodes, gone).Due(nil))
+	assert.Empty(t, Of(cluster, nodes, gone).Older)
 	gone[1].State = messages.WorkerState_DECOMMISSIONED // it may come back, with what it holds
-	assert.False(t, Of(cluster, nodes, gone).Due(nil))
-	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: next}, nodes, rows(next, next, next)).Due(nil))
-	assert.False(t, Of(nil, nil, nil).Due(nil), "there is no cluster yet")
+	assert.Equal(t, []string{"b"}, Of(cluster, nodes, gone).Older)
+
+	assert.Nil(t, Of(&messages.ClusterRow{ClusterVersion: next}, nodes, rows(next, next, next)).Notice())
+	assert.Nil(t, Of(nil, nil, nil).Notice(), "there is no cluster yet")
 }

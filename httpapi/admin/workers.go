@@ -224,3 +224,12 @@ func ReleaseBrake(c *request.Call) error {
 	_, err := request.Operate[*messages.ReleaseBrakeReply](c, &messages.ReleaseBrake{})
 	return c.AnswerEmpty(err)
 }
+
+// FinalizeUpgrade answers POST /cluster/upgrade/finalize.
+func FinalizeUpgrade(c *request.Call) error {
+	m, err := request.Operate[*messages.FinalizeUpgradeReply](c, &messages.FinalizeUpgrade{})
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(api.FinalizedUpgrade{ClusterVersion: int(m.Version), Already: !m.Raised})
+}

@@ -42,6 +42,13 @@ type InitResult struct {
 	NotJoined []string `json:"not_joined,omitempty"`
 }
 
+// FinalizedUpgrade is the answer to POST /cluster/upgrade/finalize.
+type FinalizedUpgrade struct {
+	ClusterVersion int `json:"cluster_version"`
+	// Already is true if the cluster had this version before the request.
+	Already bool `json:"already"`
+}
+
 // JoinTokenRequest asks for a join token.
 type JoinTokenRequest struct {
 	Name             string `json:"name,omitempty"`               // empty: a random one

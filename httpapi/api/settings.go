@@ -22,7 +22,6 @@ type Config struct {
 	// Seconds within which every copy is checked. A disk exceeds scrub_bytes_per_second if it
 	// must.
 	ScrubPeriodSeconds int64         `json:"scrub_period_seconds"`
-	Upgrade            ConfigUpgrade `json:"upgrade"`
 	Uploads            ConfigUploads `json:"uploads"`
 	// Version is the log index of the last change.
 	Version uint64 `json:"version"`
@@ -86,13 +85,6 @@ type ConfigQuota struct {
 	// Whether quotas count every copy: a file's size times the number of copies that its tier
 	// asks for when the file is written.
 	CountsCopies bool `json:"counts_copies"`
-}
-
-// ConfigUpgrade has the settings below upgrade.
-type ConfigUpgrade struct {
-	// Whether the cluster keeps its version though all nodes know a newer one, so that a node
-	// can go back to its older program.
-	Hold bool `json:"hold"`
 }
 
 // ConfigUploads has the settings below uploads.

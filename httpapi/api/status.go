@@ -4,7 +4,7 @@ package api
 type ClusterStatus struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	Epoch     string `json:"epoch,omitempty"` // generation.term
-	// ClusterVersion is the version of rules and messages that all nodes work as.
+	// ClusterVersion selects the rules and formats that all nodes use. Finalizing an upgrade raises it.
 	ClusterVersion int                `json:"cluster_version,omitempty"`
 	State          string             `json:"state"`       // healthy, degraded, read_only, no_master
 	Master         *StatusMaster      `json:"master"`      // null: there is none, or it is not known

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
@@ -19,7 +20,7 @@ func ServeBackupCall(c *request.Call) error {
 		return request.NoRoute(c)
 	}
 	asked := &messages.BackupCall{}
-	return exchange(c, "this program", asked, func(x *linkExchange) (messages.LinkMessage, error) {
+	return exchange(c, model.BackupFormat, asked, func(x *linkExchange) (messages.LinkMessage, error) {
 		if asked.GetRead() != nil || asked.GetStore() != nil {
 			if err := x.takeTurn(); err != nil {
 				return nil, err

@@ -38,16 +38,18 @@ func ServeCall(c *request.Call) error {
 		return request.NoRoute(c)
 	}
 	asked := &messages.LinkCall{}
-	return exchange(c, "the calling cluster", asked, func(x *linkExchange) (messages.LinkMessage, error) {
+	return exchange(c, model.LinkFormat, asked, func(x *linkExchange) (messages.LinkMessage, error) {
 		return x.serveLink(c, asked)
 	})
 }
 
 // exchange reads a call in frames, and sends the answer that serve returns.
 func exchange(
-	c *request.Call, sender string, asked messages.LinkMessage, serve func(*linkExchange) (messages.LinkMessage, error),
+	c *request.Call, format model.Format, asked messages.LinkMessage,
+	serve func(*linkExchange) (messages.LinkMessage, error),
 ) error {
-	if err := messages.CheckLinkFormat(sender, string(c.HTTP.Request.Header.ContentType())); err != nil {
+	contentType := string(c.HTTP.Request.Header.ContentType())
+	if _, err := messages.CheckFramesType(format, "the caller", contentType); err != nil {
 		return err
 	}
 	x, answered := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}, false
@@ -67,7 +69,7 @@ func exchange(
 	if x.Buffers, size, err = messages.EncodeLink(answer); err != nil {
 		return err
 	}
-	c.HTTP.Response.Header.SetContentType(messages.LinkContentType)
+	c.HTTP.Response.Header.SetContentType(messages.FramesType(format))
 	c.HTTP.Response.SetBodyStream(x, size) // which closes x
 	answered = true
 	return nil

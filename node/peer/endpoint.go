@@ -125,7 +125,7 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 	}
 	req.ContentLength, req.GetBody = int64(size), func() (io.ReadCloser, error) { return body(), nil }
 	req.Header["Idempotency-Key"] = nil // not sent; it lets the transport repeat a call on a stale connection
-	req.Header.Set("Content-Type", messages.LinkContentType)
+	req.Header.Set("Content-Type", messages.FramesType(model.LinkFormat))
 	if e.token != "" {
 		req.Header.Set("Authorization", "Bearer "+e.token)
 	}
@@ -134,10 +134,11 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 		return nil, e.broken(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	if err := messages.CheckLinkFormat("the cluster at "+e.url, resp.Header.Get("Content-Type")); err != nil {
+	frames, err := messages.CheckFramesType(model.LinkFormat, "the cluster at "+e.url, resp.Header.Get("Content-Type"))
+	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != messages.LinkContentType ||
+	if resp.StatusCode != http.StatusOK || !frames ||
 		resp.ContentLength < 0 || resp.ContentLength > messages.MaxLinkBytes {
 		return nil, e.refusal(resp)
 	}

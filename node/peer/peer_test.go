@@ -44,7 +44,7 @@ func node(t *testing.T, serve http.HandlerFunc) string {
 func echo(w http.ResponseWriter, r *http.Request) {
 	names := []string{"http://" + r.Host, r.Header.Get("Authorization")}
 	chunks, _, _ := messages.EncodeLink(&messages.LinkAnswer{Page: &messages.LinkPage{Names: names}})
-	w.Header().Set("Content-Type", messages.LinkContentType)
+	w.Header().Set("Content-Type", messages.FramesType(model.LinkFormat))
 	w.Write(bytes.Join(chunks, nil))
 }
 
@@ -176,7 +176,7 @@ func TestCall_KeepsTheErrorsOfTheClusterAndMakesAllOthersUnavailable(t *testing.
 func TestCall_RejectsAnAnswerOfAnotherFormat(t *testing.T) {
 	d, err := open(t, "")
 	require.NoError(t, err)
-	for _, format := range []string{"", fmt.Sprint("; format=", model.Format+1)} {
+	for _, format := range []string{"", fmt.Sprint("; format=", model.LinkFormat.Newest+1)} {
 		_, err := caller(t, d, "", node(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/vnd.tiercel.link"+format)
 		}))()

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -62,9 +63,10 @@ func (d *Dir) DropCertificate() error {
 type Dir struct {
 	FS vfs.FS
 
-	mu   sync.Mutex // held during writes
-	lock io.Closer
-	mark logMark
+	mu      sync.Mutex // held during writes
+	lock    io.Closer
+	mark    logMark
+	version uint32 // in VERSION
 
 	nodeMu sync.Mutex // guards node; never held during writes, because actors call Identity
 	node   NodeFile   // as it is on disk
@@ -76,7 +78,7 @@ type Dir struct {
 // that bootstraps a cluster. former are the identities on the node's disks: a new directory takes its node id from
 // them, and must join.
 //
-// Errors are model.Error: invalid_argument if the format version differs, conflict if the directory has other files,
+// Errors are model.Error: invalid_argument for an unsupported version, conflict if the directory has other files,
 // unavailable if another process uses it or it cannot be written, cluster_full, and corrupt if a necessary part is
 // damaged or missing.
 func Open(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) (*Dir, error) {
@@ -135,10 +137,11 @@ func inUse(fsys vfs.FS, op string) error {
 // prepare checks the directory, creates its layout and counts the start. It changes nothing if a check fails.
 func (d *Dir) prepare(random io.Reader, joins bool, former []DiskFile, judge func(*NodeFile) error) error {
 	const op = "open data directory"
-	fresh, err := checkVersion(d.FS)
+	version, err := checkVersion(d.FS)
 	if err != nil {
 		return err
 	}
+	d.version = version
 	if err := d.readNode(random, joins, former); err != nil {
 		return err
 	}
@@ -151,10 +154,9 @@ func (d *Dir) prepare(random io.Reader, joins bool, former []DiskFile, judge fun
 	if err := emptyTmp(d.FS); err != nil {
 		return files.Unavailable(err, op, "tmp/ cannot be emptied")
 	}
-	if fresh {
-		if err := files.Replace(d.FS, versionFile, fmt.Appendln(nil, model.Format)); err != nil {
-			return files.Unavailable(err, op, "VERSION cannot be written")
-		}
+	// A new directory gets the oldest version, because it may join a cluster whose upgrade is not finalized.
+	if err := d.RaiseVersion(model.CatalogFormat.Oldest); err != nil {
+		return err
 	}
 	if err := files.SyncAside(d.FS); err != nil {
 		return files.Unavailable(err, op, "%s/ cannot be synced", files.QuarantineDir)
@@ -180,34 +182,50 @@ func withTierDirs(dirs ...string) []string {
 	return dirs
 }
 
-// checkVersion returns an error for a directory of another version, for one with data but without VERSION, and for one
-// with other files. fresh is true if the directory is empty.
-func checkVersion(fsys vfs.FS) (fresh bool, err error) {
+// RaiseVersion writes a cluster version to VERSION, unless that has the same or a newer one. From then on, programs
+// that do not know the version reject the directory. Any goroutine may call it.
+func (d *Dir) RaiseVersion(version uint32) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if version <= d.version {
+		return nil
+	}
+	if err := files.Replace(d.FS, versionFile, fmt.Appendln(nil, version)); err != nil {
+		return files.Unavailable(err, "set the version of the data directory", "VERSION cannot be written")
+	}
+	d.version = version
+	return nil
+}
+
+// checkVersion returns the version of a directory, or 0 if it is empty. It returns an error if this program does not
+// support the version, if the directory has data but no VERSION, and if it has other files.
+func checkVersion(fsys vfs.FS) (uint32, error) {
 	const op = "open data directory"
 	text, err := vfs.ReadFile(fsys, versionFile, 64)
+	version, malformed := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
 	switch {
-	case err == nil:
-		return false, model.CheckFormat(op, "the data directory (file VERSION)", strings.TrimSpace(string(text)))
-	case errors.Is(err, vfs.ErrTooLong):
-		return false, model.Errorf(model.CodeInvalidArgument, op,
+	case err == nil && malformed == nil:
+		return uint32(version), model.CatalogFormat.Check(op, "the data directory (file VERSION)", uint32(version))
+	case err == nil, errors.Is(err, vfs.ErrTooLong):
+		return 0, model.Errorf(model.CodeInvalidArgument, op,
 			"VERSION is not a format version; choose another directory with --data-dir")
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, files.Unavailable(err, op, "VERSION cannot be read; check the permissions of the data directory")
+		return 0, files.Unavailable(err, op, "VERSION cannot be read; check the permissions of the data directory")
 	}
 	names, err := fsys.List(".")
 	if err != nil {
-		return false, files.Unavailable(err, op, "the data directory cannot be listed")
+		return 0, files.Unavailable(err, op, "the data directory cannot be listed")
 	}
 	for _, name := range names {
 		switch name {
 		case nodeFile, files.LogDir + "/", files.VolumesDir + "/", files.SnapshotsDir + "/", files.QuarantineDir + "/":
-			return false, model.Errorf(model.CodeCorrupt, op,
-				"VERSION is missing but %s is there; if the data is of format %d, write that number into VERSION, "+
+			return 0, model.Errorf(model.CodeCorrupt, op,
+				"VERSION is missing but %s is there; if this program has written the data, write %d into VERSION, "+
 					"else restore the directory",
-				name, model.Format)
+				name, model.CatalogFormat.Oldest)
 		}
 	}
-	return true, checkEmpty(fsys, names)
+	return 0, checkEmpty(fsys, names)
 }
 
 // checkEmpty returns an error if a directory without VERSION has files that do not belong to an interrupted first start
@@ -247,9 +265,9 @@ func checkEmpty(fsys vfs.FS, names []string) error {
 
 // IsNew reports whether Open would create a new node in a directory. Its errors are those of Open about VERSION.
 func IsNew(fsys vfs.FS) (bool, error) {
-	fresh, err := checkVersion(fsys)
-	if err != nil || fresh {
-		return fresh, err
+	version, err := checkVersion(fsys)
+	if err != nil || version == 0 {
+		return err == nil, err
 	}
 	// An interrupted first start may have written VERSION and nothing else.
 	if _, err = fsys.Stat(nodeFile); errors.Is(err, fs.ErrNotExist) {

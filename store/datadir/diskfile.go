@@ -1,18 +1,12 @@
 package datadir
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -59,21 +53,15 @@ type KnownDisk struct {
 
 // diskYAML is the content of disk.yaml.
 type diskYAML struct {
-	Format   int `yaml:"format"`
+	Format   uint32 `yaml:"format"` // version of model.ContentFormat; no volume on the disk has a newer one
 	DiskFile `yaml:",inline"`
-	Checksum string `yaml:"checksum"`
-}
-
-func (f DiskFile) checksum() string {
-	return fmt.Sprintf("%08x", crc32.Checksum(fmt.Appendf(nil, "%d %q %q %q %d %d %d %v", model.Format, f.ClusterID,
-		f.NodeID, f.DiskID, f.Incarnation, f.HighestEpoch.Generation, f.HighestEpoch.Term, f.Mounts), castagnoli))
 }
 
 func (f DiskFile) write(fsys vfs.FS) error {
-	body, err := yaml.Marshal(diskYAML{Format: model.Format, DiskFile: f, Checksum: f.checksum()})
+	data, err := encodeYAML(diskFileTitle, diskYAML{Format: model.ContentFormat.Oldest, DiskFile: f})
 	for _, name := range []string{spareDiskFile, diskFile} { // in this order, the spare never has an older epoch
 		if err == nil {
-			err = files.Replace(fsys, name, append([]byte(diskFileTitle), body...))
+			err = files.Replace(fsys, name, data)
 		}
 	}
 	return files.Unavailable(err, opDisk, "disk.yaml cannot be written")
@@ -81,13 +69,13 @@ func (f DiskFile) write(fsys vfs.FS) error {
 
 func decodeDiskFile(data []byte) (*DiskFile, error) {
 	var y diskYAML
-	err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&y)
+	err := decodeYAML(data, &y)
 	if y.Format != 0 {
-		if err := model.CheckFormat(opDisk, "the disk (file disk.yaml)", strconv.Itoa(y.Format)); err != nil {
+		if err := model.ContentFormat.Check(opDisk, "the disk (file disk.yaml)", y.Format); err != nil {
 			return nil, err
 		}
 	}
-	if err != nil || y.Checksum != y.checksum() || y.DiskID == "" || !isID(string(y.NodeID), "n-") {
+	if err != nil || y.DiskID == "" || !isID(string(y.NodeID), "n-") {
 		return nil, model.Errorf(model.CodeCorrupt, opDisk, "disk.yaml is damaged; replace the disk, or erase it")
 	}
 	return &y.DiskFile, nil

@@ -1,18 +1,14 @@
 package datadir
 
 import (
-	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"math"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -83,52 +79,25 @@ type NodeFile struct {
 // FormerVoter reports whether this node was a voter or learner and has been replaced, so its catalog is out of date.
 func (n NodeFile) FormerVoter() bool { return n.WithoutLogAt != 0 }
 
-// nodeYAML is the content of node.yaml.
-type nodeYAML struct {
-	NodeFile `yaml:",inline"`
-	Checksum string `yaml:"checksum"`
-}
+func (n NodeFile) encode() ([]byte, error) { return encodeYAML(nodeFileTitle, n) }
 
-// checksum covers the values in a fixed order, so it does not depend on the form of the YAML. It also covers the
-// format, so that an edit of VERSION does not make a program open a directory of another format.
-func (n NodeFile) checksum() string {
-	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d %q %v %v %d", model.Format,
-		n.NodeID, n.ClusterID, n.RaftID, n.Generation, n.Incarnation, n.HighestEpoch.Generation, n.HighestEpoch.Term,
-		n.Joined, n.Peers, n.Fork, n.TakenOverAt, n.SupersededBy, n.Superseded, n.HeldLog, n.Abandoned, n.StaleAt,
-		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.DisksOf, n.Mounts, n.Disks, n.WithoutLogAt)
-	return fmt.Sprintf("%08x", crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
-}
-
-func (n NodeFile) encode() ([]byte, error) {
-	body, err := yaml.Marshal(nodeYAML{NodeFile: n, Checksum: n.checksum()})
-	return append([]byte(nodeFileTitle), body...), err
-}
-
-// decodeNodeFile returns an error if the YAML has unknown fields, an id of a wrong form, or another checksum.
+// decodeNodeFile returns an error if the YAML has an id of a wrong form, or another checksum.
 func decodeNodeFile(data []byte) (NodeFile, error) {
-	var y nodeYAML
-	dec := yaml.NewDecoder(bytes.NewReader(data))
-	dec.KnownFields(true)
-	if err := dec.Decode(&y); err != nil {
-		return NodeFile{}, fmt.Errorf("it is not the expected YAML: %w", err)
+	var n NodeFile
+	if err := decodeYAML(data, &n); err != nil {
+		return NodeFile{}, err
 	}
-	if err := dec.Decode(new(yaml.Node)); err != io.EOF {
-		return NodeFile{}, errors.New("it has more than one document")
-	}
-	n := y.NodeFile
 	switch {
-	case !isID(string(y.NodeID), "n-"):
+	case !isID(string(n.NodeID), "n-"):
 		return NodeFile{}, errors.New("node_id is not n- and 16 hexadecimal digits")
-	case y.ClusterID != "" && !isID(string(y.ClusterID), "c-"):
+	case n.ClusterID != "" && !isID(string(n.ClusterID), "c-"):
 		return NodeFile{}, errors.New("cluster_id is not c- and 16 hexadecimal digits")
-	case len(y.Peers) > MaxPeerHints:
+	case len(n.Peers) > MaxPeerHints:
 		return NodeFile{}, fmt.Errorf("peers has more than %d entries", MaxPeerHints)
-	case len(y.Superseded) > MaxPeerHints:
+	case len(n.Superseded) > MaxPeerHints:
 		return NodeFile{}, fmt.Errorf("superseded has more than %d entries", MaxPeerHints)
 	case n.RaftID == 0 || n.RaftID > maxRaftID:
 		return NodeFile{}, errors.New("raft_id is out of range")
-	case n.checksum() != y.Checksum:
-		return NodeFile{}, errors.New("the checksum does not match the fields")
 	}
 	return n, nil
 }

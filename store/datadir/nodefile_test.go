@@ -1,29 +1,47 @@
 package datadir
 
 import (
-	"reflect"
+	"bytes"
+	"crypto/rand"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/store/vfs"
 )
 
-func TestNodeFile_TheChecksumCoversEveryField(t *testing.T) {
-	for _, f := range reflect.VisibleFields(reflect.TypeFor[NodeFile]()) {
-		var n NodeFile
-		switch v := reflect.ValueOf(&n).Elem().FieldByIndex(f.Index); v.Kind() {
-		case reflect.String:
-			v.SetString("x")
-		case reflect.Bool:
-			v.SetBool(true)
-		case reflect.Slice:
-			v.Set(reflect.MakeSlice(f.Type, 1, 1))
-		case reflect.Struct:
-			v.Field(1).SetUint(1)
-		default:
-			v.SetUint(1)
-		}
-		assert.NotEqual(t, NodeFile{}.checksum(), n.checksum(), f.Name)
+func TestNodeFile_TheChecksumCoversEveryByteAndToleratesNewerFields(t *testing.T) {
+	want := NodeFile{NodeID: "n-0123456789abcdef", RaftID: 7, Mounts: []Mount{{Path: "/mnt/a"}}}
+	data, err := encodeYAML(nodeFileTitle, struct {
+		NodeFile `yaml:",inline"`
+		Newer    string `yaml:"field_of_a_newer_program"`
+	}{want, "x"})
+	require.NoError(t, err)
+	got, err := decodeNodeFile(data)
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
+	for i := range data {
+		damaged := bytes.Clone(data)
+		damaged[i] ^= 1
+		_, err := decodeNodeFile(damaged)
+		assert.Error(t, err, "byte %d", i)
 	}
+}
+
+func TestRaiseVersion_NeverLowersIt(t *testing.T) {
+	fs, newer := vfs.NewMemFS(1), model.CatalogFormat.Newest+1
+	dir, err := Open(fs, rand.Reader, false)
+	require.NoError(t, err)
+	require.NoError(t, dir.RaiseVersion(newer))
+	require.NoError(t, dir.RaiseVersion(model.CatalogFormat.Oldest))
+	require.NoError(t, dir.Close())
+
+	_, err = Open(fs, rand.Reader, false)
+	assert.ErrorContains(t, err, fmt.Sprint("has catalog format ", newer))
 }
 
 func TestSupersede_AbandonsVolumesOnlyAfterATakeoverOfTheNodesOwnGeneration(t *testing.T) {

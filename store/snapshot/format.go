@@ -112,7 +112,7 @@ func blockLength(p []byte) (magic uint32, payload int, err error) {
 }
 
 func (m *Meta) encode() []byte {
-	buf := le.AppendUint32(nil, model.Format)
+	buf := le.AppendUint32(nil, model.CatalogFormat.Oldest)
 	buf = le.AppendUint32(buf, m.ClusterVersion)
 	buf = le.AppendUint64(buf, m.Index)
 	buf = le.AppendUint64(buf, m.Term)
@@ -121,20 +121,21 @@ func (m *Meta) encode() []byte {
 	return append(buf, m.StateHash...)
 }
 
-// otherFormat is the error for an intact header with this format.
-type otherFormat uint32
-
-func (f otherFormat) Error() string { return strconv.FormatUint(uint64(f), 10) }
-
-func decodeMeta(p []byte) (Meta, error) {
+// decodeMeta reads the payload of an intact header. name is that of the snapshot, for the error about its version.
+func decodeMeta(name string, p []byte) (Meta, error) {
 	const fixed = 28
-	if len(p) >= 4 && le.Uint32(p) != model.Format {
-		return Meta{}, otherFormat(le.Uint32(p))
+	if len(p) >= 4 {
+		if err := model.CatalogFormat.Check(opLoad, name, le.Uint32(p)); err != nil {
+			return Meta{}, err
+		}
 	}
 	if len(p) < fixed {
 		return Meta{}, errBlockShort
 	}
 	m := Meta{ClusterVersion: le.Uint32(p[4:]), Index: le.Uint64(p[8:]), Term: le.Uint64(p[16:])}
+	if m.ClusterVersion > model.CatalogFormat.Newest { // its rows may have fields that this program would ignore
+		return Meta{}, model.CatalogFormat.Check(opLoad, name, m.ClusterVersion)
+	}
 	conf := le.Uint32(p[24:])
 	if p = p[fixed:]; uint64(conf) > uint64(len(p)) {
 		return Meta{}, errBlockShort

@@ -160,10 +160,9 @@ func (r *Reader) explain(err error) error {
 		return nil
 	}
 	var callback fnError
-	var format otherFormat
 	switch {
-	case errors.As(err, &format):
-		return model.CheckFormat(opLoad, r.name, format.Error())
+	case model.ReasonOf(err) == model.ReasonFormat:
+		return err
 	case errors.As(err, &callback):
 		return callback.error
 	case files.IsReadFailure(err):
@@ -202,7 +201,7 @@ func (r *Reader) read() (last bool, err error) {
 	case err != nil:
 	case magic == headerMagic && r.offset == 0:
 		r.hash.Reset()
-		r.meta, err = decodeMeta(payload)
+		r.meta, err = decodeMeta(r.name, payload)
 	case magic == chunkMagic && r.offset > 0:
 		err = r.chunk(payload)
 	case magic == trailerMagic && r.offset > 0:

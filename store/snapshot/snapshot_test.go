@@ -298,7 +298,7 @@ func FuzzSnapshotDecoder(f *testing.F) {
 		if err == nil && len(again) > len(raw) {
 			t.Fatal("the pairs are more than what was unpacked")
 		}
-		if m, err := decodeMeta(p); err == nil && !bytes.Equal(m.encode(), p) {
+		if m, err := decodeMeta("fuzz", p); err == nil && !bytes.Equal(m.encode(), p) {
 			t.Fatal("what was decoded does not encode to the same bytes")
 		}
 	})
@@ -330,7 +330,7 @@ func TestIndex_LoadFillsFromASnapshot(t *testing.T) {
 }
 
 func TestLoadFile_RejectsAnotherFormat(t *testing.T) {
-	for _, format := range []uint32{model.Format - 1, model.Format + 1} {
+	for _, format := range []uint32{model.CatalogFormat.Oldest - 1, model.CatalogFormat.Newest + 1} {
 		fs := vfs.NewMemFS(1)
 		f, err := fs.Create("backup")
 		require.NoError(t, err)

@@ -97,7 +97,7 @@ func decodeFragment(p []byte) model.Fragment {
 func (m *volumeMeta) fileHeader() []byte {
 	buf := make([]byte, 0, DataStart)
 	buf = append(buf, volumeMagic...)
-	buf = le.AppendUint32(buf, model.Format)
+	buf = le.AppendUint32(buf, model.ContentFormat.Oldest)
 	buf = appendFragment(append(buf, byte(m.tier)), m.fragment)
 	buf = le.AppendUint64(buf, uint64(m.id))
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
@@ -108,7 +108,7 @@ func (m *volumeMeta) fileHeader() []byte {
 func (m *volumeMeta) encode() []byte {
 	buf := make([]byte, 0, metaFileBytes)
 	buf = append(buf, metaMagic...)
-	buf = le.AppendUint32(buf, model.Format)
+	buf = le.AppendUint32(buf, model.ContentFormat.Oldest)
 	var flags byte
 	if m.fenced {
 		flags |= metaFenced
@@ -152,8 +152,9 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 		return m, errors.New("it does not begin as a volume's meta")
 	case le.Uint32(p[metaBodyBytes-4:]) != crc32.Checksum(p[:metaBodyBytes-4], castagnoli):
 		return m, errors.New("it does not match its checksum")
-	case le.Uint32(p[8:]) != model.Format:
-		return m, fmt.Errorf("it has format version %d; this program knows %d", le.Uint32(p[8:]), model.Format)
+	}
+	if err := model.ContentFormat.Check("open volume", "it", le.Uint32(p[8:])); err != nil {
+		return m, err
 	}
 	m.tier = model.Tier(p[12])
 	m.fenced, m.sealed = p[13]&metaFenced != 0, p[13]&metaSealed != 0

@@ -96,7 +96,7 @@ func decodeState(p []byte) HardState {
 func (h *header) encode() []byte {
 	buf := make([]byte, 0, segmentHeader)
 	buf = append(buf, segmentMagic...)
-	buf = le.AppendUint32(buf, model.Format)
+	buf = le.AppendUint32(buf, model.CatalogFormat.Oldest)
 	flags := uint32(0)
 	if h.hasState {
 		flags = flagHasState
@@ -119,9 +119,9 @@ func decodeHeader(p []byte) (header, error) {
 		return header{}, errors.New("it does not begin as a log segment")
 	case le.Uint32(p[72:]) != crc32.Checksum(p[:72], castagnoli):
 		return header{}, errors.New("the segment's header does not match its checksum")
-	case le.Uint32(p[8:]) != model.Format:
-		return header{}, fmt.Errorf("the segment has format version %d; this program knows %d",
-			le.Uint32(p[8:]), model.Format)
+	}
+	if err := model.CatalogFormat.Check("read the log", "the segment", le.Uint32(p[8:])); err != nil {
+		return header{}, err
 	}
 	h := header{
 		seq: le.Uint64(p[16:]), supersedes: le.Uint64(p[24:]), first: le.Uint64(p[32:]), prevTerm: le.Uint64(p[40:]),

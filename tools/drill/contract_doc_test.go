@@ -16,6 +16,7 @@ import (
 	"github.com/pb33f/libopenapi-validator/config"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -178,8 +179,8 @@ func (o *operation) body(everything bool, live *strings.Replacer) (body []byte, 
 		case nil:
 			continue
 		case string:
-			if strings.HasPrefix(messages.LinkContentType, contentType) {
-				contentType = messages.LinkContentType
+			if frames := messages.FramesType(model.LinkFormat); strings.HasPrefix(frames, contentType) {
+				contentType = frames
 			}
 			if strings.Contains(contentType, "*") {
 				contentType = "application/octet-stream"

@@ -18,7 +18,7 @@ import (
 )
 
 // formatAdvice ends the error for data or a peer of another format.
-const formatAdvice = "'Copying files from another format' in docs/operations/upgrade.md"
+const formatAdvice = "see docs/operations/upgrade.md"
 
 // fingerprint returns the name, time and digest of everything in a directory.
 func fingerprint(t *testing.T, dir string) (all []string) {
@@ -63,7 +63,7 @@ func TestStart_ADirectoryOfAnotherFormatIsLeftUntouched(t *testing.T) {
 	tiercel(t, c.Nodes[0], "backup", backup)
 	require.NoError(t, c.Stop())
 	dir := c.Nodes[0].Dir()
-	for _, format := range []int{model.Format - 1, model.Format + 1} {
+	for _, format := range []uint32{model.CatalogFormat.Oldest - 1, model.CatalogFormat.Newest + 1} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "VERSION"), fmt.Appendln(nil, format), 0o600))
 		requireDirRejected(t, dir, formatAdvice, build(t), backup)
 		requireRejected(t, intact, formatAdvice, build(t), "recover", "--yes", "--data-dir", intact, "--data-dir", dir)

@@ -8,106 +8,214 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/tools/procs"
 )
 
-// inCheckout returns the absolute path of a file of the repository.
-func inCheckout(t *testing.T, name string) string {
-	path, err := filepath.Abs("../../" + name)
-	require.NoError(t, err)
-	return path
+// upgrading is a cluster under load whose nodes change their programs.
+type upgrading struct {
+	*procs.Cluster
+	t            *testing.T
+	load         *procs.Load
+	older, newer string
 }
 
-// buildNext compiles this program with a synthetic next cluster version. The checkout is not changed.
-func buildNext(t *testing.T) string {
-	dir, name := t.TempDir(), inCheckout(t, "cluster/upgrade/fit.go")
-	source, err := os.ReadFile(name)
-	require.NoError(t, err)
-	edited := strings.NewReplacer(
-		"const Newest = ", "const Newest = 1 + ",
-		"var Added Additions", `var Added = Additions{{Name: "tiercel.v1.Command.set_file_limit", Since: Newest}}`,
-	).Replace(string(source))
-	fit, overlay, binary := filepath.Join(dir, "fit.go"), filepath.Join(dir, "overlay"), filepath.Join(dir, "tiercel")
-	require.NoError(t, os.WriteFile(fit, []byte(edited), 0o600))
-	require.NoError(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace":{%q:%q}}`, name, fit), 0o600))
-	succeeds(t, exec.Command("go", "build", "-overlay", overlay, "-ldflags=-w", "-o", binary, "tiercel/cmd/tiercel"))
-	return binary
+func startUpgrading(t *testing.T, nodes int, prefixes ...string) *upgrading {
+	u := &upgrading{t: t, newer: buildNext(t), older: build(t), Cluster: cluster(t, nodes)}
+	u.load = procs.StartLoadIn(u.Cluster, 6, nextSeed(t), prefixes...)
+	t.Cleanup(u.load.Stop)
+	return u
 }
 
-// upgradeProgress is what the status says about the upgrade.
-type upgradeProgress struct {
-	Version  uint32 `json:"cluster_version"`
-	State    string
-	Warnings []api.Warning
+// work waits for enough writes that the voters compare their state hashes. A voter that has diverged exits.
+func (u *upgrading) work() {
+	u.t.Helper()
+	const entriesBetweenHashes = 1024
+	goal := u.load.Acknowledged.Load() + entriesBetweenHashes*3/2
+	stopped := func(n *procs.Node) bool { return !n.Running() }
+	require.True(u.t, procs.Until(5*procs.Timeout, func() bool {
+		return u.load.Acknowledged.Load() >= goal || slices.ContainsFunc(u.Nodes, stopped)
+	}), "%s", u.Logs(30))
+	require.False(u.t, slices.ContainsFunc(u.Nodes, stopped), "%s", u.Logs(30))
+	require.Empty(u.t, u.load.Failures())
 }
 
-var anyVersion = http.Header{"If-Match": {"*"}}
-
-func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
-	older, newer := build(t), buildNext(t)
-	c, err := procs.Start(procs.Options{
-		Binary: older, Dir: t.TempDir(), Nodes: 3,
-		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"},
-	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
-	load := procs.StartLoad(c, 6, nextSeed(t))
-	load.For(2 * time.Second)
-	var now upgradeProgress
-	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &now))
-	first := now.Version
-	for i, n := range c.Nodes {
-		require.NoError(t, n.Stop(procs.Timeout))
-		n.Binary = newer
-		require.NoError(t, n.Start())
-		require.NoError(t, c.WaitFormed(procs.Timeout), "%s is upgraded\n%s", n, c.Logs(30))
-		load.For(time.Second)
-		require.Empty(t, load.Failures())
-		if i == 0 {
-			require.NoError(t, c.Do(n, http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":true}}`, nil))
-		}
-		if i < 2 {
-			require.NoError(t, c.Soon(n, "/cluster/status", &now))
-			assert.Equal(t, first, now.Version)
-			assert.Contains(t, fmt.Sprint(now.Warnings), "the cluster is being upgraded")
-		}
+// restart gives nodes a program, one at a time.
+func (u *upgrading) restart(program string, nodes ...*procs.Node) {
+	u.t.Helper()
+	for _, n := range nodes {
+		require.NoError(u.t, n.Stop(procs.Timeout))
+		n.Binary = program
+		require.NoError(u.t, n.Start())
+		require.NoError(u.t, u.WaitFormed(procs.Timeout), "%s has restarted\n%s", n, u.Logs(30))
+		u.work()
 	}
-	require.True(t, procs.Until(procs.Timeout, func() bool {
-		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil &&
-			strings.Contains(fmt.Sprint(now.Warnings), "upgrade.hold")
-	}), "%+v", now)
-	assert.Equal(t, first, now.Version)
-	limitFiles := func() error {
-		return c.Do(c.Nodes[0], http.MethodPost, "/quotas", nil, `{"tenant":"acme","limit_files":5}`, nil)
-	}
-	assert.ErrorContains(t, limitFiles(), "this needs cluster version")
-	require.NoError(t,
-		c.Do(c.Nodes[0], http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":false}}`, nil))
-	require.True(t, procs.Until(procs.Timeout, func() bool {
-		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && now.Version > first
-	}), "%+v\n%s", now, c.Logs(30))
-	assert.True(t, procs.Until(procs.Timeout, func() bool { return limitFiles() == nil }))
-	load.For(time.Second)
+}
 
-	// The older program cannot follow the log any more, and must not harm the others by trying.
-	back := c.Nodes[1]
-	require.NoError(t, back.Stop(procs.Timeout))
-	back.Binary = older
-	require.NoError(t, back.Start())
-	require.True(t, procs.Until(procs.Timeout, func() bool { return !back.Running() }))
-	assert.Contains(t, c.Logs(20), "upgrade this node")
-	load.For(time.Second)
-	back.Binary = newer
-	require.NoError(t, back.Start())
-	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
-	requireConverged(t, c, load)
-	t.Logf("%d acknowledged writes; slowest request %v", load.Acknowledged.Load(), load.Slowest())
+// lead makes the first node the master for some work, or else another voter.
+func (u *upgrading) lead(first bool) {
+	u.t.Helper()
+	require.True(u.t, procs.Until(procs.Timeout, func() bool {
+		var list api.WorkerList
+		return u.Get(u.Nodes[0], "/cluster/workers", &list) == nil &&
+			slices.ContainsFunc(list.Workers, func(w api.Worker) bool {
+				if first != (w.Address == u.Nodes[0].RPC) {
+					return false
+				}
+				_, err := u.try("master", "promote", w.WorkerID)
+				return err == nil
+			})
+	}))
+	u.work()
+}
+
+// try runs a command of the newer program.
+func (u *upgrading) try(args ...string) (string, error) {
+	out, err := exec.Command(u.newer, append(args, "--server", u.Nodes[0].Server())...).CombinedOutput()
+	return string(out), err
+}
+
+// says repeats a command until its output has a text.
+func (u *upgrading) says(text string, args ...string) {
+	u.t.Helper()
+	var out string
+	require.True(u.t, procs.Until(procs.Timeout, func() bool {
+		out, _ = u.try(args...)
+		return strings.Contains(out, text)
+	}), "tiercel %s: %s", args, out)
+}
+
+// newFields writes a file through the first node, which has the newer program, and returns the new fields of its row.
+func (u *upgrading) newFields() string {
+	putFile(u.t, u.Nodes[0], "/users/fields", "x")
+	resp, err := http.Head(u.Nodes[0].URL() + "/files/users/fields")
+	require.NoError(u.t, err)
+	require.NoError(u.t, resp.Body.Close())
+	return resp.Header.Get("X-Next")
+}
+
+// finalize finalizes the upgrade, and waits until the new fields and the new rule are in use.
+func (u *upgrading) finalize() {
+	u.t.Helper()
+	u.says(fmt.Sprint("version ", model.ClusterVersion+1), "upgrade", "finalize")
+	require.True(u.t, procs.Until(procs.Timeout, func() bool { return u.newFields() == "true true" }))
+	u.work()
+}
+
+func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
+	u := startUpgrading(t, 4, "/models", "/sessions", "/datasets") // three voters, and a worker without a log
+	first, others := u.Nodes[0], u.Nodes[1:]
+	u.work()
+
+	t.Log("one newer node, under an older master and as the master")
+	u.restart(u.newer, first)
+	for _, newerMaster := range []bool{false, true} {
+		u.lead(newerMaster)
+		assert.Equal(t, "false false", u.newFields())
+		u.says("this needs cluster version", "config", "set", "next.enabled=true")
+		u.says("upgrade it first", "upgrade", "finalize")
+		u.says("the cluster is being upgraded", "upgrade")
+	}
+
+	t.Log("all nodes are upgraded, and go back")
+	u.restart(u.newer, others...)
+	u.says("tiercel upgrade finalize", "status")
+	assert.Equal(t, "false false", u.newFields())
+	before := t.TempDir()
+	succeeds(t, exec.Command(u.newer, "backup", "create", before, "--server", first.Server()))
+	u.restart(u.older, u.Nodes...)
+	tiercel(t, first, "backup", "verify", before)
+
+	t.Log("the upgrade is repeated and finalized")
+	u.restart(u.newer, u.Nodes...)
+	u.finalize()
+	u.says("already", "upgrade", "finalize")
+	_, err := u.try("config", "set", "next.enabled=true")
+	assert.NoError(t, err)
+	requireConverged(t, u.Cluster, u.load)
+	t.Logf("%d acknowledged writes; slowest request %v", u.load.Acknowledged.Load(), u.load.Slowest())
+
+	t.Log("there is no way back")
+	requireRejected(t, before, "Upgrade this program", u.older, "backup", "create", before, "--server", first.Server())
+	catalog := filepath.Join(t.TempDir(), "catalog")
+	succeeds(t, exec.Command(u.newer, "backup", catalog, "--server", first.Server()))
+	require.NoError(t, u.Stop())
+	for _, n := range u.Nodes {
+		requireDirRejected(t, n.Dir(), "Upgrade this program", u.older, catalog)
+		succeeds(t, exec.Command(u.newer, "fsck", "--data-dir", n.Dir()))
+	}
+	requireNotAdmitted(u)
+}
+
+// requireNotAdmitted starts the cluster again, and a new node with the older program.
+func requireNotAdmitted(u *upgrading) {
+	for _, n := range u.Nodes {
+		require.NoError(u.t, n.Start())
+	}
+	require.NoError(u.t, u.WaitFormed(procs.Timeout), "%s", u.Logs(30))
+	log, err := os.Create(filepath.Join(u.t.TempDir(), "log"))
+	require.NoError(u.t, err)
+	defer log.Close()
+	node := exec.CommandContext(u.t.Context(), u.older, "server", "--data-dir", u.t.TempDir(), "--join", u.Nodes[0].RPC,
+		"--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "off")
+	node.Stderr = log
+	require.NoError(u.t, node.Start())
+	var out []byte
+	assert.True(u.t, procs.Until(procs.Timeout, func() bool {
+		out, _ = os.ReadFile(log.Name())
+		return strings.Contains(string(out), "upgrade the program")
+	}), "%s", &out)
+	_, _ = node.Process.Kill(), node.Wait() // it may have exited
+	var status api.ClusterStatus
+	require.NoError(u.t, u.Soon(u.Nodes[0], "/cluster/status", &status))
+	assert.EqualValues(u.t, len(u.Nodes), status.Workers.Total)
+}
+
+// Both clusters write below the linked prefix. The first one drives the link, so each program plays each role.
+func TestUpgrade_ALinkWorksBetweenAllStagesOfTwoClusters(t *testing.T) {
+	for _, first := range []string{"driver", "peer"} {
+		t.Run("the "+first+" is upgraded first", func(t *testing.T) {
+			driver, peer := startUpgrading(t, 3, "/models/east"), startUpgrading(t, 3, "/models/west")
+			var endpoints []string
+			for _, n := range peer.Nodes {
+				endpoints = append(endpoints, n.Server())
+			}
+			tiercel(t, driver.Nodes[0], "link", "add", "dr", "--prefix", "/models/", "--mode", "two_way",
+				"--endpoints", strings.Join(endpoints, ","))
+			early, late := driver, peer
+			if first == "peer" {
+				early, late = peer, driver
+			}
+			early.restart(early.newer, early.Nodes...)
+			requireCrossing(driver, peer, "one is upgraded")
+			early.finalize()
+			requireCrossing(driver, peer, "one is finalized")
+			late.restart(late.newer, late.Nodes[0])
+			requireCrossing(driver, peer, "the other is mixed")
+			late.restart(late.newer, late.Nodes[1:]...)
+			requireCrossing(driver, peer, "the other is upgraded")
+			late.finalize()
+
+			requireConverged(t, driver.Cluster, driver.load)
+			requireConverged(t, peer.Cluster, peer.load)
+			driver.says("no difference", "link", "compare", "dr")
+		})
+	}
+}
+
+// requireCrossing writes a file in each cluster, and waits until the other one has it.
+func requireCrossing(a, b *upgrading, stage string) {
+	for i, pair := range [][2]*upgrading{{a, b}, {b, a}} {
+		path := fmt.Sprint("/models/stages/", strings.ReplaceAll(stage, " ", "-"), i)
+		putFile(a.t, pair[0].Nodes[0], path, stage)
+		pair[1].says(stage, "get", path, "-")
+	}
 }

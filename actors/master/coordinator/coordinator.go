@@ -148,6 +148,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		ctx.Send(ctx.Runtime().Local(messages.RepairPath), m)
 	case *messages.ExplainPlacement:
 		c.onExplainPlacement(ctx, m)
+	case *messages.FinalizeUpgrade:
+		c.onFinalizeUpgrade(ctx, m)
 	case *messages.JournalCovers:
 		c.onJournalCovers(m)
 	case *messages.StandbyMatch:

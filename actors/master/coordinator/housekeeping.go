@@ -18,6 +18,5 @@ func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	c.bulk.Prune(ctx.Now())
 	c.maintainQuotas(ctx)
 	c.measureMetadata(ctx.Now())
-	c.raiseVersion(ctx)
 	c.volumes.Reconcile(ctx)
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"encoding/hex"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -49,9 +50,18 @@ func (c *Coordinator) logStateHash(ctx *runtime.Context, status *messages.Cluste
 		return
 	}
 	c.hashedAt = status.Applied
-	c.Propose(ctx, &messages.Command{Kind: &messages.Command_CheckStateHash{
-		CheckStateHash: &messages.CheckStateHash{AtIndex: status.Applied, Hash: status.StateHash},
-	}}, func(*runtime.Context, *messages.CommitOutcome) {})
+	c.Propose(ctx, checkHash(status.Applied, status.StateHash), func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		// If other entries came first, all nodes have remembered their hash at the index in the result.
+		if hash, _ := hex.DecodeString(o.Result.GetDetails()["hash"]); len(hash) > 0 {
+			c.Propose(ctx, checkHash(o.Result.Id, hash), func(*runtime.Context, *messages.CommitOutcome) {})
+		}
+	})
+}
+
+func checkHash(index uint64, hash []byte) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_CheckStateHash{
+		CheckStateHash: &messages.CheckStateHash{AtIndex: index, Hash: hash},
+	}}
 }
 
 // logStart logs the commands that must precede all others: the defaults of a new cluster, a raised generation, this

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -13,7 +14,7 @@ func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.C
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
 	}
-	fitting, err := c.cfg.Added.Fit(cmd, version)
+	fitting, err := upgrade.Fit(c.cfg.Added, cmd, version)
 	if err != nil {
 		e := messages.FromError(err)
 		return nil, &messages.CommitOutcome{Result: &messages.CommandResult{Code: e.Code, Message: e.Message}}
@@ -21,20 +22,19 @@ func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.C
 	return fitting, nil
 }
 
-// raiseVersion proposes the newest cluster version that all nodes know.
-func (c *Coordinator) raiseVersion(ctx *runtime.Context) {
+// onFinalizeUpgrade proposes the newest cluster version that any node knows. The catalog rejects that if another node
+// does not know it.
+func (c *Coordinator) onFinalizeUpgrade(ctx *runtime.Context, m *messages.FinalizeUpgrade) {
+	to, reply := ctx.Sender(), &messages.FinalizeUpgradeReply{Header: messages.ReplyHeader(m.Header)}
 	progress := upgrade.Of(c.Cluster, c.Nodes, c.Rows)
-	if !c.ready || !progress.Due(c.Cluster.GetSettings()) {
-		return
-	}
-	c.Propose(ctx, &messages.Command{Kind: &messages.Command_RaiseVersion{
-		RaiseVersion: &messages.RaiseVersion{Version: progress.Known},
-	}},
-		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if o.Result.GetCreated() {
-				c.raised = max(c.raised, progress.Known)
-				ctx.Log().Info("all nodes are upgraded; the cluster works as a newer version, "+
-					"and no node can go back to an older program", "version", progress.Known)
-			}
-		})
+	reply.Version = max(progress.Newest, uint32(c.cfg.Worker.GetMaxClusterVersion()))
+	raise := &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: reply.Version}}
+	c.Propose(ctx, &messages.Command{Kind: raise}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		reply.Error, reply.Raised = messages.FromError(propose.Failure("finalize the upgrade", o)), o.Result.GetCreated()
+		if reply.Raised {
+			c.raised = max(c.raised, reply.Version)
+			ctx.Log().Info("the upgrade is finalized; no node can go back to an older program", "version", reply.Version)
+		}
+		ctx.Send(to, reply)
+	})
 }

@@ -2,10 +2,8 @@ package live
 
 import (
 	"context"
-	"strconv"
 	"strings"
 
-	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -15,11 +13,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// formatHeader carries model.Format in both directions of every stream. Each end checks the other's before any
-// message of an actor passes.
+// formatHeader carries the range of model.PeerFormat in both directions of every stream. Each end checks the other's
+// before any message of an actor passes.
 const formatHeader = "tiercel-format"
 
-func ownFormat() metadata.MD { return metadata.Pairs(formatHeader, strconv.Itoa(model.Format)) }
+func ownFormat() metadata.MD { return metadata.Pairs(formatHeader, model.PeerFormat.Range()) }
 
 // withFormat returns the context for a stream to a peer.
 func withFormat(ctx context.Context) context.Context {
@@ -27,10 +25,10 @@ func withFormat(ctx context.Context) context.Context {
 }
 
 func checkFormat(who string, header metadata.MD) error {
-	return model.CheckFormat("connect to a peer", who, strings.Join(header[formatHeader], ","))
+	return model.PeerFormat.CheckRange("connect to a peer", who, strings.Join(header[formatHeader], ","))
 }
 
-// checkServerFormat waits for the peer's header, and returns an error if the peer has another format.
+// checkServerFormat waits for the peer's header, and returns an error if the two share no version.
 func checkServerFormat(stream grpc.ClientStream, address string) error {
 	header, err := stream.Header()
 	if header == nil { // the stream has ended, and its next call returns the cause
@@ -39,7 +37,7 @@ func checkServerFormat(stream grpc.ClientStream, address string) error {
 	return checkFormat("the node at "+address, header)
 }
 
-// accept implements grpc.StreamServerInterceptor. It rejects a peer of another format, and screens all other streams.
+// accept implements grpc.StreamServerInterceptor. It rejects a peer without a shared version, and screens the rest.
 func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if err := stream.SendHeader(ownFormat()); err != nil {
 		return err
@@ -48,8 +46,6 @@ func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInf
 	header, _ := metadata.FromIncomingContext(stream.Context())
 	if err := checkFormat("the connecting node", header); err != nil {
 		n.countDrop(&n.counters.RefusedFrames, from.Addr.String(), err.Error())
-		// Wait for the first message. Otherwise a program before format 17 may report io.EOF instead of the cause.
-		_ = stream.RecvMsg(&remote.RemoteMessage{})
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	<-n.started // a peer's watch would be answered through n.remote

@@ -2,7 +2,7 @@ package live_test
 
 import (
 	"context"
-	"strconv"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -25,7 +25,8 @@ func ofFormat(t *testing.T, format string) context.Context {
 
 func TestFormat_AStreamOfAnotherOneIsRejected(t *testing.T) {
 	_, conn := hostile(t, start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"}))
-	for _, format := range []string{"", strconv.Itoa(model.Format - 1), strconv.Itoa(model.Format + 1)} {
+	known := model.PeerFormat
+	for _, format := range []string{"", fmt.Sprint(known.Oldest - 1), fmt.Sprint(known.Newest+1, "-999")} {
 		const method = "/remote.Remoting/Receive"
 		stream, err := conn.NewStream(ofFormat(t, format), &grpc.StreamDesc{ClientStreams: true}, method)
 		require.NoError(t, err)

@@ -63,7 +63,7 @@ func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 				_, err = stream.Recv()
 			}
 			assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
-			onLane(t, n, c.secret, model.Format, nil)
+			onLane(t, n, c.secret, model.PeerFormat.Newest, nil)
 			assert.Zero(t, received.words.Load())
 		})
 	}

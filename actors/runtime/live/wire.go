@@ -19,7 +19,7 @@ import (
 	"tiercel/messages"
 )
 
-// The protocol of a bulk lane. Each end first sends the line "BULK <format> <its address>". Then one end sends frames,
+// The protocol of a bulk lane. Each end first sends the line "BULK <versions> <address>". Then one end sends frames,
 // and the other acknowledgements. Each is the length of a protobuf message (4 bytes, little-endian), the length of a
 // payload (4 bytes), the message and the payload. So content passes between its buffer and the socket without a copy.
 const (
@@ -51,9 +51,9 @@ func newWire(conn net.Conn) *wire {
 	return w
 }
 
-// greet exchanges the first lines, and returns the peer's address. It fails if the peer has another format.
+// greet exchanges the first lines, and returns the peer's address. It fails if the two share no version.
 func (w *wire) greet(own string) (peer string, err error) {
-	if _, err := fmt.Fprintln(w.conn, laneMagic, model.Format, own); err != nil {
+	if _, err := fmt.Fprintln(w.conn, laneMagic, model.PeerFormat.Range(), own); err != nil {
 		return "", err
 	}
 	line, err := w.r.ReadSlice('\n')
@@ -64,7 +64,7 @@ func (w *wire) greet(own string) (peer string, err error) {
 	if len(fields) != 3 || fields[0] != laneMagic {
 		return "", errFrame
 	}
-	return fields[2], model.CheckFormat("connect to a peer", "the node at "+fields[2], fields[1])
+	return fields[2], model.PeerFormat.CheckRange("connect to a peer", "the node at "+fields[2], fields[1])
 }
 
 // add queues a message and its payload for flush.

@@ -28,7 +28,7 @@ func lengths(head, payload int) []byte {
 }
 
 // onLane opens a lane, sends first and then a message to the actor "sink", and waits until the node has closed it.
-func onLane(t *testing.T, n *live.Node, secret credentials.TransportCredentials, format int, first []byte) {
+func onLane(t *testing.T, n *live.Node, secret credentials.TransportCredentials, format uint32, first []byte) {
 	raw, err := net.Dial("tcp", n.Address())
 	require.NoError(t, err)
 	defer raw.Close()
@@ -50,13 +50,13 @@ func TestLane_AnotherFormatOrAMalformedFrameEndsTheConnection(t *testing.T) {
 	n, plain := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"}), insecure.NewCredentials()
 	var received counting
 	spawn(t, n, "sink", received.producer())
-	onLane(t, n, plain, model.Format+1, nil)
+	onLane(t, n, plain, model.PeerFormat.Newest+1, nil)
 	for _, first := range [][]byte{lengths(1<<30, 0), lengths(0, 1<<30), lengths(0, 1), append(lengths(1, 0), 0xff)} {
-		onLane(t, n, plain, model.Format, first)
+		onLane(t, n, plain, model.PeerFormat.Newest, first)
 	}
 	assert.EqualValues(t, 5, n.Stats().RefusedFrames)
 	assert.Zero(t, received.words.Load())
-	onLane(t, n, plain, model.Format, nil)
+	onLane(t, n, plain, model.PeerFormat.Newest, nil)
 	eventually(t, func() bool { return received.words.Load() == 1 })
 }
 

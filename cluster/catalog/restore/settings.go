@@ -156,7 +156,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
 		}
 	}
-	next.Version, next.Purge, next.HoldVersion = now.Version, now.Purge, now.HoldVersion // they belong to an operation
+	next.Version, next.Purge = now.Version, now.Purge // they belong to an operation
 	if !proto.Equal(next, now) && s.SetSettings(s.e, &messages.SetSettings{Settings: next}).Code != "" {
 		v = adapted
 	}

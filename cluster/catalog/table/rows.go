@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // CachedRow is a struct that caches a row. It is written back at the end of a batch.
@@ -82,12 +83,12 @@ func (c *State) First(prefix string) (key, value string) {
 // SetRow stores a message as a row.
 func (c *State) SetRow(key string, row proto.Message) { c.Set(key, c.Encode(row)) }
 
-// Encode returns a row as a string. Map entries are sorted, so equal rows give equal strings.
+// Encode returns a row as a string. The encoding is canonical, so equal rows give equal strings in all programs.
 func (c *State) Encode(row proto.Message) string { return string(c.EncodeBuf(row)) }
 
 // EncodeBuf is encode into a buffer that the next call overwrites.
 func (c *State) EncodeBuf(row proto.Message) []byte {
-	buf, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(c.Buf[:0], row)
+	buf, err := messages.AppendCanonical(c.Buf[:0], row)
 	if err != nil {
 		c.Halt(model.CodeInternal, "a row of type %T cannot be written: %w", row, err)
 		return nil

@@ -38,7 +38,7 @@ test("a read-only token gets no controls, and signing out forgets it", async () 
     workers: "store-4",
     tiers: "Consistency",
     lifecycle: "There are no rules",
-    settings: "upgrade.hold",
+    settings: "uploads.expire_after_seconds",
     links: "No links",
     files: "No files",
   };

@@ -143,7 +143,7 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, conn.Close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	ctx = metadata.AppendToOutgoingContext(ctx, "tiercel-format", strconv.Itoa(model.Format))
+	ctx = metadata.AppendToOutgoingContext(ctx, "tiercel-format", model.PeerFormat.Range())
 	defer cancel()
 
 	t.Run("an unknown method is refused", func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 		lane, err := net.Dial("tcp", rt.Address())
 		require.NoError(t, err)
 		defer lane.Close()
-		wire := fmt.Appendln(nil, "BULK", model.Format, "127.0.0.1:1")
+		wire := fmt.Appendln(nil, "BULK", model.PeerFormat.Range(), "127.0.0.1:1")
 		old, err := proto.Marshal(&messages.FenceVolume{Header: &messages.Header{Request: 1}, Volume: 1, Generation: 1})
 		require.NoError(t, err)
 		for _, target := range []string{

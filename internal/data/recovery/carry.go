@@ -2,10 +2,10 @@ package recovery
 
 import (
 	"archive/tar"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tiercel/cluster/archive"
@@ -14,7 +14,7 @@ import (
 	"tiercel/store/volume"
 )
 
-// formatRecord is the PAX record in which each part of an export carries model.Format.
+// formatRecord is the PAX record in which each part of an export carries its version of model.CatalogFormat.
 const formatRecord = "TIERCEL.format"
 
 // Export writes the parts of checkpoints and journal that are in the directories to a tar, for a recovery on another
@@ -41,7 +41,7 @@ func (s *sources) export(out *tar.Writer) (count int, err error) {
 		}
 		head := &tar.Header{
 			Name: strings.TrimPrefix(item.Path(), "/"), Mode: 0o600, Size: int64(len(body)), Format: tar.FormatPAX,
-			PAXRecords: map[string]string{formatRecord: strconv.Itoa(model.Format)},
+			PAXRecords: map[string]string{formatRecord: fmt.Sprint(model.CatalogFormat.Oldest)},
 		}
 		if err := out.WriteHeader(head); err != nil {
 			return count, err
@@ -71,7 +71,7 @@ func (s *sources) addExport(from Dir) error {
 	return eachInTar(f, from.Name+" is not an export of `tiercel recover`, or is cut off",
 		func(head *tar.Header, body *io.SectionReader) error {
 			if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
-				if err := model.CheckFormat(op, from.Name, head.PAXRecords[formatRecord]); err != nil {
+				if err := model.CatalogFormat.CheckRange(op, from.Name, head.PAXRecords[formatRecord]); err != nil {
 					return err
 				}
 				s.items[item] = append(s.items[item], func() ([]byte, error) {

@@ -23,7 +23,7 @@ func (s *sources) refuseIntact(worker bool) error {
 		refusal, _ := errors.AsType[*model.Error](err)
 		denied, _ := errors.AsType[*fs.PathError](err)
 		switch {
-		case model.ReasonOf(err) == reasonNewer:
+		case model.ReasonOf(err) == model.ReasonFormat:
 			return model.Errorf(model.CodeConflict, op, "the log of %s may be intact: %s", d.name, refusal.Message)
 		case denied != nil && errors.Is(denied, fs.ErrPermission):
 			return model.Errorf(model.CodeUnavailable, op,

@@ -21,7 +21,7 @@ func TestAsWorker_KeepsAnIntactLog(t *testing.T) {
 		denied, refusal string
 	}{
 		"readable":           {upgrade.Newest, "nothing", "start it as it is"},
-		"of a newer program": {upgrade.Newest + 1, "nothing", "the log of /srv/a .* use a newer one"},
+		"of a newer program": {upgrade.Newest + 1, "nothing", "the log of /srv/a .* Upgrade this program"},
 		"snapshot forbidden": {upgrade.Newest, "*.snap", "the log of /srv/a .* permission denied.* as the user"},
 		"log forbidden":      {upgrade.Newest, "log/*", "the log of /srv/a .* permission denied.* as the user"},
 	} {

@@ -14,7 +14,6 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"
@@ -30,17 +29,14 @@ type LogEnd struct {
 	LastWritten time.Time // when the newest entry was proposed; zero if not known
 }
 
-// reasonNewer marks the refusal of a log that is for a newer program, and may well be intact.
-const reasonNewer = "newer_program"
-
 // logChunk limits how many bytes of a log are in memory at a time.
 const logChunk = 4 << 20
 
 // ReadLog reads the log of a stopped node to its end, as a start would. op is the operation for errors. Unless readOnly
 // is set, everything that was read is durable afterwards.
 //
-// Errors: conflict if the log is lost, has no intact snapshot, or is for a newer program; corrupt if it is damaged or
-// has lost its end; unavailable if its files cannot be read, such as for lack of permission.
+// Errors: conflict if the log is lost or has no intact snapshot; invalid_argument if it is for a newer program; corrupt
+// if it is damaged or has lost its end; unavailable if its files cannot be read, such as for lack of permission.
 func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *LogEnd, err error) {
 	lost, err := datadir.LostLog(fs, node)
 	if err != nil {
@@ -62,11 +58,6 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
 				"`tiercel workers`) or on a voter. "+
 				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
-	}
-	if meta.ClusterVersion > upgrade.Newest {
-		return nil, model.Errorf(model.CodeConflict, op,
-			"the cluster is at version %d and this program knows up to %d; use a newer one", meta.ClusterVersion,
-			upgrade.Newest).With(model.DetailReason, reasonNewer)
 	}
 	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
 	if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {
@@ -104,7 +95,7 @@ func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool, _ error) {
 	for _, index := range slices.Backward(indexes) {
 		var rows table.Hasher
 		meta, err := snapshot.Load(fs, index, rows.Add)
-		if errors.Is(err, iofs.ErrPermission) {
+		if errors.Is(err, iofs.ErrPermission) || model.ReasonOf(err) == model.ReasonFormat {
 			return meta, false, err
 		}
 		if err == nil && rows.Matches(meta.StateHash) {

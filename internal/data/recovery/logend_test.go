@@ -35,7 +35,7 @@ func TestReadLog_RefusesTheSnapshotOfANewerProgram(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, out.Finish())
 	_, err = ReadLog("take over", fs, datadir.NodeFile{Joined: true}, true)
-	assert.ErrorContains(t, err, "use a newer one")
+	assert.ErrorContains(t, err, "Upgrade this program")
 }
 
 func withSnapshotDirs(t *testing.T) vfs.FS {

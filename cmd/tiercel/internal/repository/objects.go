@@ -15,14 +15,14 @@ import (
 	"filippo.io/age"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/target"
 )
 
 // Every object but a pack is the magic, the version, a protobuf message, and the SHA-256 of all that.
 const (
-	magic         = "TIERCELB"
-	formatVersion = 1
-	headerBytes   = len(magic) + 4
+	magic       = "TIERCELB"
+	headerBytes = len(magic) + 4
 	// maxObjectBytes limits such an object, a blob, and a leaf after decompression. The largest file fits.
 	maxObjectBytes = 512 << 20
 )
@@ -32,7 +32,8 @@ func isDamage(err error) bool { return errors.Is(err, target.ErrUnreadable) }
 func damage(name string) error { return fmt.Errorf("%s is %w", name, target.ErrUnreadable) }
 
 func encodeObject(m proto.Message) ([]byte, error) {
-	data, err := proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint32([]byte(magic), formatVersion), m)
+	header := binary.BigEndian.AppendUint32([]byte(magic), model.BackupFormat.Oldest)
+	data, err := proto.MarshalOptions{}.MarshalAppend(header, m)
 	sum := sha256.Sum256(data)
 	return append(data, sum[:]...), err
 }
@@ -43,9 +44,8 @@ func decodeObject(name string, data []byte, m proto.Message) error {
 		sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
 		return damage(name)
 	}
-	if version := binary.BigEndian.Uint32(data[len(magic):]); version != formatVersion {
-		return invalid("%s has backup format %d, and this program knows format %d; use the version that wrote it",
-			name, version, formatVersion)
+	if err := model.BackupFormat.Check("backup", name, binary.BigEndian.Uint32(data[len(magic):])); err != nil {
+		return err
 	}
 	if proto.Unmarshal(data[headerBytes:end], m) != nil {
 		return damage(name)

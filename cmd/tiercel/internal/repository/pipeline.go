@@ -94,7 +94,7 @@ func call(ctx context.Context, c *tiercel.Client, m *messages.BackupCall, moves 
 	if err != nil {
 		return nil, err
 	}
-	data, err := c.BackupCall(ctx, "backup", messages.LinkContentType, chunks, int64(moves))
+	data, err := c.BackupCall(ctx, "backup", messages.FramesType(model.BackupFormat), chunks, int64(moves))
 	if err != nil {
 		return nil, err
 	}

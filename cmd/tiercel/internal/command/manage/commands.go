@@ -6,6 +6,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		rebalanceCommand(), drainCommand(), scrubCommand(), configCommand(), cli.Listing(tierCommand()),
-		quotaCommand(), maintenanceCommand(), linkCommand(), licenseCommand(),
+		quotaCommand(), maintenanceCommand(), linkCommand(), licenseCommand(), upgradeCommand(),
 	}
 }

@@ -1,6 +1,8 @@
 package tools
 
 import (
+	"strings"
+
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/internal/version"
@@ -10,14 +12,18 @@ func versionCommand() *cli.Command {
 	return cli.Local(&cli.Command{
 		Use:   "version",
 		Short: "Show the version of this program",
-		Long: `Shows the version of this program, and the format of its data. It works offline;
-'tiercel workers --output json' shows the versions of the nodes.`,
+		Long: `Shows the version of this program, and the versions of each format that it reads. It works
+offline; 'tiercel upgrade' shows the versions of the nodes.`,
 		Example: "  tiercel version\n  tiercel version --output json",
 	}, func(c *cli.Call) error {
 		result := struct {
 			version.Info
-			Format int `json:"format"`
-		}{version.Get(), model.Format}
-		return c.Result(result, nil, "tiercel %s, format %d\n", version.String(), model.Format)
+			Formats []model.Format `json:"formats"`
+		}{version.Get(), model.Formats}
+		var formats []string
+		for _, f := range model.Formats {
+			formats = append(formats, f.Name+" "+f.Range())
+		}
+		return c.Result(result, nil, "tiercel %s\nformats: %s\n", version.String(), strings.Join(formats, ", "))
 	})
 }

@@ -6,18 +6,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
-
-	"tiercel/messages"
 )
 
-func TestRecover_KeepsAHeldVersion(t *testing.T) {
+func TestRecover_DoesNotFinalizeAnUpgrade(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 1540, Nodes: 3, Still: true, Upgrade: true})
-	p.host = p.story.master()
-	settings := proto.CloneOf(p.host.catalog.Cluster().Settings)
-	settings.HoldVersion = true
-	require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath,
-		&messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
 	for _, h := range p.story.hosts {
 		h.restartAs(false)
 		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"tiercel/cluster/warning"
@@ -12,22 +11,19 @@ import (
 // Progress is the progress of a cluster's upgrade.
 type Progress struct {
 	Version uint32   // current cluster version
-	Known   uint32   // the newest that all nodes know
-	Older   []string // nodes that know fewer versions than some other node
+	Newest  uint32   // the newest that any node knows
+	Older   []string // nodes that do not know Newest
 }
 
 // Of returns the progress over all workers that have not left. These include all voters and learners.
 func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) Progress {
-	var known []uint32
+	s := Progress{Version: cluster.GetClusterVersion()}
 	for _, w := range rows {
 		if w.State != messages.WorkerState_LEFT {
-			known = append(known, uint32(w.MaxClusterVersion))
+			s.Newest = max(s.Newest, uint32(w.MaxClusterVersion))
 		}
 	}
-	s := Progress{Version: cluster.GetClusterVersion()}
-	if len(known) > 0 {
-		s.Known, s.Older = slices.Min(known), Older(slices.Max(known), nodes, rows)
-	}
+	s.Older = Older(s.Newest, nodes, rows)
 	return s
 }
 
@@ -41,16 +37,11 @@ func Older(version uint32, nodes []string, rows []*messages.WorkerRow) (out []st
 	return out
 }
 
-// Due reports whether the version should be raised to Known now.
-func (s Progress) Due(settings *messages.Settings) bool {
-	return s.Version != 0 && s.Known > s.Version && !settings.GetHoldVersion()
-}
-
 // maxNamed nodes are named in a notice.
 const maxNamed = 5
 
 // Notice explains why an upgrade is not complete and what to do, or returns nil.
-func (s Progress) Notice(settings *messages.Settings) *messages.Warning {
+func (s Progress) Notice() *messages.Warning {
 	switch {
 	case len(s.Older) > 0:
 		nodes := strings.Join(s.Older[:min(maxNamed, len(s.Older))], ", ")
@@ -58,13 +49,12 @@ func (s Progress) Notice(settings *messages.Settings) *messages.Warning {
 			nodes += fmt.Sprintf(" and %d more", more)
 		}
 		return warning.UpgradeUnderWay.Newf(
-			"the cluster is being upgraded: it works as version %d until %s runs the newer program too, "+
-				"or is removed from the cluster", s.Version, nodes)
-	case s.Known > s.Version && settings.GetHoldVersion():
-		return warning.UpgradeHeld.Newf(
-			"all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: "+
-				"a node can still go back to the older program. "+
-				"'tiercel config set upgrade.hold=false' completes the upgrade", s.Version)
+			"the cluster is being upgraded: it keeps version %d, and the previous program still runs on %s",
+			s.Version, nodes)
+	case s.Newest > s.Version:
+		return warning.UpgradeNotFinalized.Newf(
+			"all nodes are upgraded, but the cluster keeps version %d, so they can still go back to the previous "+
+				"program. Finalize the upgrade to use version %d", s.Version, s.Newest)
 	}
 	return nil
 }

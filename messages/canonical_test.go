@@ -1,0 +1,102 @@
+package messages_test
+
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"tiercel/messages"
+	"tiercel/messages/messagetest"
+)
+
+// These bytes are in released catalogs and in their hashes. They must never change.
+func TestAppendCanonical_GivesTheSpecifiedBytes(t *testing.T) {
+	unknown := &messages.FileRow{Tier: 1}
+	unknown.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
+	for name, c := range map[string]struct {
+		m    proto.Message
+		want string
+	}{
+		"nothing":                {(*messages.FileRow)(nil), ""},
+		"by number":              {&messages.FileRow{LoggedAt: 1, SizeBytes: 300, Crc32C: 2}, "10ac02 1d02000000 c80101"},
+		"a negative number":      {&messages.FileRow{ModifiedUnixMs: -1}, "28ffffffffffffffffff01"},
+		"empty messages":         {&messages.FileRow{Extents: []*messages.Extent{{}, nil}}, "3200 3200"},
+		"packed numbers":         {&messages.Requests{Ids: []uint64{0, 128}}, "1203008001"},
+		"without unknown fields": {unknown, "2001"},
+		"a sorted map with zero values": {
+			&messages.FileRow{Meta: map[string]string{"b": "", "": "x"}}, "5205 0a00 120178 5205 0a0162 1200",
+		},
+		"a oneof among the other fields, where protobuf-go puts it last": {
+			&messages.Command{
+				Author: &messages.AuditAuthor{}, Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{}},
+			},
+			"aa0400 920c00",
+		},
+	} {
+		got, err := messages.AppendCanonical(nil, c.m)
+		require.NoError(t, err, name)
+		assert.Equal(t, strings.ReplaceAll(c.want, " ", ""), hex.EncodeToString(got), name)
+	}
+	_, err := messages.AppendCanonical(nil, &messages.FileRow{Meta: map[string]string{"k": "\xff"}})
+	assert.ErrorContains(t, err, "UTF-8", "the library would refuse to decode it")
+}
+
+// Rules also use proto.Size, so a library that computed other sizes would make voters diverge.
+func TestAppendCanonical_AgreesWithTheLibraryOnContentAndSize(t *testing.T) {
+	check := func(m proto.Message) {
+		encoded, err := messages.AppendCanonical([]byte("prefix"), m)
+		require.NoError(t, err)
+		encoded = encoded[len("prefix"):]
+		decoded := m.ProtoReflect().New().Interface()
+		require.NoError(t, proto.Unmarshal(encoded, decoded))
+		require.True(t, proto.Equal(m, decoded), "%T", m)
+		require.Len(t, encoded, proto.Size(m), "%T", m)
+	}
+	types := 0
+	for kind := range protoregistry.GlobalTypes.RangeMessages {
+		if kind.Descriptor().ParentFile().Package() != "tiercel.v1" {
+			continue
+		}
+		types++
+		for text, number := range map[string]uint64{"": 0, "ü": 1, strings.Repeat("x", 200): math.MaxUint64} {
+			m := kind.New()
+			messagetest.Fill(m, text, number, 2)
+			check(m.Interface())
+		}
+		fields := kind.Descriptor().Fields()
+		for i := range fields.Len() { // each member of a oneof, and each optional field with its zero value
+			if f, m := fields.Get(i), kind.New(); f.HasPresence() {
+				m.Set(f, m.NewField(f))
+				check(m.Interface())
+			}
+		}
+	}
+	assert.Greater(t, types, 400)
+}
+
+func TestDecoding_DiscardsTheFieldsOfANewerProgram(t *testing.T) {
+	newer := func(m protoreflect.ProtoMessage) { m.ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1}) }
+	beat := &messages.Heartbeat{Worker: &messages.WorkerRow{}}
+	newer(beat.Worker)
+	data, err := proto.Marshal(beat)
+	require.NoError(t, err)
+	beat = new(messages.Heartbeat)
+	require.NoError(t, messages.UnmarshalShared(data, beat))
+	assert.Zero(t, proto.Size(beat.Worker))
+
+	call := &messages.LinkCall{Ref: &messages.LinkRef{}}
+	newer(call.Ref)
+	chunks, _, err := messages.EncodeLink(call)
+	require.NoError(t, err)
+	call = new(messages.LinkCall)
+	require.NoError(t, messages.DecodeLink(slices.Concat(chunks...), call, func(int64) error { return nil }))
+	assert.Zero(t, proto.Size(call.Ref))
+}
