@@ -162,11 +162,16 @@ func (t *Table) all() []Entry {
 	return out
 }
 
-// digest returns what an entry with a credential adds to the digest of its table.
+// digest returns what an entry with a credential adds to the digest of its table. Nodes with different programs compare
+// that, so it names each value, and does not follow the fields of a struct.
 func (e *Entry) digest(credential string) uint64 {
 	p := e.Principal()
-	p.Expires = p.Expires.UTC()
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %+v", credential, p))
+	text := fmt.Appendf(nil, "%+q %+q %+q %+q %+q %s", credential, p.Credential, p.Name, p.Role, p.Tenant,
+		p.Expires.UTC().Format(time.RFC3339Nano))
+	for _, g := range p.Grants {
+		text = fmt.Appendf(text, " %+q %d", g.Prefix, g.Actions)
+	}
+	sum := sha256.Sum256(text)
 	return binary.BigEndian.Uint64(sum[:])
 }
 

@@ -37,7 +37,8 @@ const AnyWriter StagingWriters = "000000000000000000000000"
 
 // StagingWriter returns the hash of one identity.
 func StagingWriter(identity ...string) StagingWriters {
-	return StagingWriters(fmt.Sprintf("%.*x", writerDigits/2, sha256.Sum256(fmt.Appendf(nil, "%q", identity))))
+	text := fmt.Appendf(nil, "%+q", identity) // without the plus, it would depend on Go's version of Unicode
+	return StagingWriters(fmt.Sprintf("%.*x", writerDigits/2, sha256.Sum256(text)))
 }
 
 // Valid reports whether w can be part of an address.
