@@ -163,7 +163,7 @@ func (n *Node) Exposure() []*messages.Warning {
 	}
 	return []*messages.Warning{warning.AuthorityExposed.Newf("removed nodes (%s) had the key of a trusted CA, which "+
 		"gives full control of the cluster; rotate and withdraw it. After a takeover or a compromise, first read "+
-		"docs/operations/certificates.md#removed-nodes", warning.NamedOf((*nodes)[:min(len(*nodes), 8)], len(*nodes)))}
+		"docs/operations/certificates.md", warning.NamedOf((*nodes)[:min(len(*nodes), 8)], len(*nodes)))}
 }
 
 // Describe implements backend.Authority.
