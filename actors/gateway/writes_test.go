@@ -12,6 +12,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -36,13 +37,13 @@ type writeRig struct {
 	inject   func(proto.Message) // from the master to the gateway
 }
 
-func newWriteRig(t *testing.T) *writeRig {
+func newWriteRig(t *testing.T, added ...upgrade.Addition) *writeRig {
 	r := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{}), replicas: []string{"there"}}
 	r.world.Client("here")
 	r.world.Client("there")
 	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
-			DefaultBudget: 4 * time.Second, QueueBytes: 64 << 20, UploadIdle: time.Minute,
+			DefaultBudget: 4 * time.Second, QueueBytes: 64 << 20, UploadIdle: time.Minute, Added: added,
 		})
 	})
 	r.spawn("there", messages.CoordinatorPath, func() runtime.Actor { return actorFunc(r.coordinate) })
@@ -164,6 +165,30 @@ func file(path string, bytes int) *messages.FileAttributes {
 func (r *writeRig) put(path string) {
 	r.send(&messages.Put{Header: &messages.Header{Request: 7}, File: file(path, 3), Body: []byte("abc")})
 	r.world.Run(100 * time.Millisecond)
+}
+
+// An older master would ignore what it does not know, so it cannot be the one that rejects it.
+func TestGateway_SendsNothingNewerThanTheClusterVersion(t *testing.T) {
+	const next = upgrade.Newest + 1
+	r := newWriteRig(t,
+		upgrade.Addition{Name: "tiercel.v1.FileAttributes.content_type", Since: next, Optional: true},
+		upgrade.Addition{Name: "tiercel.v1.FileAttributes.public", Since: next},
+		upgrade.Addition{Name: "tiercel.v1.StartScrub", Since: next})
+	for _, public := range []bool{true, false} {
+		f := file("/a", 3)
+		f.ContentType, f.Public = "text/plain", public
+		r.send(&messages.Put{Header: &messages.Header{}, File: f, Body: []byte("abc")})
+		r.world.Run(100 * time.Millisecond)
+	}
+	r.send(&messages.StartScrub{Header: &messages.Header{}})
+	r.world.Run(100 * time.Millisecond)
+
+	require.Len(t, r.commits, 1)
+	assert.Empty(t, r.commits[0].GetPutFile().File.ContentType)
+	require.Len(t, r.received, 2)
+	for _, reply := range r.received {
+		assert.Contains(t, reply.(failing).GetError().GetMessage(), "this needs cluster version")
+	}
 }
 
 func TestPut_ALateCopyOfARefusalIsNotTheAnswerToTheNextTry(t *testing.T) {

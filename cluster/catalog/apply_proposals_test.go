@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
 	"tiercel/messages"
@@ -35,10 +34,4 @@ func TestRefuseAsked_KeepsOutWhatWouldStopEveryCatalog(t *testing.T) {
 	assert.Contains(t, catalog.RefuseProposal(&messages.Command{}), "upgrade its node")
 	assert.Contains(t, catalog.RefuseProposal(nil), "upgrade its node")
 	assert.Contains(t, catalog.RefuseProposal(checkHash(9, make([]byte, 16))), "the master's own")
-	newer := deleteFile("/a", nil)
-	data, err := proto.Marshal(newer)
-	assert.NoError(t, err)
-	data = append(data, 0xf8, 0x3f, 1) // field 1023
-	assert.NoError(t, proto.Unmarshal(data, newer))
-	assert.Contains(t, catalog.RefuseProposal(newer), "does not know")
 }

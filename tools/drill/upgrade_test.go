@@ -39,7 +39,12 @@ func startUpgrading(t *testing.T, nodes int, prefixes ...string) *upgrading {
 func (u *upgrading) work() {
 	u.t.Helper()
 	const entriesBetweenHashes = 1024
-	goal := u.load.Acknowledged.Load() + entriesBetweenHashes*3/2
+	u.awaitWrites(entriesBetweenHashes * 5 / 4)
+}
+
+func (u *upgrading) awaitWrites(count int64) {
+	u.t.Helper()
+	goal := u.load.Acknowledged.Load() + count
 	stopped := func(n *procs.Node) bool { return !n.Running() }
 	require.True(u.t, procs.Until(5*procs.Timeout, func() bool {
 		return u.load.Acknowledged.Load() >= goal || slices.ContainsFunc(u.Nodes, stopped)
@@ -56,8 +61,9 @@ func (u *upgrading) restart(program string, nodes ...*procs.Node) {
 		n.Binary = program
 		require.NoError(u.t, n.Start())
 		require.NoError(u.t, u.WaitFormed(procs.Timeout), "%s has restarted\n%s", n, u.Logs(30))
-		u.work()
+		u.awaitWrites(100)
 	}
+	u.work()
 }
 
 // lead makes the first node the master for some work, or else another voter.
@@ -130,9 +136,9 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	u.says("tiercel upgrade finalize", "status")
 	assert.Equal(t, "false false", u.newFields())
 	before := t.TempDir()
-	succeeds(t, exec.Command(u.newer, "backup", "create", before, "--server", first.Server()))
+	succeeds(t, exec.Command(u.newer, "backup", "create", "--to", before, "--server", first.Server()))
 	u.restart(u.older, u.Nodes...)
-	tiercel(t, first, "backup", "verify", before)
+	tiercel(t, first, "backup", "verify", "--from", before)
 
 	t.Log("the upgrade is repeated and finalized")
 	u.restart(u.newer, u.Nodes...)
@@ -144,7 +150,8 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	t.Logf("%d acknowledged writes; slowest request %v", u.load.Acknowledged.Load(), u.load.Slowest())
 
 	t.Log("there is no way back")
-	requireRejected(t, before, "Upgrade this program", u.older, "backup", "create", before, "--server", first.Server())
+	requireRejected(t, before, "Upgrade this program", u.older,
+		"backup", "create", "--to", before, "--server", first.Server())
 	catalog := filepath.Join(t.TempDir(), "catalog")
 	succeeds(t, exec.Command(u.newer, "backup", catalog, "--server", first.Server()))
 	require.NoError(t, u.Stop())
