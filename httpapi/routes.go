@@ -117,12 +117,6 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/scrub", request.NeedManage, admin.StartScrub, json},
 		{"POST", "/cluster/rewrite", request.NeedManage, admin.StartRewrite, json},
 		{"POST", "/cluster/sealing-key", request.NeedManage, admin.RotateSealingKey, nil},
-		{"POST", "/cluster/join-tokens", request.NeedManage, credentials.CreateJoinToken, json},
-		{"GET", "/cluster/join-tokens", request.NeedManage, credentials.ListJoinTokens, nil},
-		{"DELETE", "/cluster/join-tokens/{name}", request.NeedManage, credentials.RevokeJoinToken, nil},
-		{"GET", "/cluster/authorities", request.NeedManage, credentials.ShowAuthorities, nil},
-		{"POST", "/cluster/authorities?force", request.NeedManage, credentials.RotateAuthority, nil},
-		{"DELETE", "/cluster/authorities?force", request.NeedManage, credentials.WithdrawAuthorities, nil},
 		{"GET", "/cluster/jobs?kind&state", request.NeedWatch, admin.ListJobs, nil},
 		{"GET", "/cluster/jobs/{id}", request.NeedWatch, admin.ShowJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", request.NeedManage, admin.PauseJob, nil},
@@ -168,7 +162,7 @@ func clusterRoutes() []declaration {
 	}
 }
 
-// credentialRoutes lists the routes below BasePath that manage principals, tokens and keys.
+// credentialRoutes lists the routes below BasePath that manage principals, tokens, keys and certificate authorities.
 func credentialRoutes() []declaration {
 	const page, one = "?tenant&cluster&name&limit&cursor", "/{name}?tenant&cluster"
 	json := (*request.Call).ExpectJSON
@@ -177,6 +171,12 @@ func credentialRoutes() []declaration {
 	list := change
 	list.Audited = false // the dashboard polls
 	return []declaration{
+		{"POST", "/cluster/join-tokens", request.NeedManage, credentials.CreateJoinToken, json},
+		{"GET", "/cluster/join-tokens", request.NeedManage, credentials.ListJoinTokens, nil},
+		{"DELETE", "/cluster/join-tokens/{name}", request.NeedManage, credentials.RevokeJoinToken, nil},
+		{"GET", "/cluster/authorities", request.NeedManage, credentials.ShowAuthorities, nil},
+		{"POST", "/cluster/authorities?force", request.NeedManage, credentials.RotateAuthority, nil},
+		{"DELETE", "/cluster/authorities?force", request.NeedManage, credentials.WithdrawAuthorities, nil},
 		{"GET", "/tokens" + page, list, credentials.Tokens.List, nil},
 		{"POST", "/tokens", change, credentials.Tokens.Create, json},
 		{"DELETE", "/tokens" + one, change, credentials.Tokens.Delete, nil},

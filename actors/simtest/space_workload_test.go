@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 	"tiercel/store/erasure"
 )
 

@@ -229,7 +229,6 @@ func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *
 	if at == c.checked.index {
 		return &messages.CommandResult{Details: map[string]string{"compared": "true"}}
 	}
-	return &messages.CommandResult{
-		Id: c.checked.index, Details: map[string]string{"compared": "false", "hash": hex.EncodeToString(c.checked.hash)},
-	}
+	details := map[string]string{"compared": "false", "hash": hex.EncodeToString(c.checked.hash)}
+	return &messages.CommandResult{Id: c.checked.index, Details: details}
 }

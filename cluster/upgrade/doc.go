@@ -8,5 +8,5 @@
 // New commands, fields and enum values declare their version in Added. A rule of cluster/catalog that changes asks
 // State.Since. docs/howto/format.md shows both.
 //
-// The codes of its warnings are in cluster/warning.
+// The codes of its warnings are in cluster/warning. Its tests find the types of rows in cluster/catalog/table.
 package upgrade

@@ -58,14 +58,16 @@ func buildNext(t *testing.T) string {
 	next.once.Do(func() {
 		dir, binary := t.TempDir(), build(t)+"-next"
 		succeeds(t, exec.Command("sh", "-ec",
-			`cd "$0"; git ls-files -z -co --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"`,
+			`cd "$0"; git ls-files -z -co --exclude-standard |
+				tar -c --null --ignore-failed-read -T - | tar -x -C "$1"`,
 			repositoryRoot, dir))
 		for _, edit := range nextEdits {
 			name := filepath.Join(dir, edit.file)
 			source, err := os.ReadFile(name)
 			require.NoError(t, err)
 			require.Contains(t, string(source), edit.old, "update nextEdits for %s", edit.file)
-			require.NoError(t, os.WriteFile(name, []byte(strings.ReplaceAll(string(source), edit.old, edit.new)), 0o600))
+			edited := strings.ReplaceAll(string(source), edit.old, edit.new)
+			require.NoError(t, os.WriteFile(name, []byte(edited), 0o600))
 		}
 		succeeds(t, exec.Command("make", "-C", dir, "proto", "build", "VERSION=next"))
 		succeeds(t, exec.Command("mv", filepath.Join(dir, "bin/tiercel"), binary))

@@ -30,10 +30,11 @@ func (c *Coordinator) onFinalizeUpgrade(ctx *runtime.Context, m *messages.Finali
 	reply.Version = max(progress.Newest, uint32(c.cfg.Worker.GetMaxClusterVersion()))
 	raise := &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: reply.Version}}
 	c.Propose(ctx, &messages.Command{Kind: raise}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		reply.Error, reply.Raised = messages.FromError(propose.Failure("finalize the upgrade", o)), o.Result.GetCreated()
+		reply.Error = messages.FromError(propose.Failure("finalize the upgrade", o))
+		reply.Raised = o.Result.GetCreated()
 		if reply.Raised {
 			c.raised = max(c.raised, reply.Version)
-			ctx.Log().Info("the upgrade is finalized; no node can go back to an older program", "version", reply.Version)
+			ctx.Log().Info("the upgrade is finalized; older programs cannot run any more", "version", reply.Version)
 		}
 		ctx.Send(to, reply)
 	})

@@ -10,7 +10,6 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	"net"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,7 +36,7 @@ func hostile(t *testing.T, n *live.Node) (remote.Remoting_ReceiveClient, *grpc.C
 	conn, err := grpc.NewClient(n.Address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
-	stream, err := remote.NewRemotingClient(conn).Receive(ofFormat(t, strconv.Itoa(model.Format)))
+	stream, err := remote.NewRemotingClient(conn).Receive(ofFormat(t, model.PeerFormat.Range()))
 	require.NoError(t, err)
 	return stream, conn
 }

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"

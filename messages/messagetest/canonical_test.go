@@ -1,4 +1,4 @@
-package messages_test
+package messagetest_test
 
 import (
 	"encoding/hex"
@@ -25,8 +25,10 @@ func TestAppendCanonical_GivesTheSpecifiedBytes(t *testing.T) {
 		m    proto.Message
 		want string
 	}{
-		"nothing":                {(*messages.FileRow)(nil), ""},
-		"by number":              {&messages.FileRow{LoggedAt: 1, SizeBytes: 300, Crc32C: 2}, "10ac02 1d02000000 c80101"},
+		"nothing": {(*messages.FileRow)(nil), ""},
+		"by number": {
+			&messages.FileRow{LoggedAt: 1, SizeBytes: 300, Crc32C: 2}, "10ac02 1d02000000 c80101",
+		},
 		"a negative number":      {&messages.FileRow{ModifiedUnixMs: -1}, "28ffffffffffffffffff01"},
 		"empty messages":         {&messages.FileRow{Extents: []*messages.Extent{{}, nil}}, "3200 3200"},
 		"packed numbers":         {&messages.Requests{Ids: []uint64{0, 128}}, "1203008001"},
@@ -36,7 +38,8 @@ func TestAppendCanonical_GivesTheSpecifiedBytes(t *testing.T) {
 		},
 		"a oneof among the other fields, where protobuf-go puts it last": {
 			&messages.Command{
-				Author: &messages.AuditAuthor{}, Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{}},
+				Author: &messages.AuditAuthor{},
+				Kind:   &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{}},
 			},
 			"aa0400 920c00",
 		},
