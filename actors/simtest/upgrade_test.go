@@ -61,7 +61,8 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 	p.story.checkVersion()
 
 	// There is no way back: the older program could not follow the log.
-	victim := p.story.other(p.story.master())
+	p.host = p.story.master()
+	victim := p.story.other(p.host)
 	victim.restartAs(true)
 	require.True(t, p.story.world.RunUntil(func() bool { return victim.node.Halted() != nil }, 5*time.Second))
 	assert.False(t, victim.node.Up(), "it ends at the first entry that it does not know")
