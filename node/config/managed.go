@@ -128,6 +128,8 @@ func checkManaged(s *Server) (problems []error) {
 			problems = append(problems, errors.New(text))
 		}
 	}
+	add(s.InitialCA != "" && (!s.Managed() || len(s.Join) == 0),
+		"initial-ca: it needs --secure, and --join with the rpc addresses of the nodes")
 	if !s.Managed() {
 		add(len(s.TLSNames) > 0, "tls-names: it needs --secure or --join-token")
 		return problems
@@ -138,7 +140,8 @@ func checkManaged(s *Server) (problems []error) {
 	add(s.Insecure, "insecure: "+why+"and never serves without TLS; leave it out")
 	add(!s.marked && s.JoinToken != "" && len(s.Join) == 0,
 		"join-token: it needs --join with the rpc address of a node")
-	add(!s.marked && s.JoinToken == "" && len(s.Join) > 0, "join: a secure node needs --join-token to join; "+
-		"start the first node with --secure and without --join, and it prints the command for the others")
+	add(!s.marked && s.JoinToken+s.InitialCA == "" && len(s.Join) > 0,
+		"join: a secure node needs --join-token to join; "+
+			"start the first node with --secure and without --join, and it prints the command for the others")
 	return problems
 }

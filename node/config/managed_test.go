@@ -33,6 +33,8 @@ func TestManaged_ContradictionsAreRejectedWithoutQuotingTheToken(t *testing.T) {
 		"--secure --join a:1":                   "needs --join-token",
 		"--secure --tls-cert a --tls-key b":     "the cluster issues its certificate",
 		"--secure --tls-names a:1":              "is not a DNS name",
+		"--initial-ca a --join a:1":             "needs --secure",
+		"--initial-ca a --secure":               "and --join",
 		"--tls-names a":                         "needs --secure",
 	} {
 		_, err := load(t, "", nil, strings.Fields(flags)...)

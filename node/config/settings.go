@@ -70,6 +70,7 @@ type Access struct {
 
 	Secure      bool // see Server.Managed
 	JoinToken   string
+	InitialCA   string   // directory of the cluster's first authority
 	TLSNames    []string // additional names of a managed certificate
 	TLSLifetime time.Duration
 
@@ -136,6 +137,10 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseBool(&s.Secure, v) }},
 	{name: "join-token", secret: true, parse: parseJoinToken,
 		usage: "`TOKEN` with which a new node joins a secure cluster; implies --secure. It may expire afterwards"},
+	{name: "initial-ca",
+		usage: "`DIR` with ca.crt and ca.key of the first CA for --secure, the same on all nodes. They then need no " +
+			"join token until that CA is withdrawn",
+		parse: func(s *Server, v string) error { return parsePath(&s.InitialCA, v) }},
 	{name: "tls-names", parse: parseTLSNames,
 		usage: "`NAME,…` additional DNS names and IP addresses for the certificate of --secure, as of a load balancer"},
 	{name: "tls-lifetime", value: "2160h",

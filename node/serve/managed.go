@@ -26,7 +26,7 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 	managed, err := authority.Open(ctx, authority.Config{
 		Env: s.env, DataDir: s.cfg.DataDir, CAFile: s.cfg.ManagedCA(), Join: s.cfg.Join, JoinToken: s.cfg.JoinToken,
 		TLSLifetime: s.cfg.TLSLifetime, Identity: s.data.Dir.Identity(), Names: names, Keys: s.secrets.keys,
-		Wrappers: s.secrets.keys.Defaults, Records: s.secrets.audit, Log: s.log,
+		Wrappers: s.secrets.keys.Defaults, Records: s.secrets.audit, Log: s.log, InitialCA: s.cfg.InitialCA,
 	})
 	if err != nil {
 		return nil, err

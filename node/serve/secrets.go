@@ -93,6 +93,10 @@ func CheckFiles(cfg config.Server) error {
 		_, err = certs.Open(certFiles(cfg), e.Now)
 		problems = append(problems, err)
 	}
+	if cfg.InitialCA != "" {
+		_, err = certs.ReadAuthority(cfg.InitialCA)
+		problems = append(problems, err)
+	}
 	_, err = keyringSource(cfg).Read(context.Background(), e)
 	problems = append(problems, err)
 	_, err = peer.Open(e, cfg.LinkSecrets)

@@ -158,7 +158,9 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 	if !n.cluster.Master() {
 		return nil, errNoAuthority
 	}
-	if a == nil {
+	if len(rows) == 0 && n.knowsOnlyInitial(s) {
+		a = n.initial
+	} else if a == nil {
 		if a, err = n.lastAuthority(s); err != nil {
 			return nil, err
 		}

@@ -37,6 +37,7 @@ type Config struct {
 	CAFile      string   // gets the certificates of the authorities
 	Join        []string // rpc addresses
 	JoinToken   string
+	InitialCA   string // directory of the cluster's first authority; may be empty
 	TLSLifetime time.Duration
 
 	Identity datadir.NodeFile
@@ -57,19 +58,23 @@ type Node struct {
 	state   atomic.Pointer[state]
 	problem atomic.Pointer[error]    // of a maintenance that keeps failing
 	exposed atomic.Pointer[[]string] // the removed nodes that had the key of a trusted authority
+	initial *certs.Authority         // of Config.InitialCA, or nil
 	// provisional has signed the certificate of a node that has started without one. It is never stored, unless it
 	// becomes the cluster's authority.
 	provisional *certs.Authority
 	resealed    bool // the sealing key is new enough for a new authority
 }
 
-// Open returns a node with a valid certificate: the stored one, a renewed one, one for its join token, or a provisional
-// one. A node that must join waits until a member responds.
+// Open returns a node with a valid certificate: the stored one, a renewed one, one for its join token, one of the
+// initial authority, or a provisional one. A node that must join waits until a member responds.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, Certs: certs.NewManaged(cfg.Env.Now)}
 	s, err := readState(cfg.DataDir)
 	if err == nil {
 		err = s.unwrap(cfg.Wrappers())
+	}
+	if err == nil && cfg.InitialCA != "" {
+		n.initial, err = certs.ReadAuthority(cfg.InitialCA)
 	}
 	if err != nil {
 		return nil, err
@@ -77,9 +82,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if certs.NodeOf(s.leaf()) != cfg.Identity.NodeID { // a takeover gives the other nodes new ids
 		s = state{}
 	}
-	unusable := n.resume(s)
 	token, noToken := access.ParseJoinToken(cfg.JoinToken)
 	outside := cfg.Identity.ClusterID == ""
+	// Only a node outside the cluster turns to the initial authority. A restored member must not revive it.
+	if outside && n.initial != nil && s.Redeemed == nil {
+		if noToken != nil {
+			return n, n.startInitially()
+		}
+		s = state{} // the token takes precedence, because the cluster may have withdrawn that authority
+	}
+	unusable := n.resume(s)
 	// The only voter after a recovery has nobody to ask, but may still have a token in its configuration.
 	alone := strings.HasPrefix(cfg.Identity.Fork, datadir.ForkOfRecovery) && !cfg.Identity.Joined &&
 		len(cfg.Identity.Peers) == 0
@@ -112,6 +124,8 @@ func (n *Node) resume(s state) error {
 	failed := proto.Unmarshal(s.Rows, &page)
 	if failed == nil && signerOf(page.Rows) != nil {
 		failed = n.renew(&s, page.Rows, n.offline(page.Rows))
+	} else if n.knowsOnlyInitial(s) && n.due(&s, n.initial.Cert) {
+		failed = n.sign(&s, n.initial)
 	}
 	if err := n.use(s); err != nil {
 		return errors.Join(err, failed)
@@ -125,6 +139,21 @@ func (n *Node) offline(rows []*messages.AccessRow) unsealer {
 		sealed := row.GetAuthority().SealedKey
 		return sealing.OpenOffline(n.cfg.DataDir, n.cfg.Keys, rows, sealing.AuthorityPurpose, sealed)
 	}
+}
+
+// startInitially signs the first certificate with the initial authority. The state is stored before the node can become
+// a member, because a member does not start in this way.
+func (n *Node) startInitially() error {
+	s := state{Roots: [][]byte{n.initial.Cert.Raw}}
+	if err := n.resume(s); err != nil {
+		return fmt.Errorf("cannot get a certificate of --initial-ca; check this machine's clock: %w", err)
+	}
+	return n.save(*n.state.Load())
+}
+
+// knowsOnlyInitial reports whether a node trusts the initial authority, and has not read those of its cluster yet.
+func (n *Node) knowsOnlyInitial(s state) bool {
+	return n.initial != nil && s.Rows == nil && len(s.Roots) == 1 && bytes.Equal(s.Roots[0], n.initial.Cert.Raw)
 }
 
 // startProvisionally lets the only voter start, so that it can read the cluster's authority or store the first one.
@@ -144,11 +173,18 @@ func (n *Node) startProvisionally(s state) (err error) {
 	return n.use(s)
 }
 
-// renew replaces the certificate in s if it is of another authority, has other names, or is a third through its life.
+// due reports whether the certificate in s is of another authority, has other names, or is a third through its life.
+func (n *Node) due(s *state, signer *x509.Certificate) bool {
+	leaf := s.leaf()
+	left := leaf.NotAfter.Sub(n.cfg.Env.Now())
+	return left <= n.cfg.TLSLifetime*2/3 || left > n.cfg.TLSLifetime || !slices.Equal(s.Names, n.cfg.Names) ||
+		!bytes.Equal(leaf.RawIssuer, signer.RawSubject)
+}
+
+// renew replaces the certificate in s if that is due.
 func (n *Node) renew(s *state, rows []*messages.AccessRow, unseal unsealer) error {
-	leaf, signer := s.leaf(), signerOf(rows)
-	if left := leaf.NotAfter.Sub(n.cfg.Env.Now()); left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime &&
-		slices.Equal(s.Names, n.cfg.Names) && bytes.Equal(leaf.RawIssuer, certificateOf(signer).RawSubject) {
+	signer := signerOf(rows)
+	if !n.due(s, certificateOf(signer)) {
 		return nil
 	}
 	a, err := openAuthority(signer, unseal)

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/ecdsa"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -85,23 +86,15 @@ func loadCA(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 		return nil, nil, model.Errorf(model.CodeUnavailable, op,
 			"%s cannot be read; certificates are made where the authority's key is: %w", pair.Key, err)
 	}
-	block, _ := pem.Decode(certText)
-	if block == nil {
-		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s holds no certificate in PEM form", pair.Cert)
+	both, err := tls.X509KeyPair(certText, keyText)
+	if err != nil {
+		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s and %s cannot be used: %w", pair.Cert, pair.Key, err)
 	}
-	ca, err := x509.ParseCertificate(block.Bytes)
-	if err != nil || !ca.IsCA {
-		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s is not the certificate of an authority", pair.Cert)
+	key, ok := both.PrivateKey.(*ecdsa.PrivateKey)
+	if !ok || !both.Leaf.IsCA {
+		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s is not an authority with an ECDSA key", pair.Cert)
 	}
-	if block, _ = pem.Decode(keyText); block == nil {
-		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s holds no key in PEM form", pair.Key)
-	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	key, ok := parsed.(*ecdsa.PrivateKey)
-	if err != nil || !ok || !key.PublicKey.Equal(ca.PublicKey) {
-		return nil, nil, model.Errorf(model.CodeCorrupt, op, "%s is not the key of %s", pair.Key, pair.Cert)
-	}
-	return ca, key, nil
+	return both.Leaf, key, nil
 }
 
 func readFile(name string) ([]byte, error) {

@@ -43,6 +43,23 @@ func NewAuthority() (*Authority, error) {
 	return a, err
 }
 
+// minAuthorityYears is the shortest validity of an authority that the operator supplies. See NewAuthority.
+const minAuthorityYears = 50
+
+// ReadAuthority reads ca.crt and ca.key in dir. It rejects an authority that expires early, or cannot sign a successor.
+func ReadAuthority(dir string) (*Authority, error) {
+	cert, key, err := loadCA(dir)
+	if err != nil {
+		return nil, err
+	}
+	if cert.MaxPathLen >= 0 || cert.NotAfter.Before(cert.NotBefore.AddDate(minAuthorityYears, 0, 0)) {
+		return nil, model.Errorf(model.CodeInvalidArgument, "read the authority",
+			"%s must be valid for %d years and have no path length limit; docs/operations/kubernetes.md shows how to "+
+				"create one", PairOf(dir, caName).Cert, minAuthorityYears)
+	}
+	return &Authority{Cert: cert, Key: key}, nil
+}
+
 // CrossSign returns a certificate with which those who trust only a also accept the certificates of next.
 func (a *Authority) CrossSign(next *Authority) ([]byte, error) {
 	return x509.CreateCertificate(rand.Reader, next.Cert, a.Cert, next.Key.Public(), a.Key)

@@ -26,3 +26,23 @@ func TestAuthority_SignsUsableCertificatesAtAnyDate(t *testing.T) {
 		require.Error(t, live.Set(tls.Certificate{Leaf: leaf}, roots), "the certificate of a node still expires")
 	}
 }
+
+func TestReadAuthority_RejectsOneThatExpiresEarlyOrCannotSignItsSuccessor(t *testing.T) {
+	for want, change := range map[string]func(*x509.Certificate){
+		"":                     func(*x509.Certificate) {},
+		"valid for 50 years":   func(c *x509.Certificate) { c.NotAfter = c.NotBefore.AddDate(49, 0, 0) },
+		"no path length limit": func(c *x509.Certificate) { c.MaxPathLen = 1 },
+		"not an authority":     func(c *x509.Certificate) { c.IsCA = false },
+	} {
+		a, err := NewAuthority()
+		require.NoError(t, err)
+		change(a.Cert)
+		dir := t.TempDir()
+		require.NoError(t, sign(a.Cert, a.Cert, a.Key, a.Key, PairOf(dir, caName), false))
+		if _, err = ReadAuthority(dir); want == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, want)
+		}
+	}
+}
