@@ -1,4 +1,4 @@
-# These manifests hold no secrets; docs/operations/kubernetes.md shows the command that generates them.
+# These manifests hold no secrets; docs/operations/kubernetes.md shows the commands that create them.
 # Name your image here, then: kubectl apply -k deploy/kubernetes
 # The namespace tiercel is part of the pods' DNS names. For another one, render the chart with 'helm template'.
 apiVersion: kustomize.config.k8s.io/v1beta1

@@ -185,9 +185,12 @@ spec:
             - --host=$(MACHINE)
             - --rack=$(ZONE)
             - --shutdown-delay=5s
-            - --tls-ca=/etc/tiercel/tls/ca.crt
-            - --tls-cert=/etc/tiercel/tls/tls.crt
-            - --tls-key=/etc/tiercel/tls/tls.key
+            - --secure
+            - --initial-ca=/etc/tiercel/ca
+            - >-
+              --tls-names=tiercel, tiercel.tiercel, tiercel.tiercel.svc, tiercel.tiercel.svc.cluster.local,
+              tiercel-s3, tiercel-s3.tiercel, tiercel-s3.tiercel.svc,
+              tiercel-s3.tiercel.svc.cluster.local
             - --auth-tokens=/etc/tiercel/tokens/tokens.yaml
             - --license=/etc/tiercel/license/license.txt
           env:
@@ -199,6 +202,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            # A new pod needs this only after the first CA was withdrawn.
+            - name: TIERCEL_JOIN_TOKEN
+              valueFrom: {secretKeyRef: {name: tiercel-join, key: token, optional: true}}
           ports:
             - {name: https, containerPort: 8880}
             - {name: rpc, containerPort: 8892}
@@ -226,10 +232,13 @@ spec:
               memory: 2Gi
           volumeMounts:
             - {name: data, mountPath: /var/lib/tiercel}
+            - {name: ca, mountPath: /etc/tiercel/ca, readOnly: true}
             - {name: license, mountPath: /etc/tiercel/license, readOnly: true}
             - {name: tls, mountPath: /etc/tiercel/tls, readOnly: true}
             - {name: tokens, mountPath: /etc/tiercel/tokens, readOnly: true}
       volumes:
+        - name: ca
+          secret: {secretName: "tiercel-ca-key", defaultMode: 288} # 0440
         - name: license
           secret: {secretName: "tiercel-license", defaultMode: 288} # 0440
         - name: tls

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// execKubectl runs commands in the pod, and prints the keys of the API server.
+// execKubectl runs commands in the pod, prints the keys of the API server, and writes secrets.
 const execKubectl = `kubectl() {
 	case $* in
 	'get --raw /openid/v1/jwks') echo "$JWKS" ;;
@@ -28,6 +28,8 @@ const execKubectl = `kubectl() {
 		while [ "$1" != -- ]; do shift; done
 		shift 2
 		env -i $ENTER "$@" ;;
+	'-n tiercel create secret generic '*) mkdir -p "$6"; cp "${7#--from-file=}" "$6" ;;
+	'-n tiercel apply -f -') ;;
 	*) [ "$4" = configmap ] ;;
 	esac
 }
@@ -38,6 +40,7 @@ func (d *drill) followGuide(block int, env ...string) string {
 	node := d.pods[0].cmd
 	enter := slices.Concat(node.Env, []string{node.Path}, node.Args[1:slices.Index(node.Args, "/tiercel")+1])
 	sh := exec.Command("sh", "-ec", execKubectl+commandsOfGuide(block))
+	sh.Dir = string(d.secrets)
 	sh.Env, sh.Stderr = append(env, "ENTER="+strings.Join(enter, " ")), d.t.Output()
 	out, err := sh.Output()
 	require.NoError(d.t, err)

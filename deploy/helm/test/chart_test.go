@@ -1,7 +1,6 @@
 package test
 
 import (
-	"crypto/tls"
 	"flag"
 	"fmt"
 	"maps"
@@ -25,7 +24,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the plain manifests")
 
-const ownSecrets = "generate: {certificates: false, tokens: false}"
+const ownSecrets = "generate: {ca: false, tokens: false}"
 
 const everything = `
 image: {name: "registry.example/tiercel:v2", pullPolicy: Always, pullSecrets: [registry]}
@@ -36,7 +35,7 @@ service: {type: LoadBalancer, annotations: {a: b}}
 s3: {enabled: true, service: {type: NodePort, annotations: {a: b}}}
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
 shutdownDelaySeconds: 600
-generate: {names: [storage.example]}
+tlsNames: [storage.example]
 clusterDomain: k8s.example
 extraArgs: [--log-format=json]
 extraEnv: [{name: OTEL_EXPORTER_OTLP_HEADERS, valueFrom: {secretKeyRef: {name: tiercel-metrics, key: token}}}]
@@ -50,7 +49,7 @@ priorityClassName: high
 func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
 	for name, values := range map[string]string{
 		"defaults": "", "everything": everything, "one free node": `{replicas: 1, secrets: {license: ""}}`,
-		"own secrets": ownSecrets, "two disks": twoDisks,
+		"own secrets": ownSecrets, "two disks": twoDisks, "own certificate": `secrets: {ca: ""}`,
 		"init by hand": `{init: {enabled: false}, persistence: {size: 1.5Ti, storageClass: fast, diskType: nvme}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,30 +172,15 @@ func TestChart_TheGuideMakesRulesForTheOperator(t *testing.T) {
 	assert.Contains(t, fmt.Sprint(rules.Spec.Groups), "{{ $labels.instance }}")
 }
 
-func TestChart_TheCertificateHasEveryNameOfTheServices(t *testing.T) {
-	for _, values := range []string{"", ownSecrets} {
-		s := makeSecrets(t, render(t, values))
-		cert := must(tls.X509KeyPair(s.read("tiercel-tls", "tls.crt"), s.read("tiercel-tls", "tls.key"))).Leaf
-		for _, domain := range []string{"", ".tiercel", ".tiercel.svc", ".tiercel.svc.cluster.local"} {
-			assert.NoError(t, cert.VerifyHostname("tiercel"+domain))
-			assert.NoError(t, cert.VerifyHostname("tiercel-s3"+domain))
-		}
-	}
-}
-
-func TestChart_AnUpgradeRenewsTheCertificateAndKeepsAllOtherSecrets(t *testing.T) {
+func TestChart_AnUpgradeKeepsAllSecrets(t *testing.T) {
 	before := render(t, "").generated
+	require.Len(t, before, 5)
+	assert.Equal(t, map[string][]byte{"ca.crt": before["tiercel-ca-key"].Data["ca.crt"]}, before["tiercel-tls"].Data)
+	before["tiercel-tls"].Data["ca.crt"] = []byte("the CA after a rotation")
 	present := slices.Collect(maps.Values(before))
-	after := render(t, "", present...).generated
-	require.Len(t, after, 5)
-	for name, secret := range before {
-		for key, value := range secret.Data {
-			renewed := name == "tiercel-tls" && key != "ca.crt"
-			assert.Equal(t, renewed, !slices.Equal(value, after[name].Data[key]), "%s %s", name, key)
-		}
-	}
+	assert.Equal(t, before, render(t, "", present...).generated)
 	_, err := template("", before["tiercel-tls"])
-	assert.ErrorContains(t, err, "tiercel-tls-ca is missing")
+	assert.ErrorContains(t, err, "tiercel-ca-key is missing")
 	for _, secret := range present {
 		secret.Annotations = nil
 	}

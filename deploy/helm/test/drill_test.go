@@ -13,17 +13,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Certificates are renewed every 20 seconds, so also during the other steps.
+var drillValues = fmt.Sprintf(`
+shutdownDelaySeconds: %v
+s3: {enabled: true}
+serviceMonitor: {enabled: true}
+secrets: {links: links, keyring: keyring}
+tlsNames: [storage.example]
+extraArgs: [--tls-lifetime=1m]
+`, shutdownDelay.Seconds())
+
 func TestDrill_InstallUpdateRestartAndALostVolume(t *testing.T) {
-	d := drill{cluster: newCluster(t, fmt.Sprintf(
-		"{shutdownDelaySeconds: %v, s3: {enabled: true}, serviceMonitor: {enabled: true}, "+
-			"secrets: {links: links, keyring: keyring}}",
-		shutdownDelay.Seconds()))}
+	d := drill{cluster: newCluster(t, drillValues)}
 	step := func(name string, do func()) {
 		began := time.Now()
 		do()
 		t.Logf("%s: %v", name, time.Since(began).Round(time.Millisecond))
 	}
 	step("first install", d.install)
+	step("each pod has its own identity", d.requireOwnIdentities)
+	step("the pods renew their certificates", d.awaitRenewal)
 	step("a scoped user", d.addUser)
 	step("a service account", d.addServiceAccount)
 	step("scrape", d.scrape)
@@ -31,6 +40,8 @@ func TestDrill_InstallUpdateRestartAndALostVolume(t *testing.T) {
 	step("rolling update", d.roll)
 	step("all pods restart", d.restartAll)
 	step("pod 0 loses its volume", d.loseVolume)
+	step("a fourth pod", d.scaleUp)
+	step("a fifth pod, after the CA was withdrawn", d.withdrawCA)
 }
 
 type drill struct {
@@ -104,7 +115,7 @@ func (d *drill) restartAll() {
 }
 
 func (d *drill) loseVolume() {
-	old := regexp.MustCompile(`ready .* node=(\S+)`).FindStringSubmatch(d.pods[0].log())[1]
+	old := d.nodeID(0)
 	d.terminate(0)
 	d.provision(0)
 	d.start(0)
@@ -117,6 +128,9 @@ func (d *drill) loseVolume() {
 	d.until("201 Created", func() string {
 		return d.service.ask("PUT", fmt.Sprint("/files/models/", time.Now().UnixNano()))
 	})
+	d.start(1)
+	d.awaitReady(1)
+	d.requireOwnIdentities()
 }
 
 func (d *drill) readAll() {

@@ -155,11 +155,18 @@ tiercel keyring create keyring/keyring.yaml
 echo "secrets: []" > links/link-secrets.yaml
 `
 
+const sharedCertificate = `
+tiercel certs init-ca --dir tiercel-tls
+tiercel certs node tls --dir tiercel-tls --names '*.tiercel-nodes.tiercel.svc.cluster.local'
+`
+
 // The guide's blocks of shell commands.
 const (
 	installBlock = iota
 	userBlock
 	serviceAccountBlock
+	rotationBlock
+	joinTokenBlock
 	secretsBlock
 	alertsBlock
 )
@@ -173,6 +180,8 @@ func makeSecrets(t *testing.T, r *release) secrets {
 	script := fakeKubectl + commandsOfGuide(installBlock) + optionalSecrets
 	if len(r.generated) == 0 {
 		script += commandsOfGuide(secretsBlock)
+	} else if r.generated["tiercel-tls"] == nil {
+		script += sharedCertificate
 	}
 	sh := exec.Command("sh", "-ec", script)
 	sh.Dir = t.TempDir()
@@ -231,6 +240,10 @@ func (s secrets) commandLine(t *testing.T, c *core.Container, pod, zone string) 
 	for _, e := range c.Env {
 		value := e.Value
 		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			_, missing := os.Stat(filepath.Join(string(s), from.SecretKeyRef.Name))
+			if optional := from.SecretKeyRef.Optional; missing != nil && optional != nil && *optional {
+				continue
+			}
 			value = string(s.read(from.SecretKeyRef.Name, from.SecretKeyRef.Key))
 		} else if from != nil {
 			require.Contains(t, fields, e.ValueFrom.FieldRef.FieldPath)

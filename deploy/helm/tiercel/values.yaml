@@ -12,16 +12,21 @@ replicas: 3
 # The chart generates these secrets, unless you have created them. Set both to false for tools that use 'helm template',
 # such as Argo CD: they cannot read secrets back, and would replace the CA and the tokens each time.
 generate:
-  # secrets.tls, and its CA in a secret whose name ends with -ca. Each 'helm upgrade' renews it for 825 days.
-  certificates: true
-  # More DNS names for the certificate, such as those of load balancers.
-  names: []
+  # secrets.ca and secrets.tls.
+  ca: true
   # secrets.tokens, init.tokenSecret and serviceMonitor.tokenSecret.
   tokens: true
 
-# Names of secrets. Pods see changed certificates, tokens and keyrings without a restart.
+# More DNS names and IP addresses for the certificates of the pods, such as those of load balancers.
+tlsNames: []
+
+# Names of secrets. Pods see changed tokens and keyrings without a restart.
 secrets:
-  # Keys ca.crt, tls.crt and tls.key.
+  # Keys ca.crt and ca.key: the cluster's first CA, with which each pod signs its own certificate.
+  # "": all pods share a certificate that you supply and renew, as tls.crt and tls.key in secrets.tls.
+  # Helm prints the names that it must cover.
+  ca: tiercel-ca-key
+  # Key ca.crt, with which clients verify the pods.
   tls: tiercel-tls
   # Key tokens.yaml.
   tokens: tiercel-tokens

@@ -218,9 +218,6 @@ func (l *Live) Expiries() map[string]time.Time {
 
 // checkMark refuses a certificate that is not a node's.
 func checkMark(leaf *x509.Certificate) error {
-	if slices.Contains(leaf.DNSNames, NodeName) {
-		return nil
-	}
 	for _, uri := range leaf.URIs {
 		if uri.String() == NodeURI {
 			return nil

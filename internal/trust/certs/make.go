@@ -19,7 +19,7 @@ import (
 // NodeURI is the mark of a node's certificate, among its alternative names.
 const NodeURI = "tiercel://node"
 
-// NodeName is the same mark as a DNS name, for tools that cannot write a URI, such as Helm. No host can have this name.
+// NodeName is the DNS name by which managed nodes verify each other. No host can have this name.
 const NodeName = "node.tiercel.invalid"
 
 // Lifetimes in days. A node's is short enough that renewing it stays a habit.

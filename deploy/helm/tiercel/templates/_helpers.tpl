@@ -17,6 +17,16 @@
 {{- end -}}
 {{- end }}
 
+{{/* The names that the certificates of all pods have. Each pod adds its own. */}}
+{{- define "tiercel.tlsNames" -}}
+{{- $names := .Values.tlsNames -}}
+{{- range $service := list (include "tiercel.name" .) (print (include "tiercel.name" .) "-s3") -}}
+{{- $svc := print $service "." $.Release.Namespace ".svc" -}}
+{{- $names = concat $names (list $service (trimSuffix ".svc" $svc) $svc (print $svc "." $.Values.clusterDomain)) -}}
+{{- end -}}
+{{ join ", " $names }}
+{{- end }}
+
 {{/* Labels have no version, because selectors cannot be changed. */}}
 {{- define "tiercel.labels" -}}
 app.kubernetes.io/name: tiercel

@@ -1,6 +1,5 @@
 {{- /*
-Each upgrade issues a new certificate. The CA and the tokens are read back, so they stay the same. A secret that the
-chart has not generated is left alone.
+The CA and the tokens are read back, so they stay the same. A secret that the chart has not generated is left alone.
 */}}
 {{- define "tiercel.secret" }}
 ---
@@ -25,29 +24,26 @@ data:
 {{- end }}
 
 {{- $namespace := .Release.Namespace }}
-{{- $tls := dict "root" . "name" .Values.secrets.tls }}
-{{- if and .Values.generate.certificates (include "tiercel.generates" $tls) }}
-  {{- $caName := print .Values.secrets.tls "-ca" }}
-  {{- $ca := "" }}
-  {{- with (lookup "v1" "Secret" $namespace $caName).data }}
-    {{- $ca = buildCustomCert (index . "tls.crt") (index . "tls.key") }}
-  {{- else }}
-    {{- if lookup "v1" "Secret" $namespace .Values.secrets.tls }}
-      {{- fail (print "the secret " $caName " is missing; restore it, or delete " .Values.secrets.tls " for a new CA") }}
-    {{- end }}
-    {{- $ca = genCAWithKey "Tiercel CA" 36500 (genPrivateKey "ecdsa") }}
+{{- if and .Values.generate.ca .Values.secrets.ca }}
+  {{- $ca := dict }}
+  {{- range $key, $value := (lookup "v1" "Secret" $namespace .Values.secrets.ca).data }}
+    {{- $_ := set $ca $key (b64dec $value) }}
   {{- end }}
-  {{- /* The first name marks the certificate of a node. */}}
-  {{- $names := list "node.tiercel.invalid" "localhost" (print "*." (include "tiercel.domain" .)) }}
-  {{- $names = concat $names .Values.generate.names }}
-  {{- range $service := list (include "tiercel.name" .) (print (include "tiercel.name" .) "-s3") }}
-    {{- $short := print $service "." $namespace }}
-    {{- $names = concat $names (list $service $short (print $short ".svc") (print $short ".svc." $.Values.clusterDomain)) }}
+  {{- $old := (lookup "v1" "Secret" $namespace .Values.secrets.tls).data }}
+  {{- if and $old (not $ca) }}
+    {{- fail (printf "the secret %s is missing; restore it, or delete %s for a new cluster"
+      .Values.secrets.ca .Values.secrets.tls) }}
+  {{- else if not $ca }}
+    {{- $new := genCAWithKey "Tiercel CA" 36500 (genPrivateKey "ecdsa") }}
+    {{- $ca = dict "ca.crt" $new.Cert "ca.key" $new.Key }}
   {{- end }}
-  {{- $cert := genSignedCertWithKey "tiercel" (list "127.0.0.1") $names 825 $ca (genPrivateKey "ecdsa") }}
-  {{- include "tiercel.secret" (set $tls "data" (dict "ca.crt" $ca.Cert "tls.crt" $cert.Cert "tls.key" $cert.Key)) }}
-  {{- $authority := dict "root" . "name" $caName "data" (dict "tls.crt" $ca.Cert "tls.key" $ca.Key) }}
-  {{- if include "tiercel.generates" $authority }}{{ include "tiercel.secret" $authority }}{{ end }}
+  {{- /* After a rotation, clients have a newer CA than the first. */}}
+  {{- $public := pick $ca "ca.crt" }}
+  {{- with $old }}{{ $public = dict "ca.crt" (b64dec (index . "ca.crt")) }}{{ end }}
+  {{- range $name, $data := dict .Values.secrets.ca $ca .Values.secrets.tls $public }}
+    {{- $secret := dict "root" $ "name" $name "data" $data }}
+    {{- if include "tiercel.generates" $secret }}{{ include "tiercel.secret" $secret }}{{ end }}
+  {{- end }}
 {{- end }}
 
 {{- $tokens := dict "root" . "name" .Values.secrets.tokens }}

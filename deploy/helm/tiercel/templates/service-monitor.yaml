@@ -20,7 +20,7 @@ spec:
       authorization:
         credentials: {name: {{ quote .Values.serviceMonitor.tokenSecret }}, key: token}
       tlsConfig:
-        serverName: {{ include "tiercel.name" . }}-0.{{ include "tiercel.domain" . }}
+        serverName: {{ include "tiercel.name" . }}.{{ .Release.Namespace }}.svc
         ca:
           secret: {name: {{ quote .Values.secrets.tls }}, key: ca.crt}
       relabelings:

@@ -61,9 +61,16 @@ spec:
             - --host={{ .Values.topology.onePodPerMachine | ternary "$(MACHINE)" "$(POD)" }}
             - --{{ .Values.topology.zoneAs }}=$(ZONE)
             - --shutdown-delay={{ .Values.shutdownDelaySeconds }}s
+            {{- if .Values.secrets.ca }}
+            - --secure
+            - --initial-ca=/etc/tiercel/ca
+            - >-
+              --tls-names={{ include "tiercel.tlsNames" . | wrap 90 | indent 14 | trim }}
+            {{- else }}
             - --tls-ca=/etc/tiercel/tls/ca.crt
             - --tls-cert=/etc/tiercel/tls/tls.crt
             - --tls-key=/etc/tiercel/tls/tls.key
+            {{- end }}
             - --auth-tokens=/etc/tiercel/tokens/tokens.yaml
             {{- if .Values.secrets.license }}
             - --license=/etc/tiercel/license/license.txt
@@ -86,6 +93,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            # A new pod needs this only after the first CA was withdrawn.
+            - name: TIERCEL_JOIN_TOKEN
+              valueFrom: {secretKeyRef: {name: {{ include "tiercel.name" . }}-join, key: token, optional: true}}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
