@@ -218,18 +218,19 @@ func (x *BackupManifest) GetFinished() []string {
 }
 
 type BackupContents struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Salt          []byte                 `protobuf:"bytes,2,opt,name=salt,proto3" json:"salt,omitempty"` // of the ids of blobs
-	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"` // empty: all
-	Tenants       []string               `protobuf:"bytes,5,rep,name=tenants,proto3" json:"tenants,omitempty"`
-	Keys          []*KeyVersion          `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                                         // that its content needs
-	NewestVersion uint64                 `protobuf:"varint,7,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"` // no file has a higher one
-	Leaves        []*BackupContents_Leaf `protobuf:"bytes,8,rep,name=leaves,proto3" json:"leaves,omitempty"`                                     // ascending
-	Unreadable    []*BackupEntry         `protobuf:"bytes,9,rep,name=unreadable,proto3" json:"unreadable,omitempty"`                             // the first of the files that are missing
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Salt           []byte                 `protobuf:"bytes,2,opt,name=salt,proto3" json:"salt,omitempty"` // of the ids of blobs
+	Tenant         string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Prefix         string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"` // empty: all
+	Tenants        []string               `protobuf:"bytes,5,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	Keys           []*KeyVersion          `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                                             // that its content needs
+	NewestVersion  uint64                 `protobuf:"varint,7,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`     // no file has a higher one
+	ClusterVersion uint32                 `protobuf:"varint,10,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // its entries may have the fields of this version
+	Leaves         []*BackupContents_Leaf `protobuf:"bytes,8,rep,name=leaves,proto3" json:"leaves,omitempty"`                                         // ascending
+	Unreadable     []*BackupEntry         `protobuf:"bytes,9,rep,name=unreadable,proto3" json:"unreadable,omitempty"`                                 // the first of the files that are missing
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackupContents) Reset() {
@@ -307,6 +308,13 @@ func (x *BackupContents) GetKeys() []*KeyVersion {
 func (x *BackupContents) GetNewestVersion() uint64 {
 	if x != nil {
 		return x.NewestVersion
+	}
+	return 0
+}
+
+func (x *BackupContents) GetClusterVersion() uint32 {
+	if x != nil {
+		return x.ClusterVersion
 	}
 	return 0
 }
@@ -1254,7 +1262,7 @@ const file_messages_backup_proto_rawDesc = "" +
 	"\n" +
 	"PacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb0\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd9\x03\n" +
 	"\x0eBackupContents\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
@@ -1262,7 +1270,9 @@ const file_messages_backup_proto_rawDesc = "" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x18\n" +
 	"\atenants\x18\x05 \x03(\tR\atenants\x12*\n" +
 	"\x04keys\x18\x06 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12%\n" +
-	"\x0enewest_version\x18\a \x01(\x04R\rnewestVersion\x127\n" +
+	"\x0enewest_version\x18\a \x01(\x04R\rnewestVersion\x12'\n" +
+	"\x0fcluster_version\x18\n" +
+	" \x01(\rR\x0eclusterVersion\x127\n" +
 	"\x06leaves\x18\b \x03(\v2\x1f.tiercel.v1.BackupContents.LeafR\x06leaves\x127\n" +
 	"\n" +
 	"unreadable\x18\t \x03(\v2\x17.tiercel.v1.BackupEntryR\n" +

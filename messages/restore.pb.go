@@ -158,20 +158,21 @@ func (Restore_Action) EnumDescriptor() ([]byte, []int) {
 // One step of a restore. Content waits in the parts of an upload of RestoreTenant, whose records the files share.
 // Each step can be repeated.
 type Restore struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Action        Restore_Action         `protobuf:"varint,1,opt,name=action,proto3,enum=tiercel.v1.Restore_Action" json:"action,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`    // of the upload
-	Whole         bool                   `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"` // it restores a whole backup, and so needs an empty cluster
-	Overwrite     bool                   `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
-	Prefix        string                 `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`                                     // of all paths
-	NewestVersion uint64                 `protobuf:"varint,6,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"` // of BEGIN
-	Entries       []*BackupEntry         `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
-	Parts         []string               `protobuf:"bytes,8,rep,name=parts,proto3" json:"parts,omitempty"`
-	Part          string                 `protobuf:"bytes,9,opt,name=part,proto3" json:"part,omitempty"`
-	First         uint64                 `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`
-	Hash          *FileHash              `protobuf:"bytes,11,opt,name=hash,proto3" json:"hash,omitempty"` // of the part that its path names
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Action         Restore_Action         `protobuf:"varint,1,opt,name=action,proto3,enum=tiercel.v1.Restore_Action" json:"action,omitempty"`
+	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`    // of the upload
+	Whole          bool                   `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"` // it restores a whole backup, and so needs an empty cluster
+	Overwrite      bool                   `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	ClusterVersion uint32                 `protobuf:"varint,12,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // of BEGIN: that of the backup. An older cluster would ignore fields of its rows
+	Prefix         string                 `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`                                         // of all paths
+	NewestVersion  uint64                 `protobuf:"varint,6,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`     // of BEGIN
+	Entries        []*BackupEntry         `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
+	Parts          []string               `protobuf:"bytes,8,rep,name=parts,proto3" json:"parts,omitempty"`
+	Part           string                 `protobuf:"bytes,9,opt,name=part,proto3" json:"part,omitempty"`
+	First          uint64                 `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`
+	Hash           *FileHash              `protobuf:"bytes,11,opt,name=hash,proto3" json:"hash,omitempty"` // of the part that its path names
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Restore) Reset() {
@@ -230,6 +231,13 @@ func (x *Restore) GetOverwrite() bool {
 		return x.Overwrite
 	}
 	return false
+}
+
+func (x *Restore) GetClusterVersion() uint32 {
+	if x != nil {
+		return x.ClusterVersion
+	}
+	return 0
 }
 
 func (x *Restore) GetPrefix() string {
@@ -697,12 +705,13 @@ var File_messages_restore_proto protoreflect.FileDescriptor
 const file_messages_restore_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/restore.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/backup.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xe4\x03\n" +
+	"tiercel.v1\x1a\x15messages/backup.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x8d\x04\n" +
 	"\aRestore\x122\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1a.tiercel.v1.Restore.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05whole\x18\x03 \x01(\bR\x05whole\x12\x1c\n" +
-	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12\x16\n" +
+	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12'\n" +
+	"\x0fcluster_version\x18\f \x01(\rR\x0eclusterVersion\x12\x16\n" +
 	"\x06prefix\x18\x05 \x01(\tR\x06prefix\x12%\n" +
 	"\x0enewest_version\x18\x06 \x01(\x04R\rnewestVersion\x121\n" +
 	"\aentries\x18\a \x03(\v2\x17.tiercel.v1.BackupEntryR\aentries\x12\x14\n" +

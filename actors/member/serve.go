@@ -188,6 +188,9 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Cluster.GetFork()) {
 		return
 	}
+	if !m.followVersion(ctx, r.Cluster.GetClusterVersion()) {
+		return
+	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node
 	if old := m.master.GetNetwork(); fresh && r.Node == string(ctx.Runtime().Node()) && len(old.GetSlowLinks()) > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), old) // so that the new master avoids them, too
@@ -199,7 +202,6 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
-	m.saveVersion(ctx, r.Cluster.GetClusterVersion())
 	// Orders also tell the worker where to report. But the first one may precede the start of the disk's actor, and a
 	// data directory without volumes gets no further ones.
 	if fresh || m.cfg.MetadataOnly {

@@ -86,4 +86,5 @@ func TestMember_RecordsAFinalizedVersionThatItsProgramKnows(t *testing.T) {
 		w.world.Run(time.Second)
 	}
 	assert.Equal(t, []uint32{next, next}, saved, "once more after the failure, and never an unknown version")
+	assert.ErrorContains(t, w.nodes["a"].Halted(), "upgrade this node")
 }

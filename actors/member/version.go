@@ -5,22 +5,27 @@ import (
 	"tiercel/cluster/model"
 )
 
-// versionSaved is the outcome of saveVersion.
+// versionSaved is the outcome of writing the cluster version to the data directory.
 type versionSaved struct {
 	version uint32
 	err     error
 }
 
-// saveVersion records a finalized upgrade in the data directory, so that an older program rejects the directory before
-// it reads or changes anything. A program that does not know the version leaves the directory as it is.
-func (m *Member) saveVersion(ctx *runtime.Context, version uint32) {
-	if version <= max(m.savedVersion, model.CatalogFormat.Oldest) || uint64(version) > m.cfg.MaxClusterVersion ||
-		m.savingVersion {
-		return
+// followVersion reports whether this program knows the cluster's version, and otherwise ends the node. That happens if
+// the node was down during the finalization, and was downgraded meanwhile.
+//
+// It records a new version in the data directory, so that an older program rejects that before it changes anything.
+func (m *Member) followVersion(ctx *runtime.Context, version uint32) bool {
+	if err := model.CheckClusterVersion(version, uint32(m.cfg.MaxClusterVersion)); err != nil {
+		ctx.Runtime().Halt(err)
+		return false
 	}
-	m.savingVersion = true
-	raise := m.cfg.RaiseVersion
-	ctx.Offload(func() any { return &versionSaved{version, raise(version)} })
+	if version > max(m.savedVersion, model.CatalogFormat.Oldest) && !m.savingVersion {
+		m.savingVersion = true
+		raise := m.cfg.RaiseVersion
+		ctx.Offload(func() any { return &versionSaved{version, raise(version)} })
+	}
+	return true
 }
 
 func (m *Member) onVersionSaved(ctx *runtime.Context, s *versionSaved) {

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -91,4 +92,22 @@ func TestStory_AllNodesCanGoBackUntilTheUpgradeIsFinalized(t *testing.T) {
 	p.requireThere(paths)
 	p.wholeAgain("after the downgrade")
 	require.Empty(t, p.story.bad)
+}
+
+func TestStory_AWorkerThatWasDowngradedDuringTheFinalizationExits(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 972, Nodes: 4, Still: true, Upgrade: true})
+	for _, h := range p.story.hosts {
+		h.restartAs(false)
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
+	}
+	p.story.world.Run(10 * time.Second)
+	p.host = p.story.master()
+	worker := p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return !h.votes() })]
+	worker.turnOff(false)
+	require.True(t, p.finalize().Raised)
+	worker.older = true
+	worker.turnOn()
+	require.True(t, p.story.world.RunUntil(func() bool { return worker.node.Halted() != nil }, 10*time.Second),
+		"it has no log that could stop it")
+	assert.ErrorContains(t, worker.node.Halted(), "upgrade this node")
 }

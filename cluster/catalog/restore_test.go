@@ -124,6 +124,8 @@ func TestRestore_ReplacesAFileOnlyWithOverwrite(t *testing.T) {
 	r := beginRestore(versionedRig(t), saved)
 	written := r.mustDo(r.put("/a", 1)).Version
 	r.refusesFor("not_empty", restoreCommand(&messages.Restore{Action: messages.Restore_BEGIN, Whole: true}))
+	r.refusesFor("newer_backup",
+		restoreCommand(&messages.Restore{Action: messages.Restore_BEGIN, ClusterVersion: nextVersion}))
 	r.installs("EXISTS", saved)
 	r.overwrite = true
 	r.installs("DONE UNCHANGED", saved, saved, savedFile("/a", 901, 0)) // a second version needs another log entry

@@ -37,8 +37,18 @@ var (
 // Formats lists all formats.
 var Formats = []Format{ContentFormat, CatalogFormat, PeerFormat, LinkFormat, BackupFormat}
 
-// ReasonFormat marks the errors of Format.Check and Format.CheckRange.
+// ReasonFormat marks the errors about versions in this file.
 const ReasonFormat = "other_format"
+
+// CheckClusterVersion returns internal if a node that knows versions up to knows cannot take part in a cluster.
+func CheckClusterVersion(version, knows uint32) error {
+	if version <= knows {
+		return nil
+	}
+	return Errorf(CodeInternal, "upgrade",
+		"the cluster is at version %d and this node knows up to %d; upgrade this node", version, knows).
+		With(DetailReason, ReasonFormat)
+}
 
 // Range returns the versions as a peer announces them: "30", or "30-32".
 func (f Format) Range() string {

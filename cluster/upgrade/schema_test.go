@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -59,6 +60,10 @@ func (s schema) add(m protoreflect.MessageDescriptor, skip func(protoreflect.Ful
 		} else if f.Cardinality() == protoreflect.Repeated {
 			kind = "repeated " + kind
 		}
+		// A restore compares settings with their defaults while it is applied.
+		if setting := proto.GetExtension(f.Options(), messages.E_Setting).(*messages.ClusterSetting); setting != nil {
+			kind += " " + setting.Key + "=" + setting.Initially
+		}
 		s[f.FullName()] = fmt.Sprint(f.Number(), " ", kind)
 	}
 }
@@ -82,6 +87,7 @@ func gatedSchema(added upgrade.Additions, version uint32) schema {
 	}
 	s.add(new(messages.Command).ProtoReflect().Descriptor(), later)
 	s.add(new(messages.ClusterRow).ProtoReflect().Descriptor(), later)
+	s.add(new(messages.ExpiryRow).ProtoReflect().Descriptor(), later)
 	for first := range 256 {
 		if row := table.NewRow(string([]byte{byte(first), '/'})); row != nil {
 			s.add(row.ProtoReflect().Descriptor(), later)

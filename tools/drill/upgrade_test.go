@@ -154,12 +154,30 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 		"backup", "create", "--to", before, "--server", first.Server())
 	catalog := filepath.Join(t.TempDir(), "catalog")
 	succeeds(t, exec.Command(u.newer, "backup", catalog, "--server", first.Server()))
+	after := t.TempDir()
+	succeeds(t, exec.Command(u.newer, "backup", "create", "--to", after, "--server", first.Server()))
+	requireRejected(t, after, "Upgrade this program", u.older, "backup", "extract", "--from", after, t.TempDir())
+	requireRejected(t, after, "the backup needs cluster version", u.newer,
+		"backup", "restore", "--from", after, "--server", cluster(t, 1).Nodes[0].Server())
 	require.NoError(t, u.Stop())
 	for _, n := range u.Nodes {
 		requireDirRejected(t, n.Dir(), "Upgrade this program", u.older, catalog)
 		succeeds(t, exec.Command(u.newer, "fsck", "--data-dir", n.Dir()))
 	}
 	requireNotAdmitted(u)
+
+	t.Log("the older program does not take the newer archive for damage")
+	require.NoError(t, u.Stop())
+	args := []string{"recover", "--discard-log"}
+	for _, n := range u.Nodes { // as for directories that were created anew for their disks
+		version := fmt.Appendln(nil, model.ClusterVersion)
+		require.NoError(t, os.WriteFile(filepath.Join(n.Dir(), "VERSION"), version, 0o600))
+		require.NoError(t, os.RemoveAll(filepath.Join(n.Dir(), "snapshots")))
+		args = append(args, "--data-dir", n.Dir())
+	}
+	out, err := exec.Command(u.older, args...).CombinedOutput()
+	require.Error(t, err, "%s", out)
+	assert.Regexp(t, "(?i)upgrade this (node|program)", string(out))
 }
 
 // requireNotAdmitted starts the cluster again, and a new node with the older program.

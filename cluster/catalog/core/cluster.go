@@ -14,9 +14,8 @@ import (
 
 // CheckVersion halts the catalog if the log is for a newer version than this program knows.
 func (c *State) CheckVersion(version uint32) {
-	if version > c.Knows {
-		c.Halt(model.CodeInternal,
-			"the cluster is at version %d and this node knows up to %d; upgrade this node", version, c.Knows)
+	if c.Halted == nil {
+		c.Halted = model.CheckClusterVersion(version, c.Knows)
 	}
 }
 

@@ -322,6 +322,8 @@ var refusals = map[Reason]refusal{
 		"this start of the worker {node} is known with another Raft id; its node.yaml was mixed with another one"},
 	"older_nodes": {model.CodeConflict,
 		"the program of {node} does not know cluster version {version}; upgrade it first"},
+	"newer_backup": {model.CodeConflict,
+		"the backup needs cluster version {version}; upgrade all nodes, then run 'tiercel upgrade finalize'"},
 	"version_too_old": {model.CodeConflict,
 		"the node's program knows cluster versions up to {has}, this cluster is at {needs}; upgrade the program"},
 	"unlicensed": {model.CodeLicenseDenied, "(cluster/license has the sentence)"},

@@ -95,6 +95,8 @@ func (s step) begin(open bool) *result {
 		files += use.Files
 	}
 	switch {
+	case !s.Since(m.ClusterVersion):
+		return refusal.New("newer_backup", "version", refusal.Decimal(uint64(m.ClusterVersion)))
 	case m.NewestVersion > maxVersion:
 		return refusal.TooLarge("newest_version", maxVersion)
 	case m.Whole && !m.Overwrite && row.Restored != m.Name && files > 0:

@@ -41,11 +41,14 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 	if backup.Name != "" {
 		return s.fromBackup(backup)
 	}
+	var newer error // the catalog is not damaged, so an older state must not take its place
 	consider := func(what string, b *base, err error) {
 		if b != nil {
 			err = s.replay(b)
 		}
-		if err != nil {
+		if model.ReasonOf(err) == model.ReasonFormat {
+			newer = err
+		} else if err != nil {
 			s.report.note("%s cannot be used: %s", what, text(err))
 		} else if b != nil && best.before(b.generation(), b.cat.Applied()) {
 			best = b
@@ -61,6 +64,9 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 			b, err := s.fromCheckpoint(c.Item)
 			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
 		}
+	}
+	if newer != nil {
+		return nil, newer
 	}
 	if best == nil {
 		return nil, model.Errorf(model.CodeNotFound, op,
@@ -153,7 +159,9 @@ func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.F
 		b.cat, b.from, b.term = catalog.New(b.ix), meta.Index, meta.Term
 		err = b.cat.Resume(meta.Index, meta.StateHash)
 	}
-	if err != nil {
+	if model.ReasonOf(err) == model.ReasonFormat {
+		return nil, err
+	} else if err != nil {
 		return nil, model.Errorf(model.CodeOf(err), op, "%s", text(err))
 	}
 	return b, nil

@@ -215,6 +215,9 @@ func (r *Repository) open(m *messages.BackupManifest) (_ *Backup, err error) {
 	if proto.Unmarshal(contents, b.contents) != nil || b.contents.Id != m.Id {
 		return nil, model.Errorf(model.CodeCorrupt, "", "the manifest of the backup %s is malformed", m.Id)
 	}
+	if version := b.contents.ClusterVersion; version > model.CatalogFormat.Newest {
+		return nil, model.CatalogFormat.Check("backup", "the backup "+m.Id, version)
+	}
 	return b, r.openScratch()
 }
 

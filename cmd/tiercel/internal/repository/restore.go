@@ -84,7 +84,10 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 			return r.Restored, err
 		}
 	}
-	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion}
+	begin := &messages.Restore{
+		Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion,
+		ClusterVersion: b.contents.ClusterVersion,
+	}
 	if _, err := r.step(ctx, begin); err != nil {
 		return r.Restored, err
 	}

@@ -123,6 +123,7 @@ func (c *creating) exportOnce(ctx context.Context) (*pin, error) {
 		_ = p.release(nil) // otherwise it expires
 		return nil, cmp.Or(err, errAnswer)
 	}
+	c.contents.ClusterVersion = c.export.cluster.ClusterVersion
 	return p, nil
 }
 
