@@ -244,11 +244,12 @@ type LinkRow struct {
 	DeletionsAfter      uint64                 `protobuf:"varint,12,opt,name=deletions_after,json=deletionsAfter,proto3" json:"deletions_after,omitempty"`                    // no deletion is sent before the files written up to this change have arrived
 	LatestUnixMs        int64                  `protobuf:"varint,13,opt,name=latest_unix_ms,json=latestUnixMs,proto3" json:"latest_unix_ms,omitempty"`                        // the highest reading of the master's clock while paths were pending
 	// Pending paths whose first_change is below misdated_before have dates from before a step back of that clock.
-	MisdatedBefore uint64 `protobuf:"varint,14,opt,name=misdated_before,json=misdatedBefore,proto3" json:"misdated_before,omitempty"`
-	MisdatedFiles  uint64 `protobuf:"varint,15,opt,name=misdated_files,json=misdatedFiles,proto3" json:"misdated_files,omitempty"`
-	Missing        uint64 `protobuf:"varint,16,opt,name=missing,proto3" json:"missing,omitempty"` // counts the missing rows
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	MisdatedBefore  uint64 `protobuf:"varint,14,opt,name=misdated_before,json=misdatedBefore,proto3" json:"misdated_before,omitempty"`
+	MisdatedFiles   uint64 `protobuf:"varint,15,opt,name=misdated_files,json=misdatedFiles,proto3" json:"misdated_files,omitempty"`
+	Missing         uint64 `protobuf:"varint,16,opt,name=missing,proto3" json:"missing,omitempty"`                                          // counts the missing rows
+	RemovingUntilMs uint64 `protobuf:"varint,17,opt,name=removing_until_ms,json=removingUntilMs,proto3" json:"removing_until_ms,omitempty"` // on the clock of ExpiryRow: until then no activation begins, because a removal waits
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *LinkRow) Reset() {
@@ -382,6 +383,13 @@ func (x *LinkRow) GetMisdatedFiles() uint64 {
 func (x *LinkRow) GetMissing() uint64 {
 	if x != nil {
 		return x.Missing
+	}
+	return 0
+}
+
+func (x *LinkRow) GetRemovingUntilMs() uint64 {
+	if x != nil {
+		return x.RemovingUntilMs
 	}
 	return 0
 }
@@ -894,6 +902,7 @@ type LinkEntry struct {
 	Release       *Release               `protobuf:"bytes,7,opt,name=release,proto3" json:"release,omitempty"`                         // in place of row, if the path is the address of a release
 	Evicted       bool                   `protobuf:"varint,80,opt,name=evicted,proto3" json:"evicted,omitempty"`                       // there is no file, because this cluster has evicted the one with this stamp
 	Withheld      bool                   `protobuf:"varint,8,opt,name=withheld,proto3" json:"withheld,omitempty"`                      // a bucket policy denies reading it, so it has only path and pending
+	Undeletable   string                 `protobuf:"bytes,9,opt,name=undeletable,proto3" json:"undeletable,omitempty"`                 // of an offered release: as in ChangeRelease, for the link. Only the receiver sets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -989,6 +998,13 @@ func (x *LinkEntry) GetWithheld() bool {
 		return x.Withheld
 	}
 	return false
+}
+
+func (x *LinkEntry) GetUndeletable() string {
+	if x != nil {
+		return x.Undeletable
+	}
+	return ""
 }
 
 // LinkSite is a cluster's view of its local end of a link.
@@ -2461,7 +2477,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xce\x04\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xfa\x04\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2478,7 +2494,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x0elatest_unix_ms\x18\r \x01(\x03R\flatestUnixMs\x12'\n" +
 	"\x0fmisdated_before\x18\x0e \x01(\x04R\x0emisdatedBefore\x12%\n" +
 	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\x12\x18\n" +
-	"\amissing\x18\x10 \x01(\x04R\amissing\"\x96\x01\n" +
+	"\amissing\x18\x10 \x01(\x04R\amissing\x12*\n" +
+	"\x11removing_until_ms\x18\x11 \x01(\x04R\x0fremovingUntilMs\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -2517,7 +2534,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
 	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\x12\x16\n" +
-	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xd7\x02\n" +
+	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xf9\x02\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2528,7 +2545,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"movedStamp\x12-\n" +
 	"\arelease\x18\a \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
 	"\aevicted\x18P \x01(\bR\aevicted\x12\x1a\n" +
-	"\bwithheld\x18\b \x01(\bR\bwithheld\"\x86\x03\n" +
+	"\bwithheld\x18\b \x01(\bR\bwithheld\x12 \n" +
+	"\vundeletable\x18\t \x01(\tR\vundeletable\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +

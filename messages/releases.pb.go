@@ -178,9 +178,10 @@ type Release struct {
 	Siblings      uint32   `protobuf:"varint,20,opt,name=siblings,proto3" json:"siblings,omitempty"`                             // not stored, and only in the result of a publish: the releases of the directory
 	ForwardSince  uint64   `protobuf:"varint,60,opt,name=forward_since,json=forwardSince,proto3" json:"forward_since,omitempty"` // not stored, and only in the answer for "latest": that of ReleaseDirectoryRow
 	// For its name and each tag and branch: the length of ChangeRelease.undeletable of its author, unless that is 0.
-	Undeletable   map[string]uint32 `protobuf:"bytes,21,rep,name=undeletable,proto3" json:"undeletable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Undeletable       map[string]uint32 `protobuf:"bytes,21,rep,name=undeletable,proto3" json:"undeletable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	EditorUndeletable uint32            `protobuf:"varint,22,opt,name=editor_undeletable,json=editorUndeletable,proto3" json:"editor_undeletable,omitempty"` // the same for the last command that has changed or activated the existing release
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Release) Reset() {
@@ -372,6 +373,13 @@ func (x *Release) GetUndeletable() map[string]uint32 {
 		return x.Undeletable
 	}
 	return nil
+}
+
+func (x *Release) GetEditorUndeletable() uint32 {
+	if x != nil {
+		return x.EditorUndeletable
+	}
+	return 0
 }
 
 // release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags and Release.branches.
@@ -1350,7 +1358,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xcf\x05\n" +
+	"tiercel.v1\"\xfe\x05\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1376,7 +1384,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\tpushed_to\x18\x13 \x01(\tR\bpushedTo\x12\x1a\n" +
 	"\bsiblings\x18\x14 \x01(\rR\bsiblings\x12#\n" +
 	"\rforward_since\x18< \x01(\x04R\fforwardSince\x12F\n" +
-	"\vundeletable\x18\x15 \x03(\v2$.tiercel.v1.Release.UndeletableEntryR\vundeletable\x1a>\n" +
+	"\vundeletable\x18\x15 \x03(\v2$.tiercel.v1.Release.UndeletableEntryR\vundeletable\x12-\n" +
+	"\x12editor_undeletable\x18\x16 \x01(\rR\x11editorUndeletable\x1a>\n" +
 	"\x10UndeletableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"%\n" +
