@@ -96,8 +96,7 @@ func (t tree) requestedLock(file *messages.FileAttributes) *messages.ObjectLock 
 			_, guard = t.rules(dir)
 		}
 	}
-	return lock.AtLeast(guard, file.Lock, file.ModifiedUnixMs,
-		lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
+	return lock.AtLeast(guard, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
 }
 
 // editVersion allows changes of one version, which may be nil.

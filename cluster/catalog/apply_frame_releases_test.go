@@ -64,7 +64,8 @@ func (t tree) tagged(dir, ref string) string {
 // editRecord may store the record of a release again.
 func (t tree) editRecord(r *messages.Release, fields string) {
 	t.may(t.recordKey(r.Directory, r.Name), fields, "version link_stamp")
-	t.mayIf(t.cmd.GetChangeRelease() != nil, t.recordKey(r.Directory, r.Name), "release.undeletable")
+	t.mayIf(t.cmd.GetChangeRelease() != nil, t.recordKey(r.Directory, r.Name),
+		"release.undeletable release.editor_undeletable")
 	t.indexRecord(r)
 	t.replicate(release.NamePath(r.Directory, r.Name))
 }

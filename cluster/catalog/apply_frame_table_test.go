@@ -107,7 +107,9 @@ var frames = map[string]func(*frame){
 		r := t.res.Release
 		t.activate(r, release.FilesDir(r.Directory, r.Key))
 		t.changeTags(m, m.Tags...)
-		t.mayIf(m.Undeletable != "", t.recordKey(r.Directory, r.Name), "release.undeletable version")
+		record := t.recordKey(r.Directory, r.Name)
+		editor := rowBefore[*messages.ReleaseRow](t.frame, record).GetRelease().GetEditorUndeletable()
+		t.mayIf(int(editor) != len(m.Undeletable), record, "release.editor_undeletable version")
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
 	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
@@ -132,7 +134,7 @@ var frames = map[string]func(*frame){
 			f.link(old).remove("*")
 		}
 	}),
-	"change_link/remove": linkFrame(func(l linked, _ *messages.ChangeLink) { l.remove("-") }),
+	"change_link/remove": linkFrame(func(l linked, _ *messages.ChangeLink) { l.remove("- removing_until_ms") }),
 	"change_link/dial":   linkFrame(func(l linked, _ *messages.ChangeLink) { l.may(l.name, "dial") }),
 	"change_link/merge": linkFrame(func(l linked, m *messages.ChangeLink) {
 		l.mayIf(m.GetMerge().GetRole() != nil, l.name, "terms.role")

@@ -144,7 +144,7 @@ func (w *twoSites) event() {
 	case w.scope == nil:
 	case n < 17 && !w.scope.TwoWay:
 		w.promote(i)
-	case n < 18 && w.running(r) != nil:
+	case n < 18 && w.running(r).GetKind() == messages.ActivationRow_LINKED:
 		require.Equal(w.t, "directory_busy", w.apply(r, removeLink()).Details["reason"])
 	case n < 19:
 		w.walk()

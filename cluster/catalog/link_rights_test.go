@@ -1,7 +1,9 @@
 package catalog_test
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -81,17 +83,107 @@ func TestLinkRelease_AWritersChangesCrossIfTheyRebindNothing(t *testing.T) {
 	assert.Equal(t, "v2 v2", b.find(llm, "dev").Name+" "+b.find(llm, "prod").Name)
 }
 
+func TestLinkRelease_AWritersEditUndoesNothingInTheOtherSiteBeforeTheAck(t *testing.T) {
+	for name, change := range map[string]func(*rig){
+		"a moved tag":   func(b *rig) { b.mustDo(tagRelease(llm, b.published("v3", 30).Name, "prod", true)) },
+		"a removed tag": func(b *rig) { b.mustDo(untag(llm, "prod")) },
+		"a new tag":     func(b *rig) { b.mustDo(tagRelease(llm, "v1", "audited", false)) },
+		"a deletion":    func(b *rig) { b.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "v1")) },
+	} {
+		a, b := releaseRigs(t, true)
+		a.mustDo(tagRelease(llm, a.published("v1", 10).Name, "prod", false))
+		a.published("v2", 20)
+		for _, in := range a.fresh(0).Entries {
+			sendFilesOf(in, a, b)
+			require.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(in))
+		}
+		change(b)
+		a.asWriter(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+		assert.Equal(t, messages.LinkVerdict_LINK_NAME_USED, b.verdictOn(a.unsentRecord("v1")), name)
+
+		a.mustDo(tagRelease(llm, "v1", "prod", false))
+		sendFilesOf(a.unsentRecord("v1"), a, b)
+		assert.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(a.unsentRecord("v1")), "%s, confirmed", name)
+	}
+}
+
+func (r *rig) unsentRecord(name string) *messages.LinkEntry {
+	entries := r.fresh(0).Entries
+	return entries[slices.IndexFunc(entries, func(e *messages.LinkEntry) bool { return e.Release.GetName() == name })]
+}
+
+func TestLinkRelease_ALinkThatMayNotDeleteRebindsNothing(t *testing.T) {
+	keep := func(keep bool) *messages.Command {
+		set := func(m *messages.ChangeRelease) { m.Keep = keep }
+		return changeRelease(messages.ChangeRelease_SET_KEEP, llm, "v1", set)
+	}
+	for name, c := range map[string]struct {
+		record string
+		denied bool
+		change func(*rig)
+	}{
+		"a moved tag":    {"v2", true, func(a *rig) { a.mustDo(tagRelease(llm, "v2", "prod", true)) }},
+		"a removed tag":  {"v1", true, func(a *rig) { a.mustDo(untag(llm, "prod")) }},
+		"a cleared keep": {"v1", true, func(a *rig) { a.mustDo(keep(false)) }},
+		"a reused name": {"v2", true, func(a *rig) {
+			a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "v2"))
+			a.published("v2", 30)
+		}},
+		"a new name": {"v3", false, func(a *rig) { a.published("v3", 30) }},
+		"a new tag":  {"v2", false, func(a *rig) { a.mustDo(tagRelease(llm, "v2", "dev", false)) }},
+		"a rollback": {"v1", false, func(a *rig) {
+			a.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+		}},
+	} {
+		a, b := releaseRigs(t, false)
+		a.mustDo(tagRelease(llm, a.published("v1", 10).Name, "prod", false))
+		a.mustDo(keep(true))
+		a.published("v2", 20)
+		shipReleases(a, b)
+		c.change(a)
+		in := a.unsentRecord(c.record)
+		in.Undeletable = llm
+		sendFilesOf(in, a, b)
+		want := map[bool]messages.LinkVerdict{true: messages.LinkVerdict_LINK_DENIED}[c.denied]
+		assert.Equal(t, want, b.verdictOn(in), name)
+	}
+}
+
+func TestLinkRelease_APeerCannotKeepALinkBusyUntilItsRemovalIsRepeated(t *testing.T) {
+	for _, removes := range []bool{true, false} {
+		a, b := releaseRigs(t, false)
+		record := arrivedRelease(a, b)
+		b.pauseIn(messages.ActivationRow_WRITE, offer(record))
+		assert.Equal(t, []byte{byte(messages.LinkVerdict_LINK_BUSY)}, b.inBudget(removeLink()).Verdicts)
+		assert.Equal(t, "link_removing", b.inBudget(offer(record)).Details["reason"], "it could delay each step")
+		b.finishInBackground()
+		assert.Equal(t, "one", b.latest())
+		assert.Equal(t, "link_removing", b.inBudget(offer(record)).Details["reason"])
+		if removes {
+			b.mustDo(removeLink())
+			b.refusesFor("no_link", offer(record))
+			continue
+		}
+		for range 10 {
+			b.inBudget(b.expire(30 * time.Second))
+		}
+		assert.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(record), "an abandoned removal ends")
+	}
+}
+
 func TestLink_AFileGetsAtLeastTheRetentionOfAnAdmin(t *testing.T) {
 	for _, byAdmin := range []bool{false, true} {
-		a, b := linkedRigs(t, false)
-		a.mustDo(lockRule("/m/", model.Governance, 60))
-		rule := lockRule("/m/", model.Compliance, 9000)
-		rule.GetSetVersioning().ByAdmin = byAdmin
-		b.mustDo(rule)
-		a.mustDo(dated(1000, a.put("/m/f", 10)))
-		b.mustDo(dated(31_000, b.incoming(a.fresh(0).Entries[0])))
-		got := b.c.Version("default", "/m/f", 0).Lock
-		assert.Equal(t, byAdmin, got.Mode == uint32(model.Compliance))
-		assert.Equal(t, byAdmin, got.UntilUnixMs == 9_001_000, "from its modification, not its arrival")
+		for _, arrival := range []int64{3_000_000, 9_100_000} { // the second file is older than the period
+			a, b := linkedRigs(t, false)
+			a.mustDo(lockRule("/m/", model.Governance, 9200))
+			rule := lockRule("/m/", model.Compliance, 9000)
+			rule.GetSetVersioning().ByAdmin = byAdmin
+			b.mustDo(rule)
+			a.mustDo(dated(1000, a.put("/m/f", 10)))
+			b.mustDo(dated(arrival, b.incoming(a.fresh(0).Entries[0])))
+			got := b.c.Version("default", "/m/f", 0).Lock
+			assert.Equal(t, byAdmin, got.Mode == uint32(model.Compliance))
+			assert.Equal(t, byAdmin, got.UntilUnixMs == arrival+9_000_000, "from its arrival")
+		}
 	}
 }

@@ -283,3 +283,22 @@ func TestLargeRelease_StaysWithinTheFileLimitBetweenItsSteps(t *testing.T) {
 	}
 	assert.Equal(t, "a", r.latest())
 }
+
+func TestLargeRelease_ReservesTheRowsThatANewVersioningRuleKeeps(t *testing.T) {
+	for limit, refused := range map[int64]string{3*manyFiles + 10: "file_limit", 5*manyFiles + 10: ""} {
+		r := newRig(t)
+		r.fill(llm, 0, manyFiles, 1)
+		r.fill("/s/", 0, manyFiles, 2)
+		r.mustDo(limitFiles(limit))
+		cmd := publishFrom("/s/", llm, "a")
+		r.stepTo(messages.ActivationRow_COPY, cmd)
+		assert.Empty(t, r.inBudget(versioning("/elsewhere/", enabled)).Code)
+		assert.Equal(t, refused, r.inBudget(versioning("/", enabled)).Details["reason"])
+		for range manyFiles {
+			r.inBudget(r.put(fmt.Sprint("/other/", r.index), 1)) // takes any row that is not reserved
+		}
+		require.True(t, r.inSteps(cmd).Created)
+		_, files := r.used()
+		assert.LessOrEqual(t, files, limit)
+	}
+}

@@ -172,6 +172,23 @@ func TestRestore_AddsAnInheritedRuleOnlyIfItCoversNoOtherFiles(t *testing.T) {
 	r.installs("REFUSED bad_path", rule("/c/", enabled))
 }
 
+func TestRestore_OfEverythingGivesANewBucketItsPolicy(t *testing.T) {
+	r := beginRestore(newRig(t))
+	r.mustDo(changeBucket("new", &messages.BucketRow{}, nil))
+	r.mustDo(changeBucket("configured", &messages.BucketRow{Tags: "a=b"}, nil))
+	install := func(name string, whole bool) string {
+		saved := &messages.BackupEntry_Bucket{Bucket: &messages.BucketRow{CreatedUnixMs: 3, Policy: "deny"}}
+		return verdictName(r.inBudget(restoreCommand(&messages.Restore{
+			Action: messages.Restore_INSTALL, Whole: whole,
+			Entries: []*messages.BackupEntry{{Tenant: "default", Path: "/" + name + "/", Kind: saved}},
+		})).Verdicts[0])
+	}
+	assert.Equal(t, "EXISTS", install("configured", true))
+	assert.Equal(t, "EXISTS", install("new", false))
+	assert.Equal(t, "DONE", install("new", true))
+	assert.Equal(t, "UNCHANGED", install("new", true))
+}
+
 func TestRestore_RejectsMalformedEntries(t *testing.T) {
 	r := beginRestore(newRig(t))
 	r.installs("REFUSED bad_tenant", &messages.BackupEntry{})

@@ -110,16 +110,8 @@ func New(rule *messages.LockRule, requested *messages.ObjectLock, now Now) *mess
 const SkewSeconds = 15 * 60
 
 // AtLeast returns a requested lock. If its retention is weaker than the default of a rule, which may be nil, it gets
-// the rule's period and the stricter mode. The period begins at the modification time, or now if that is 0 or later.
-func AtLeast(rule *messages.LockRule, l *messages.ObjectLock, modifiedUnixMs int64, now Now) *messages.ObjectLock {
-	var ageSeconds uint64
-	if 0 < modifiedUnixMs && modifiedUnixMs < now.UnixMs {
-		ageSeconds = uint64(now.UnixMs-modifiedUnixMs) / 1000
-	}
-	if ageSeconds >= rule.GetSeconds() {
-		return l
-	}
-	rule = &messages.LockRule{Mode: rule.Mode, Seconds: rule.Seconds - ageSeconds}
+// the rule's period from now, and the stricter mode.
+func AtLeast(rule *messages.LockRule, l *messages.ObjectLock, now Now) *messages.ObjectLock {
 	left := now.left(l.GetUntilUnixMs()) // without any, New applies the default
 	if left == 0 || !Weaker(&messages.LockRule{Mode: l.Mode, Seconds: left/1000 + SkewSeconds}, rule) {
 		return l

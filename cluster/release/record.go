@@ -18,7 +18,7 @@ func Record(r *messages.Release) *messages.Release {
 		Digest: r.Digest, Keep: r.Keep, Order: r.Order, Staged: r.Staged,
 		Message: r.Message, Author: r.Author, Tags: slices.Clone(r.Tags),
 		Key: r.Key, Parent: r.Parent, Branches: slices.Clone(r.Branches), PushedTo: r.PushedTo,
-		UpstreamFiles: r.UpstreamFiles, Undeletable: storedRights(r),
+		UpstreamFiles: r.UpstreamFiles, Undeletable: storedRights(r), EditorUndeletable: r.EditorUndeletable,
 	}
 }
 

@@ -2,6 +2,7 @@ package release
 
 import (
 	"slices"
+	"strings"
 
 	"tiercel/messages"
 )
@@ -15,6 +16,26 @@ func Names(r *messages.Release) []string { return append(Refs(r), r.Name) }
 // Undeletable returns the deepest directory whose releases the author of a ref may not delete, or "".
 func Undeletable(r *messages.Release, ref string) string {
 	return r.Directory[:min(uint32(len(r.Directory)), r.Undeletable[ref])]
+}
+
+// EditorUndeletable is Undeletable for the principal that has last changed or activated a release.
+func EditorUndeletable(r *messages.Release) string {
+	return r.Directory[:min(uint32(len(r.Directory)), r.EditorUndeletable)]
+}
+
+// SetEditor must precede a change that queues a record for its link.
+func SetEditor(r *messages.Release, undeletable string) {
+	r.EditorUndeletable = uint32(len(undeletable))
+}
+
+// DeepestDenied returns the deepest directory at or above dir, except the root, that is denied, or "".
+func DeepestDenied(dir string, denied func(dir string) bool) string {
+	for ; len(dir) > 1; dir = dir[:strings.LastIndexByte(dir[:len(dir)-1], '/')+1] {
+		if denied(dir) {
+			return dir
+		}
+	}
+	return ""
 }
 
 // Restrict records that refs of a release must not displace releases of dir, which is at or above its own, or empty.

@@ -117,12 +117,14 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 	case proto.Size(change.GetDial())+proto.Size(change.GetReport()) > maxLinkFieldBytes,
 		!link.ValidTerms(change.GetMerge(), c.ClusterRow.ClusterId, l.Row.Peer):
 		return refusal.BadField("link")
+	case c.Clock.RunningMs < l.Row.RemovingUntilMs && (change.GetOffer() != nil || change.GetEnqueue() != nil):
+		return refusal.New("link_removing")
 	}
 	c.Touch(l)
 	switch k := change.Kind.(type) {
 	case *messages.ChangeLink_Remove:
 		if busy := c.CheckIdle(l.Row.Scope.Tenant, l.Row.Scope.Prefixes...); busy != nil {
-			return busy // its remaining steps need the stamps
+			return c.awaitActivation(e, l, busy) // its remaining steps need the stamps
 		}
 		c.removeLink(l)
 		c.RecordEvent(e, messages.EventRow_LINK_REMOVED, &core.Event{Subject: l.Row.Scope.Name})
@@ -157,6 +159,20 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 		return refusal.BadField("kind")
 	}
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// removalWaitMs is how long a link waits for the repeat of a removal that has found an activation.
+const removalWaitMs = 5 * 60_000
+
+// awaitActivation answers a removal that an activation blocks. If that came through the link, the link accepts no
+// offers or walks for a while. So Expire finishes the activation, and the other cluster cannot begin the next one.
+func (c *State) awaitActivation(e core.Entry, l *End, busy *messages.CommandResult) *messages.CommandResult {
+	kind := c.Activation(l.Row.Scope.Tenant, busy.Details["directory"]).GetKind()
+	if kind != messages.ActivationRow_RECEIVED && kind != messages.ActivationRow_FOUND {
+		return busy
+	}
+	l.Row.RemovingUntilMs = c.Clock.RunningMs + removalWaitMs
+	return &messages.CommandResult{Version: e.Index, Verdicts: []byte{byte(messages.LinkVerdict_LINK_BUSY)}}
 }
 
 func noteReport(kept, report *messages.LinkReport, now int64) {

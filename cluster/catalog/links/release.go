@@ -161,12 +161,6 @@ func (c *State) Unsent(tenant, dir, name string) bool {
 	return l != nil && c.pendingAt(l, release.NamePath(dir, name)) != nil
 }
 
-// Delivered implements releases.Linker.
-func (c *State) Delivered(tenant string, r *messages.Release) bool {
-	l, path := c.LinkOver(tenant, r.Directory), release.NamePath(r.Directory, r.Name)
-	return l != nil && c.linkEntry(l, path).Stamp != nil && c.pendingAt(l, path) == nil
-}
-
 // scheduleRetention schedules keep_releases again if a path is a record that has entered or left the queues.
 func (c *State) scheduleRetention(l *End, path string) {
 	if place, ok := release.Parse(path); ok {

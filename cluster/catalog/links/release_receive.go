@@ -29,8 +29,12 @@ func (c *State) receiveRecord(
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
-	if c.Rebinds(tenant, r) {
+	if c.Rebinds(tenant, r) ||
+		c.overtaken(tenant, r, in, local) && c.NeedsDelete(tenant, r, release.EditorUndeletable(r)) {
 		return messages.LinkVerdict_LINK_NAME_USED, ""
+	}
+	if c.NeedsDelete(tenant, r, in.Undeletable) {
+		return messages.LinkVerdict_LINK_DENIED, ""
 	}
 	owner, old := c.ReleaseWithKey(tenant, dir, r.Key), c.NamedRelease(tenant, dir, r.Name)
 	if !alone || owner != nil && (owner.Name != r.Name || owner.Id != r.Id) || c.Dropping(tenant, dir, r.Key) {
@@ -56,6 +60,15 @@ func (c *State) receiveRecord(
 		a.Loser = old.Key
 	}
 	return verdictOf(c.StartActivation(e, a))
+}
+
+// overtaken reports whether this cluster may have changed a release without the knowledge of an offered record. That
+// record would undo the change, so the rights of its last editor count, not only those of the authors of its refs.
+func (c *State) overtaken(tenant string, r *messages.Release, in, local *messages.LinkEntry) bool {
+	if local.Stamp == nil { // the change is older than the link, or its tombstone has expired
+		return c.Binding(tenant, r.Directory, r.Id) != nil
+	}
+	return !link.Knew(in.Stamp, local.Stamp)
 }
 
 // receiving returns the unfinished activation that an earlier offer of the same entry has begun, or nil.

@@ -292,11 +292,11 @@ func (c *State) AdminRule(tenant, prefix string) *messages.VersioningRow {
 }
 
 // guardedLock returns the lock that a new version requests. One from a link has passed no interface of this cluster, so
-// it may be weaker than an admin's default.
+// it may be weaker than an admin's default. The peer chooses its modification time, so that does not count.
 func (c *State) guardedLock(e core.Entry, file *messages.FileAttributes) *messages.ObjectLock {
 	if file.LinkStamp != nil {
 		if guard := c.AdminRule(file.Tenant, file.Path); guard != nil {
-			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, file.ModifiedUnixMs, c.Now(e))
+			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, c.Now(e))
 		}
 	}
 	return file.Lock

@@ -248,6 +248,8 @@ var refusals = map[Reason]refusal{
 	"not_awaited": {model.CodeConflict, "no link waits for this file"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
+	"link_removing": {model.CodeOverloaded,
+		"the link is being removed in this cluster, and accepts no changes for five minutes"},
 	"link_exists": {model.CodeConflict,
 		"there is a link named {link} already; choose another name, or remove it first"},
 	"link_overlaps": {model.CodeConflict,

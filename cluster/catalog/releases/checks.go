@@ -237,7 +237,7 @@ func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult 
 		return &messages.CommandResult{Version: e.Index, Release: known}
 	}
 	known.Staged = found.Staged // so that a retry of this command succeeds, too
-	c.restrictEdit(m, known)
+	release.SetEditor(known, m.Undeletable)
 	c.StoreRecord(e, m.Tenant, known)
 	c.Linker.NoteEditedRecord(e, m.Tenant, known)
 	a.Pass, a.Chunk = messages.ActivationRow_CLEAR, 0

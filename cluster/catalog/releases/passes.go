@@ -3,7 +3,6 @@ package releases
 import (
 	"cmp"
 	"fmt"
-	"maps"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
@@ -130,7 +129,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m, known := a.Request, a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
-		c.restrictEdit(m, known)
+		release.SetEditor(known, m.Undeletable)
 		switch {
 		case known.Deleted:
 			return noRelease(m.Directory, m.Name)
@@ -308,6 +307,7 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 			r.CreatedUnixMs, r.Order = known.CreatedUnixMs, known.Order
 		}
 		release.Restrict(r, a.Request.Undeletable, r.Name)
+		release.SetEditor(r, a.Request.Undeletable)
 		if saved := a.Request.Restored; saved != nil {
 			r.CreatedUnixMs, r.Order = saved.CreatedUnixMs, saved.Order
 		} else if r.PushedTo != "" {
@@ -317,7 +317,7 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	} else if a.Kind == messages.ActivationRow_UNLINKED {
 		r = known // its keep may have changed between the steps
 	}
-	if created || len(a.Request.Tags) > 0 || !maps.Equal(r.Undeletable, known.Undeletable) {
+	if created || len(a.Request.Tags) > 0 || r.EditorUndeletable != known.EditorUndeletable {
 		for _, tag := range a.Request.Tags {
 			release.SetAuthor(r, tag, a.Request.Undeletable)
 		}

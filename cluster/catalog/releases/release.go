@@ -56,7 +56,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	switch a := c.Activation(m.Tenant, m.Directory); {
 	case m.Action == messages.ChangeRelease_SET_KEEP && a.GetKind() == messages.ActivationRow_UNLINKED:
 		r.Keep = m.Keep
-		c.restrictEdit(m, r)
+		release.SetEditor(r, m.Undeletable)
 		c.StoreRecord(e, m.Tenant, r)
 		c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	case a != nil:

@@ -10,9 +10,25 @@ import (
 
 // Rebinds reports whether a record from a link has a name, tag or branch that its author could not have used here.
 func (c *State) Rebinds(tenant string, r *messages.Release) bool {
+	return c.rebinds(tenant, r, func(ref string) string { return release.Undeletable(r, ref) })
+}
+
+// NeedsDelete reports whether storing a record from a link needs the right to delete the releases of a directory, which
+// may be empty. It does if it rebinds a ref, removes a tag or clears keep.
+func (c *State) NeedsDelete(tenant string, r *messages.Release, dir string) bool {
+	if dir == "" {
+		return false
+	}
+	old := c.NamedRelease(tenant, r.Directory, r.Name)
+	removed := func(tag string) bool { return !slices.Contains(r.Tags, tag) }
+	return dir == r.Directory && (old.GetKeep() && !r.Keep || slices.ContainsFunc(old.GetTags(), removed)) ||
+		c.rebinds(tenant, r, func(string) string { return dir })
+}
+
+func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref string) string) bool {
 	known := c.ReleaseWithKey(tenant, r.Directory, r.Key)
 	return slices.ContainsFunc(release.Names(r), func(ref string) bool {
-		m := &messages.ChangeRelease{Tenant: tenant, Directory: r.Directory, Undeletable: release.Undeletable(r, ref)}
+		m := &messages.ChangeRelease{Tenant: tenant, Directory: r.Directory, Undeletable: undeletable(ref)}
 		if m.Undeletable == "" || model.IsReleaseID(ref) { // CheckBindings protects an upstream commit
 			return false
 		}
@@ -38,12 +54,4 @@ func (c *State) rightsFor(m *messages.ChangeRelease, ref string) string {
 		return min(m.Undeletable, release.Undeletable(head, ref)) // one is a prefix of the other
 	}
 	return m.Undeletable
-}
-
-// restrictEdit must precede a change that queues a record for its link. The other cluster may have moved its name
-// or a tag since, and the sender must not undo that with the rights of their authors.
-func (c *State) restrictEdit(m *messages.ChangeRelease, r *messages.Release) {
-	if m.Undeletable != "" && c.Linker.Delivered(m.Tenant, r) {
-		release.Restrict(r, m.Undeletable, append([]string{r.Name}, r.Tags...)...)
-	}
 }

@@ -32,8 +32,6 @@ type Linker interface {
 	FinishActivation(core.Entry, *activation)
 	// NoteEditedRecord is called when a client has changed the record of an existing release.
 	NoteEditedRecord(e core.Entry, tenant string, r *messages.Release)
-	// Delivered reports whether a link has carried the present record of a release, in either direction.
-	Delivered(tenant string, r *messages.Release) bool
 }
 
 // New returns the state of an index, before any row is loaded.

@@ -83,7 +83,8 @@ func (c *State) changeRef(e core.Entry, m *messages.ChangeRelease) *messages.Com
 		}
 		c.setRef(e, m, c.NamedRelease(m.Tenant, m.Directory, name), ref, false)
 	}
-	if r != nil && (!hasRef(r, m) || len(rights) < len(release.Undeletable(r, ref))) {
+	if r != nil && (!hasRef(r, m) || len(rights) < len(release.Undeletable(r, ref)) ||
+		len(m.Undeletable) < len(release.EditorUndeletable(r))) { // a repeat with more rights confirms the ref
 		release.SetAuthor(r, ref, rights)
 		c.setRef(e, m, r, ref, true)
 	}
@@ -179,7 +180,7 @@ func (c *State) takeRefs(e core.Entry, a *activation) {
 }
 
 func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
-	c.restrictEdit(m, r)
+	release.SetEditor(r, m.Undeletable)
 	r.Tags = setMember(r.Tags, tag, has && m.Branch == "")
 	r.Branches = setMember(r.Branches, tag, has && m.Branch != "")
 	c.StoreRecord(e, m.Tenant, r)

@@ -33,6 +33,10 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	name, saved := strings.Trim(in.Path, "/"), proto.CloneOf(in.GetBucket())
 	have := table.Buckets.Get(s, in.Tenant+"\x00"+name)
 	saved.Version = have.GetVersion()
+	bare := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
+	if s.m.Whole && proto.Equal(have, bare) && !proto.Equal(have, saved) {
+		have = nil // --buckets may have created it, and its files must not return without their policy
+	}
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
 	}

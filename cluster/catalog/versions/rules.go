@@ -14,6 +14,8 @@ import (
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -59,6 +61,11 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 			return refused
 		}
 	}
+	if old.GetState() != set.State {
+		if refused := c.reserveVersions(tenant, prefix); refused != nil {
+			return refused
+		}
+	}
 	rule := &messages.VersioningRow{
 		Prefix: prefix, State: set.State,
 		CompleteStamp: c.completeStamp(e, tenant, before),
@@ -71,6 +78,27 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	c.setRule(tenant, rule)
 	c.NoteEdit(e, tenant)
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// reserveVersions raises the reservations of the unfinished activations that a changed rule affects, or refuses the
+// change if the quota has no room. Each of their files may now leave a version in the source, and one in the target.
+func (c *State) reserveVersions(tenant, prefix string) *messages.CommandResult {
+	var raised []*messages.ActivationRow
+	var more quota.Usage
+	table.Activations.Scan(c, tenant+"\x00", "", func(_ string, a *messages.ActivationRow) bool {
+		if m := a.Request; release.Overlap(prefix, m.Directory) || m.From != "" && release.Overlap(prefix, m.From) {
+			rows := 2 * int64(a.Release.Files)
+			a.NeededFiles, more.Files, raised = max(a.NeededFiles, 0)+rows, more.Files+rows, append(raised, a)
+		}
+		return true
+	})
+	if refused := c.CheckQuota(tenant, more); refused != nil {
+		return refused
+	}
+	for _, a := range raised {
+		table.Activations.Put(c, tenant+"\x00"+a.Request.Directory, a)
+	}
+	return nil
 }
 
 // completeStamp returns since when a rule has kept every version: now, unless it is enabled. The rule may be nil.
@@ -89,6 +117,9 @@ func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.Comman
 	}
 	old := namespace.FileKey(tenant, namespace.OldBegin+prefix)
 	if above := c.RuleFor(tenant, strings.TrimSuffix(prefix, "/")); above != nil {
+		if refused := c.reserveVersions(tenant, prefix); refused != nil {
+			return refused
+		}
 		c.completeFrom(tenant, above, c.completeStamp(e, tenant, rule))
 	} else if key, _ := c.Seek(old); strings.HasPrefix(key, old) {
 		return refusal.New("has_versions", "prefix", prefix)

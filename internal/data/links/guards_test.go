@@ -97,3 +97,22 @@ func TestServe_WithholdsTheAttributesOfWhatItMayNotRead(t *testing.T) {
 	c.entries = c.entries[1:]
 	assert.False(t, query(messages.LinkQuery_QUEUE).Entries[1].Withheld, "the release has no denied file")
 }
+
+func TestServe_TellsTheCatalogWhichReleasesTheLinkMayNotDelete(t *testing.T) {
+	p, err := policy.Parse([]byte(`{"Statement":[
+		{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObjectVersion","Resource":"arn:aws:s3:::m/a/*"}]}`), "m")
+	require.NoError(t, err)
+	for dir, want := range map[string]string{"/m/a/x/": "/m/a/x/", "/m/b/": "/m/", "/n/": ""} {
+		c := &guarded{}
+		s := New(Config{Cluster: c, Env: sequential{}})
+		s.cfg.Policies = func(context.Context, string) (map[string]*policy.Policy, error) {
+			return map[string]*policy.Policy{"m": p}, nil
+		}
+		record := &messages.LinkEntry{Path: release.NamePath(dir, "v1"), Release: &messages.Release{}}
+		record.Undeletable = "/chosen by the peer/"
+		offer := &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: []*messages.LinkEntry{record}}}
+		_, err := s.change(t.Context(), refOf(served), &messages.ChangeLink{Kind: offer})
+		require.NoError(t, err)
+		assert.Equal(t, want, c.changes[0].GetOffer().Entries[0].Undeletable, dir)
+	}
+}

@@ -10,8 +10,9 @@ const (
 	incomplete = "not all files of the release have arrived; it is tried again"
 	isBound    = "its id or upstream commit stands for other content in the receiving cluster; delete the release"
 	isCurrent  = "the receiving cluster keeps this release until the next one has arrived"
-	nameUsed   = "its name, a tag or a branch has meant another release in the receiving cluster; " +
-		"a principal that may delete must confirm it with 'tiercel release tag', or remove it"
+	nameUsed   = "its name, a tag or a branch has meant another release in the receiving cluster, or it " +
+		"would undo a change there; a principal that may delete must confirm it with 'tiercel release tag', " +
+		"or remove it"
 )
 
 // sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first

@@ -72,6 +72,12 @@ func (d denials) denyChange(e *messages.LinkEntry) bool {
 	return d.deny(access.Delete, e.GetPath())
 }
 
+// undeletable returns LinkEntry.undeletable for the record of a release.
+func (d denials) undeletable(e *messages.LinkEntry) string {
+	place, _ := release.Parse(e.Path)
+	return release.DeepestDenied(place.Directory, func(dir string) bool { return d.deny(access.Destroy, dir) })
+}
+
 // query answers a driver's query, without the attributes of files and releases that the link may not read.
 func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.LinkQuery) (*messages.LinkPage, error) {
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)

@@ -91,6 +91,10 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 		return nil, err
 	}
 	verdicts := slices.Clone(result.GetVerdicts())
+	if _, removes := change.Kind.(*messages.ChangeLink_Remove); removes && slices.Equal(verdicts, busy) {
+		return nil, model.Errorf(model.CodeOverloaded, "remove link",
+			"a release of the link is being activated; no further one begins for five minutes, so try again")
+	}
 	if s.hashReusable(ctx, ref.Tenant, change.GetOffer().GetEntries(), verdicts) {
 		return busy, nil
 	}
@@ -107,7 +111,7 @@ type rejection struct {
 }
 
 // withhold removes entries from an offer, which may be nil: those that a policy denies, whose lock would be dropped, or
-// that contradict their listing. It returns them in ascending order.
+// that contradict their listing. It returns them in ascending order. The other records get the link's rights.
 func (s *Service) withhold(
 	ctx context.Context, ref *messages.LinkRef, offer *messages.LinkEntries,
 ) (withheld []rejection, _ error) {
@@ -133,6 +137,8 @@ func (s *Service) withhold(
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_BOUND})
 		case drops:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_NO_LOCK})
+		case e.GetRelease() != nil:
+			e.Undeletable = policies.undeletable(e)
 		}
 	}
 	for _, w := range slices.Backward(withheld) {

@@ -139,6 +139,18 @@ func TestServe_ChangesOnlyTheLinkThatTheCallNames(t *testing.T) {
 	assert.Equal(t, "dr", c.changes[0].Ref.Name)
 }
 
+// activating is a cluster whose link is busy with a release.
+type activating struct{ oneLink }
+
+func (*activating) ChangeLink(context.Context, *messages.ChangeLink) (*messages.CommandResult, error) {
+	return &messages.CommandResult{Verdicts: busy}, nil
+}
+
+func TestRemove_FailsWhileTheCatalogKeepsTheLink(t *testing.T) {
+	s := New(Config{Cluster: &activating{}, Env: sequential{}})
+	assert.Equal(t, model.CodeOverloaded, model.CodeOf(s.ownEnd(served).change(t.Context(), removal())))
+}
+
 func TestServe_HidesTheNamesOfLinks(t *testing.T) {
 	names := &messages.LinkCall_Query{Query: &messages.LinkQuery{Of: messages.LinkQuery_NAMES}}
 	answer, err := new(oneLink).serve(t, 8, &messages.LinkCall{Kind: names})

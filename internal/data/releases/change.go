@@ -96,12 +96,7 @@ func (s Service) undeletable(dir string) string {
 	if s.MayDelete == nil || model.CheckReleaseDirectory(dir) != nil {
 		return ""
 	}
-	for ; dir != "/"; dir = dir[:strings.LastIndexByte(dir[:len(dir)-1], '/')+1] {
-		if !s.MayDelete(dir) {
-			return dir
-		}
-	}
-	return ""
+	return release.DeepestDenied(dir, func(dir string) bool { return !s.MayDelete(dir) })
 }
 
 // step logs one command.
