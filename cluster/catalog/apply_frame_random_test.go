@@ -23,6 +23,7 @@ import (
 var unsetFields = []string{
 	"VersioningRow.keep_seconds", // never stored
 	"ExpiryRow.cursor",           // needs more rows than one Expire reads
+	"LinkRow.removing_until_ms",  // needs an activation of several entries
 }
 
 // A lost field shows only in a row that has it. So the commands must be of every kind, and must set every field.

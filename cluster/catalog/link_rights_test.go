@@ -154,7 +154,7 @@ func TestLinkRelease_APeerCannotKeepALinkBusyUntilItsRemovalIsRepeated(t *testin
 		a, b := releaseRigs(t, false)
 		record := arrivedRelease(a, b)
 		b.pauseIn(messages.ActivationRow_WRITE, offer(record))
-		assert.Equal(t, []byte{byte(messages.LinkVerdict_LINK_BUSY)}, b.inBudget(removeLink()).Verdicts)
+		assert.Equal(t, []byte{byte(messages.LinkVerdict_LINK_BUSY)}, b.mustDo(removeLink()).Verdicts)
 		assert.Equal(t, "link_removing", b.inBudget(offer(record)).Details["reason"], "it could delay each step")
 		b.finishInBackground()
 		assert.Equal(t, "one", b.latest())
