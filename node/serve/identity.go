@@ -23,7 +23,7 @@ type clusterAccess struct {
 func (s *serving) openIdentity() {
 	cfg := identity.Config{Cluster: s.client, Env: s.env}
 	if s.secrets.tokens != nil {
-		cfg.File, cfg.FileStale = s.secrets.tokens.Table, s.secrets.tokenWatch.Stale
+		cfg.File, cfg.FileStale = s.secrets.tokens.Table, s.tokenFileStale
 	} else if s.cfg.RootAccessKey != "" {
 		root, _ := access.NewTable(nil, s.cfg.RootKey()) // package config has checked the key
 		cfg.File = func() *access.Table { return root }

@@ -29,6 +29,9 @@ import (
 // reloadInterval is how often the files of tokens and certificates are checked for changes.
 const reloadInterval = 2 * time.Second
 
+// tokenFileLease is how long the credentials of the token file work after the node has last seen them in that file.
+const tokenFileLease = time.Minute
+
 // secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
 type secrets struct {
 	tokens  *tokens.Live    // nil: anybody may do anything
@@ -75,6 +78,11 @@ func (s *serving) openSecrets() error {
 	return nil
 }
 
+// tokenFileStale reports whether the token file may have a revocation that this node has not read.
+func (s *serving) tokenFileStale() bool {
+	return s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileLease)
+}
+
 // CheckFiles reads every file that the settings name, and lists what is wrong with all of
 // them. Nothing is kept open.
 func CheckFiles(cfg config.Server) error {
@@ -119,9 +127,12 @@ func (s *serving) watch(files *watch.Watch, what, path string, reload func() (ch
 	s.secrets.reloads = append(s.secrets.reloads, task.Task{
 		Name: "reload-" + strings.ReplaceAll(what, " ", "-"),
 		Run: func(ctx context.Context, e env.Env) error {
-			files.Run(ctx, e, reloadInterval, hangup, func() {
+			files.Run(ctx, e, reloadInterval, hangup, func(retry bool) error {
 				changes, err := reload()
-				s.readAgain(what, path, changes, err)
+				if err == nil || !retry {
+					s.readAgain(what, path, changes, err)
+				}
+				return err
 			})
 			return nil
 		},

@@ -29,6 +29,10 @@ func (s *serving) fileWarnings() []*messages.Warning {
 	out = append(out, s.secrets.keys.Warnings()...)
 	if t := s.secrets.tokens; t != nil {
 		out = append(out, warning.ReloadFailed.Each(t.Warnings()...)...)
+		if s.tokenFileStale() {
+			out = append(out, warning.ReloadFailed.Each("this node fails to reload its token file, and answers the "+
+				"credentials of that file with 503; repair the file or its disk")...)
+		}
 	}
 	if m := s.secrets.managed; m != nil {
 		out = append(out, m.Warnings()...)

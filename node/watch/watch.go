@@ -12,22 +12,35 @@ import (
 	"tiercel/internal/env"
 )
 
+// retryEvery is how often files that could not be used are read again without a change. The error may be transient.
+const retryEvery = 15 * time.Second
+
 // Watch holds a set of files and their state at the last check.
 type Watch struct {
-	paths []string
-	last  string
-	due   bool // a signal has arrived
-	stale atomic.Bool
+	paths   []string
+	last    string
+	due     bool      // a signal has arrived
+	retryAt time.Time // zero unless the last reload has failed
+	stale   atomic.Bool
+	current atomic.Pointer[time.Time] // when the files last had the content that is in use
 }
 
 // Files records the current state of files. Call it before reading them.
 func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerprint(paths)} }
 
-// Stale reports whether the last attempt to handle a change has panicked. A slow attempt does not count.
-func (w *Watch) Stale() bool { return w.stale.Load() }
+// Stale reports whether the last reload has panicked, or no check has found the loaded content on disk for a lease,
+// because the files are invalid or their disk hangs.
+func (w *Watch) Stale(now time.Time, lease time.Duration) bool {
+	current := w.current.Load()
+	return w.stale.Load() || current != nil && now.Sub(*current) >= lease
+}
 
-// Run polls the files until ctx ends. It calls changed when a file has changed, and for each signal on now.
-func (w *Watch) Run(ctx context.Context, e env.Env, every time.Duration, now <-chan os.Signal, changed func()) {
+// Run polls the files until ctx ends. It calls reload when a file has changed, for each signal on now, and as a retry
+// after an error.
+func (w *Watch) Run(
+	ctx context.Context, e env.Env, every time.Duration, now <-chan os.Signal, reload func(retry bool) error,
+) {
+	w.current.CompareAndSwap(nil, new(e.Now()))
 	for {
 		pause, cancel := e.Timeout(ctx, every)
 		select {
@@ -40,12 +53,21 @@ func (w *Watch) Run(ctx context.Context, e env.Env, every time.Duration, now <-c
 			return
 		}
 		// Take the state before reading, so that the next check sees a concurrent change.
-		if seen := fingerprint(w.paths); w.due || w.Stale() || seen != w.last {
-			failure := env.Catch(changed)
+		began, seen := e.Now(), fingerprint(w.paths)
+		changed := w.due || w.stale.Load() || seen != w.last
+		if changed || !w.retryAt.IsZero() && !began.Before(w.retryAt) {
+			var err error
+			failure := env.Catch(func() { err = reload(!changed) })
 			if w.stale.Store(failure != nil); failure != nil {
 				panic(failure)
 			}
-			w.last, w.due = seen, false
+			w.last, w.due, w.retryAt = seen, false, time.Time{}
+			if err != nil {
+				w.retryAt = began.Add(retryEvery)
+			}
+		}
+		if w.retryAt.IsZero() {
+			w.current.Store(&began)
 		}
 	}
 }

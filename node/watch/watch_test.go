@@ -28,7 +28,7 @@ func TestFiles_NoticesWhatIsWrittenSwappedRemovedOrAskedFor(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("before"), 0o600))
 	go func() {
 		defer close(ended)
-		files.Run(ctx, env.Live{}, time.Millisecond, now, func() { reported.Add(1) })
+		files.Run(ctx, env.Live{}, time.Millisecond, now, func(bool) error { reported.Add(1); return nil })
 	}()
 	next := int64(0)
 	expect := func(what string) {
@@ -68,10 +68,41 @@ func TestRun_RepeatsACallThatHasPanicked(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		assert.Panics(t, func() { files.Run(ctx, env.Live{}, time.Second, nil, func() { panic("bug") }) })
-		assert.True(t, files.Stale())
-		files.Run(ctx, env.Live{}, time.Second, nil, func() { calls++ })
+		assert.Panics(t, func() { files.Run(ctx, env.Live{}, time.Second, nil, func(bool) error { panic("bug") }) })
+		assert.True(t, files.Stale(time.Now(), time.Minute))
+		files.Run(ctx, env.Live{}, time.Second, nil, func(bool) error { calls++; return nil })
 		assert.Equal(t, 1, calls)
-		assert.False(t, files.Stale())
+		assert.False(t, files.Stale(time.Now(), time.Minute))
 	})
+}
+
+func TestStale_AfterALeaseOfReloadsThatFailOrHang(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			path, repaired := filepath.Join(t.TempDir(), "f"), make(chan struct{})
+			files := watch.Files(path)
+			go files.Run(t.Context(), env.Live{}, time.Second, nil, func(bool) error {
+				if hangs {
+					<-repaired
+				}
+				select {
+				case <-repaired:
+					return nil
+				default:
+					return os.ErrInvalid
+				}
+			})
+			staleAfter := func(d time.Duration) bool {
+				time.Sleep(d)
+				synctest.Wait()
+				return files.Stale(time.Now(), time.Minute)
+			}
+			assert.False(t, staleAfter(time.Hour), "nothing has changed")
+			require.NoError(t, os.WriteFile(path, nil, 0o600))
+			assert.False(t, staleAfter(59*time.Second))
+			assert.True(t, staleAfter(time.Second))
+			close(repaired)
+			assert.False(t, staleAfter(20*time.Second), "a transient error needs no further change")
+		})
+	}
 }

@@ -275,7 +275,7 @@ func (f *fortress) tokensAreReadAgainAndABadFileChangesNothing() {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(f.tokens, append(bytes.Clone(good), "  - {name: oops}\n"...), 0o600))
 	require.True(t, procs.Until(procs.Timeout, warned), "%s", f.Logs(20))
-	assert.True(t, lets(f.acme), "the tokens read before are in force")
+	assert.True(t, lets(f.acme), "the tokens read before work for a minute")
 	require.NoError(t, os.WriteFile(f.tokens, good, 0o600))
 	require.True(t, procs.Until(procs.Timeout, func() bool { return !warned() }))
 	f.must("token", "revoke", "guest", "--file", f.tokens)

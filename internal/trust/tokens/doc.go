@@ -9,7 +9,7 @@
 //	    sha256: 9f86d081…        # of the secret; made by 'tiercel token create'
 //
 // A file is loaded completely or not at all, and all its problems are reported together. A world-writable file is
-// rejected. If a reload fails, the old tokens stay in use.
+// rejected. If a reload fails, the old tokens stay in use until the node's lease on the file ends.
 //
 // Read first: file.go, edit.go (changes by 'tiercel token'), live.go. cluster/access defines tokens.
 package tokens

@@ -40,7 +40,7 @@ func (l *Live) Table() *access.Table { return l.table.Load() }
 // Warnings returns a warning if the last reload failed.
 func (l *Live) Warnings() []string {
 	if p := l.problem.Load(); p != nil {
-		return []string{"the token file on disk cannot be used, and the tokens read before are in force: " + *p}
+		return []string{"the token file on disk cannot be used, and the tokens read before work for one minute: " + *p}
 	}
 	return nil
 }
