@@ -93,7 +93,7 @@ func TestStale_AfterALeaseOfReloadsThatFailOrHang(t *testing.T) {
 				}
 			})
 			staleAfter := func(d time.Duration) bool {
-				time.Sleep(d)
+				env.Live{}.Sleep(t.Context(), d) // on the virtual clock of synctest
 				synctest.Wait()
 				return files.Stale(time.Now(), time.Minute)
 			}
