@@ -37,7 +37,7 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	c.stdin = "second"
 	c.must("put", "-", "/d/a")
 	expect("create --to ~/t --limit 100MB/s", cli.ExitDone, "1 file with 6 B")
-	expect("prune --from ~/t --keep-within 1ms --dry-run", cli.ExitDone, "would remove "+first)
+	expect("prune --from ~/t --keep-last 1 --dry-run", cli.ExitDone, "would remove "+first)
 	expect("ls --from ~/t", cli.ExitDone, first)
 	expect("verify --from ~/t --read-data", cli.ExitDone, "no damage in 2 backups")
 	expect("restore --from ~/t --prefix /d --at "+first, cli.ExitFailed, "--overwrite")
@@ -49,9 +49,7 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	expect("extract --from ~/t --prefix /d ~/out", cli.ExitFailed, "a different file exists")
 	expect("extract --from ~/t --prefix /d ~/out --overwrite", cli.ExitDone, "extracted 1 file (6 B)")
 	assert.FileExists(t, filepath.Join(dir, "out", "a"))
-	expect("prune --from ~/t --keep-last 1", cli.ExitUsage, "--keep-within")
-	expect("prune --from ~/t --keep-last 1 --keep-within 1h", cli.ExitDone, "keeping 2")
-	expect("prune --from ~/t --keep-last 1 --keep-within 1ms", cli.ExitDone, "removed "+first)
+	expect("prune --from ~/t --keep-last 1", cli.ExitDone, "removed "+first)
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "t", "packs")))
 	expect("verify --from ~/t", cli.ExitFailed, "are lost")
 }

@@ -116,21 +116,20 @@ func pruneCommand() *cli.Command {
 	var within string
 	var dryRun bool
 	cmd := cli.Local(&cli.Command{
-		Use:   "prune --from TARGET --keep-within AGE",
+		Use:   "prune --from TARGET",
 		Short: "Remove old backups from a target",
 		Long: `Removes the backups that neither --keep-last nor --keep-within keeps, and then the content that
 only they need. Backups of different prefixes or tenants are counted separately. Empty, incomplete
 and damaged backups are not counted, and the newest complete one always stays. It needs no cluster
-and no key. --keep-within is required, because anybody who can write to the target can add backups
-that count for --keep-last.
+and no key.
 
 ` + targetHelp,
 		Example: "  tiercel backup prune --from /mnt/backups/tiercel --keep-last 7 --keep-within 30d --dry-run",
 	}, func(c *cli.Call) error {
 		var valid bool
-		policy.Within, valid = cli.ParseSpan(within)
-		if !valid || policy.Within <= 0 || policy.Last < 0 {
-			return cli.Usagef("say what to keep: --keep-within AGE, such as 30d, and optionally --keep-last N")
+		policy.Within, valid = cli.ParseSpan(cmp.Or(within, "0s"))
+		if !valid || policy.Within < 0 || policy.Last < 0 || policy.Last == 0 && policy.Within == 0 {
+			return cli.Usagef("say what to keep: --keep-last N, from 1, or --keep-within AGE, such as 30d")
 		}
 		p, err := use(c, &f, "deleting", func(r *repository.Repository) (repository.Pruned, error) {
 			return r.Prune(c.Context(), policy, dryRun)
@@ -144,7 +143,7 @@ that count for --keep-last.
 				cli.Bytes(p.FreedBytes), len(p.Kept))
 		})
 	})
-	cmd.Flags().IntVar(&policy.Last, "keep-last", 0, "also keep the newest `N` complete backups")
+	cmd.Flags().IntVar(&policy.Last, "keep-last", 0, "keep the newest `N` complete backups")
 	cmd.Flags().StringVar(&within, "keep-within", "", "keep all backups up to this `AGE`, such as 30d")
 	cmd.Flags().BoolVar(&policy.Exclusive, "exclusive", false, "no backup to TARGET is running; needed if it is full")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
