@@ -28,7 +28,7 @@ type costPart struct {
 	nodes, clients, size int
 	rule                 string // fields of Tiercel's encoding rule
 	content              func(size int) []byte
-	alone                func(*costBench, *costStore) error // replaces the comparison with MinIO
+	alone                func(*costBench, *costStore) error // replaces the comparison with the peers
 }
 
 var costParts = []costPart{
@@ -57,7 +57,7 @@ type costBench struct {
 	rig
 	ctx             context.Context
 	out             io.Writer
-	minio           string
+	minio, weed     string
 	bytes, huge     byteSize
 	duration, quiet time.Duration
 
@@ -70,6 +70,7 @@ func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	b := &costBench{ctx: ctx, out: w, bytes: 8 << 30, huge: 100 << 30}
 	flags := b.flags("cost")
 	flags.StringVar(&b.minio, "minio", "minio", "the `program` of MinIO")
+	flags.StringVar(&b.weed, "weed", "", "the `program` of SeaweedFS, to compare it as well on one node")
 	flags.Var(&b.bytes, "bytes", "a row ends after this much content in each store, or after --duration")
 	flags.DurationVar(&b.duration, "duration", time.Minute, "see --bytes")
 	flags.DurationVar(&b.quiet, "quiet", 15*time.Second, "background work has ended after this time without writes")
@@ -79,8 +80,12 @@ func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	if err := parse(flags, arguments, "bytes", "duration", "huge"); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s\n| Tiercel; MinIO | | per second | rate : MinIO | CPU | device bytes | charged bytes |\n"+
-		"|---|---|--:|--:|--:|--:|--:|\n", machine())
+	names := "Tiercel; MinIO"
+	if b.weed != "" {
+		names += "; SeaweedFS"
+	}
+	fmt.Fprintf(w, "%s\n| %s | | per second | rate : peer | CPU | device bytes | charged bytes |\n"+
+		"|---|---|--:|--:|--:|--:|--:|\n", machine(), names)
 	for key := range strings.SplitSeq(*parts, ",") {
 		for b.transport = range strings.SplitSeq(*transports, ",") {
 			i := slices.IndexFunc(costParts, func(p costPart) bool { return p.key == key })
@@ -107,7 +112,7 @@ func (b *costBench) run(dir string, part costPart) error {
 			return err
 		}
 	}
-	stores := [2]*costStore{{}, {}}
+	stores := []*costStore{{name: "Tiercel"}, {name: "MinIO"}}
 	defer stores[0].stop()
 	defer stores[1].stop()
 	if err := b.startTiercel(stores[0], part); err != nil {
@@ -119,9 +124,16 @@ func (b *costBench) run(dir string, part costPart) error {
 	if err := b.startMinIO(stores[1], part.nodes); err != nil {
 		return err
 	}
+	if b.weed != "" && part.nodes == 1 {
+		stores = append(stores, &costStore{name: "SeaweedFS"})
+		defer stores[2].stop()
+		if err := b.startWeed(stores[2]); err != nil {
+			return err
+		}
+	}
 	content := part.content(part.size)
 	err = b.row(part, "PUT", content, stores)
-	if err == nil && part.clients > 1 {
+	if err == nil && part.size >= 1<<20 { // evict leaves smaller files in the cache
 		err = b.row(part, "GET", content, stores)
 	}
 	return err
@@ -137,23 +149,27 @@ type costTally struct {
 	chargedInTurns  int64
 }
 
-// row lets the stores take turns. Their processor time counts from the first turn until both are quiet. The device
+// row lets the stores take turns. Their processor time counts from the first turn until all are quiet. The device
 // cannot tell them apart, so what a store writes outside its turns counts as the kernel has charged it.
-func (b *costBench) row(part costPart, method string, content []byte, stores [2]*costStore) error {
-	var before, tallies [2]costTally
+func (b *costBench) row(part costPart, method string, content []byte, stores []*costStore) error {
+	before, tallies := make([]costTally, len(stores)), make([]costTally, len(stores))
 	for i, s := range stores {
 		before[i].cpu, before[i].charged = s.counters()
 	}
-	for round := 0; round < costRounds || !b.enough(part, tallies[0]) || !b.enough(part, tallies[1]); round++ {
-		for _, i := range []int{round % 2, 1 - round%2} {
-			err := b.turn(part, method, content, stores[i], stores[1-i], &tallies[i])
+	unfinished := func(t costTally) bool {
+		return t.requests*uint64(part.size) < uint64(b.bytes) && t.seconds < b.duration.Seconds()
+	}
+	for round := 0; round < costRounds || slices.ContainsFunc(tallies, unfinished); round++ {
+		for n := range stores {
+			i := (round + n) % len(stores)
+			err := b.turn(part, method, content, stores[i], stores, &tallies[i])
 			if err = cmp.Or(b.ctx.Err(), err); err != nil {
-				return fmt.Errorf("%s, %s: %w", method, [2]string{"Tiercel", "MinIO"}[i], err)
+				return fmt.Errorf("%s, %s: %w", method, stores[i].name, err)
 			}
 		}
 	}
 	if method == "PUT" {
-		b.awaitQuiet(b.quiet, stores[:]...)
+		b.awaitQuiet(b.quiet, stores...)
 	}
 	for i, s := range stores {
 		t := &tallies[i]
@@ -165,12 +181,10 @@ func (b *costBench) row(part costPart, method string, content []byte, stores [2]
 	return nil
 }
 
-func (b *costBench) enough(part costPart, t costTally) bool {
-	return t.requests*uint64(part.size) >= uint64(b.bytes) || t.seconds >= b.duration.Seconds()
-}
-
 // turn writes or reads the next files. Each turn uses other servers, and includes the writes that follow it.
-func (b *costBench) turn(part costPart, method string, content []byte, s, other *costStore, t *costTally) error {
+func (b *costBench) turn(
+	part costPart, method string, content []byte, s *costStore, all []*costStore, t *costTally,
+) error {
 	want, first := crc32.Checksum(content, castagnoli), len(t.rates)*part.clients%part.nodes
 	l := loop{
 		conns: s.conns[first:][:part.clients], first: t.requests, duration: b.duration / costRounds,
@@ -193,22 +207,20 @@ func (b *costBench) turn(part costPart, method string, content []byte, s, other 
 			return err
 		}
 	}
-	_, otherBefore := other.counters()
-	_, chargedBefore := s.counters()
+	chargedBefore, allBefore := chargedTo(s), chargedTo(all...)
 	deviceBefore, beforeErr := deviceWrites(b.dir)
 	m, err := l.runWithoutFailures()
 	m.Seconds += b.awaitQuiet(time.Second/4, s).Seconds()
 	syscall.Sync()
 	device, afterErr := deviceWrites(b.dir)
-	_, otherAfter := other.counters()
-	device = max(deviceBefore, device-(otherAfter-otherBefore))
-	_, charged := s.counters()
+	charged := chargedTo(s) - chargedBefore
+	byOthers := chargedTo(all...) - allBefore - charged
 	for _, c := range l.conns {
 		c.close() // a server may close it before its next turn
 	}
 	t.rates = append(t.rates, float64(m.Operations)/m.Seconds)
 	t.requests, t.seconds = t.requests+m.Operations, t.seconds+m.Seconds
-	t.device, t.chargedInTurns = t.device+device-deviceBefore, t.chargedInTurns+charged-chargedBefore
+	t.device, t.chargedInTurns = t.device+max(0, device-deviceBefore-byOthers), t.chargedInTurns+charged
 	if method == "PUT" {
 		s.files = t.requests
 	}
@@ -217,27 +229,27 @@ func (b *costBench) turn(part costPart, method string, content []byte, s, other 
 
 // awaitQuiet waits for an interval in which the stores write at most 16 MiB. It returns the time before that.
 func (b *costBench) awaitQuiet(interval time.Duration, stores ...*costStore) (busy time.Duration) {
-	written := func() (sum int64) {
-		for _, s := range stores {
-			_, charged := s.counters()
-			sum += charged
-		}
-		return sum
-	}
 	for ; b.ctx.Err() == nil; busy += interval {
-		before := written()
+		before := chargedTo(stores...)
 		time.Sleep(interval)
-		if written()-before <= 16<<20 {
+		if chargedTo(stores...)-before <= 16<<20 {
 			break
 		}
 	}
 	return busy
 }
 
-func (b *costBench) report(part costPart, method string, t [2]costTally) {
-	both := func(digits int, unit string, of func(t costTally, requests float64) float64) string {
-		return fmt.Sprintf("%.*f; %.*f%s", digits, of(t[0], float64(t[0].requests)), digits,
-			of(t[1], float64(t[1].requests)), unit)
+func (b *costBench) report(part costPart, method string, tallies []costTally) {
+	each := func(digits int, unit string, of func(t costTally, requests float64) float64) string {
+		var values []string
+		for _, t := range tallies {
+			values = append(values, fmt.Sprintf("%.*f", digits, of(t, float64(t.requests))))
+		}
+		return strings.Join(values, "; ") + unit
+	}
+	var ratios []string
+	for _, peer := range tallies[1:] {
+		ratios = append(ratios, quotient(tallies[0].rates, peer.rates))
 	}
 	size := float64(part.size)
 	rateUnit, rateScale, cpuUnit, cpuScale := " MB", size/1e6, " s/GiB", 1<<30/size
@@ -245,11 +257,11 @@ func (b *costBench) report(part costPart, method string, t [2]costTally) {
 		rateUnit, rateScale, cpuUnit, cpuScale = "", 1, " ms", 1e3
 	}
 	fmt.Fprintf(b.out, "| %s %s | %s | %s | %s | %s | %s | %s |\n", method, part.name, b.transport,
-		both(0, rateUnit, func(t costTally, n float64) float64 { return n / t.seconds * rateScale }),
-		quotient(t[0].rates, t[1].rates),
-		both(2, cpuUnit, func(t costTally, n float64) float64 { return t.cpu.Seconds() / n * cpuScale }),
-		both(2, "", func(t costTally, n float64) float64 { return float64(t.device) / n / size }),
-		both(2, "", func(t costTally, n float64) float64 { return float64(t.charged) / n / size }))
+		each(0, rateUnit, func(t costTally, n float64) float64 { return n / t.seconds * rateScale }),
+		strings.Join(ratios, "; "),
+		each(2, cpuUnit, func(t costTally, n float64) float64 { return t.cpu.Seconds() / n * cpuScale }),
+		each(2, "", func(t costTally, n float64) float64 { return float64(t.device) / n / size }),
+		each(2, "", func(t costTally, n float64) float64 { return float64(t.charged) / n / size }))
 }
 
 // ranges compares reads of 4 KiB in a huge file and in one of 128 MiB, through a node without a vote. The files are

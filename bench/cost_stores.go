@@ -18,9 +18,10 @@ import (
 
 const costBucket = "/models"
 
-// costStore is Tiercel or MinIO, with a server on each host.
+// costStore is Tiercel or a peer, with a server on each host.
 type costStore struct {
-	cluster *procs.Cluster // nil for MinIO
+	name    string
+	cluster *procs.Cluster // nil for a peer
 	conns   []*conn        // to the S3 port of each server
 	pids    []int
 	kills   []func()
@@ -43,6 +44,15 @@ func (s *costStore) counters() (cpu time.Duration, charged int64) {
 	return cpu, charged
 }
 
+// chargedTo returns the sum of the charged bytes of stores.
+func chargedTo(stores ...*costStore) (sum int64) {
+	for _, s := range stores {
+		_, charged := s.counters()
+		sum += charged
+	}
+	return sum
+}
+
 // numberAfter returns the number that follows a label in text, or 0.
 func numberAfter(text []byte, label string) (n float64) {
 	_, rest, _ := strings.Cut(string(text), label)
@@ -50,7 +60,7 @@ func numberAfter(text []byte, label string) (n float64) {
 	return n
 }
 
-// issueCertificates creates a CA and certificates in the layouts of both stores, and makes the clients trust them.
+// issueCertificates creates a CA and certificates in the layouts of all stores, and makes the clients trust them.
 func (b *costBench) issueCertificates(nodes int) error {
 	names := "localhost"
 	for _, h := range b.network.Hosts {
@@ -128,15 +138,40 @@ func (b *costBench) startMinIO(s *costStore, nodes int) error {
 		if nodes == 1 {
 			cmd.Env = append(cmd.Env, "MINIO_STORAGE_CLASS_STANDARD=EC:0")
 		}
-		var p *procs.Process
-		err := b.network.Hosts[i].Do(func() (err error) {
-			p, err = procs.Launch(cmd)
-			return err
-		})
-		if err != nil {
+		if err := s.launch(b.network.Hosts[i], cmd); err != nil {
 			return err
 		}
-		s.pids, s.kills = append(s.pids, p.PID()), append(s.kills, p.Kill)
+	}
+	return s.awaitWrites()
+}
+
+func (s *costStore) launch(h *procs.Host, cmd *exec.Cmd) error {
+	return h.Do(func() error {
+		p, err := procs.Launch(cmd)
+		if err == nil {
+			s.pids, s.kills = append(s.pids, p.PID()), append(s.kills, p.Kill)
+		}
+		return err
+	})
+}
+
+// startWeed starts all of SeaweedFS in one process. Version 4.18 never syncs what it stores over S3, whatever its
+// configuration says. So its files inherit the attribute that makes each write synchronous.
+func (b *costBench) startWeed(s *costStore) error {
+	b.connect(s, "8333", minioSecret)
+	dir := filepath.Join(b.dir, "weed")
+	script := `mkdir "$0"; chattr +S "$0"`
+	if out, err := exec.CommandContext(b.ctx, "sh", "-ec", script, dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("make the writes of SeaweedFS synchronous: %w: %s", err, out)
+	}
+	cmd := exec.CommandContext(b.ctx, b.weed, "-logtostderr", "server", "-dir="+dir, "-ip=127.0.0.1", "-s3",
+		"-s3.ip.bind="+b.network.Hosts[0].IP, "-volume.max=100", "-master.peers=none", "-master.telemetry=false")
+	cmd.Env = []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=tiercel", "AWS_SECRET_ACCESS_KEY=" + minioSecret}
+	if b.tls != nil {
+		cmd.Args = append(cmd.Args, "-s3.cert.file="+b.cert("n0.crt"), "-s3.key.file="+b.cert("n0.key"))
+	}
+	if err := s.launch(b.network.Hosts[0], cmd); err != nil {
+		return err
 	}
 	return s.awaitWrites()
 }

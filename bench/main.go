@@ -15,7 +15,7 @@ const usage = `usage: bench <command> [flags]
 
   suite      the standard set, side by side, on a dedicated server
   compare    programs by turns in one run, as ratios (--old, --new)
-  cost       rate, CPU and device bytes under sustained load, compared with MinIO (needs root)
+  cost       rate, CPU and device bytes under sustained load, compared with other stores (needs root)
   million    many small files: memory and disk per file, time to restart
   directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
