@@ -12,6 +12,8 @@ import (
 type Traffic struct {
 	disks, inbound, outbound account
 	hosts                    map[string]string // by disk and by node
+	hostDisks                map[string]int    // how many usable disks each host has
+	hostBytes                map[string]int64  // the sum of disks, by host
 	behind                   map[string]bool   // the hosts on which a follower has a backlog
 }
 
@@ -42,15 +44,17 @@ func (a *account) excess(name string, own, all int64) float64 {
 
 // NewTraffic returns an empty account for these disks. rows is as in messages.DisksOf.
 func NewTraffic(disks []string, rows []*messages.WorkerRow) Traffic {
-	t, hosts := Traffic{hosts: make(map[string]string, len(disks))}, make(map[string]bool)
+	t := Traffic{
+		hosts: make(map[string]string, len(disks)), hostDisks: make(map[string]int), hostBytes: make(map[string]int64),
+	}
 	for i, disk := range disks {
 		t.hosts[disk], t.hosts[messages.NodeOf(disk)] = rows[i].Host, rows[i].Host
 		if rows[i].State == messages.WorkerState_HEALTHY && !rows[i].Draining {
 			t.disks.count++
-			hosts[rows[i].Host] = true
+			t.hostDisks[rows[i].Host]++
 		}
 	}
-	t.inbound.count, t.outbound.count = len(hosts), len(hosts)
+	t.inbound.count, t.outbound.count = len(t.hostDisks), len(t.hostDisks)
 	return t
 }
 
@@ -69,9 +73,15 @@ func (t *Traffic) Add(members []string, bytes, local int64) {
 	t.inbound.add(t.hosts[members[0]], -local)
 	t.outbound.add(t.hosts[members[0]], bytes*int64(len(members)-1))
 	for _, disk := range members {
-		t.disks.add(disk, bytes)
-		t.inbound.add(t.hosts[disk], bytes)
+		t.addMember(disk, bytes)
 	}
+}
+
+func (t *Traffic) addMember(disk string, bytes int64) {
+	host := t.hosts[disk]
+	t.disks.add(disk, bytes)
+	t.inbound.add(host, bytes)
+	t.hostBytes[host] += bytes
 }
 
 // minLagMs is the lag from which a follower has a backlog, and not just a batch on its way.
@@ -93,22 +103,24 @@ func (t *Traffic) AddLags(followers []*messages.FollowerLag) {
 // AddBacklog counts bytes that were acknowledged without a follower, if its host is behind. Otherwise a new volume
 // there would look idle until the next report, and take more than the link can carry in many seconds.
 func (t *Traffic) AddBacklog(follower string, bytes int64) {
-	if host := t.hosts[follower]; t.behind[host] {
-		t.disks.add(follower, bytes)
-		t.inbound.add(host, bytes)
+	if t.behind[t.hosts[follower]] {
+		t.addMember(follower, bytes)
 	}
 }
 
-// backlogTolerance is the excess, in shares, that is ignored for a disk whose host is behind. The link may be the
-// cause, and then an idle disk behind an equally full link is no better.
-const backlogTolerance = 0.5
+// maxBacklogShare limits the share of a disk whose host is behind, as a multiple of the average of all disks.
+const maxBacklogShare = 1.5
 
+// diskExcess is like account.excess. If the host is behind, its link may be the cause, and an idle disk behind an
+// equally full link is no better. A link delays all disks of a host alike, so their average is then the share.
 func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
-	excess := t.disks.excess(disk, own, all)
-	if t.behind[t.hosts[disk]] {
-		return max(0, excess-backlogTolerance)
+	host, bytes := t.hosts[disk], t.disks.bytes[disk]
+	if !t.behind[host] || bytes == 0 {
+		return t.disks.excess(disk, own, all)
 	}
-	return excess
+	share := min(float64(t.hostBytes[host]+own)/float64(max(1, t.hostDisks[host])),
+		maxBacklogShare*float64(t.disks.total+all)/float64(t.disks.count))
+	return max(0, float64(bytes+own)/share-1)
 }
 
 // Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each

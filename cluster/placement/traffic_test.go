@@ -72,3 +72,20 @@ func TestTraffic_AWriteFromTheHostOfItsPrimaryDoesNotUseTheInboundLink(t *testin
 		assert.Equal(t, local, toOld < traffic.Excess("a", []string{"a.1", "new.1"}, 1000), "from %q", entry)
 	}
 }
+
+func TestTraffic_TheBacklogOfADiskSendsWritesToAnIdleDiskOfItsHost(t *testing.T) {
+	disks := []string{"a.1", "b.1", "c.1", "d.1", "a.new"}
+	var rows []*messages.WorkerRow
+	var lags []*messages.FollowerLag
+	for _, disk := range disks {
+		rows = append(rows, &messages.WorkerRow{Host: messages.NodeOf(disk), State: messages.WorkerState_HEALTHY})
+		if disk != "a.new" {
+			lags = append(lags, &messages.FollowerLag{Disk: disk, LagBytes: 1 << 20, LagMs: 5000})
+		}
+	}
+	traffic := placement.NewTraffic(disks, rows)
+	traffic.AddLags(lags)
+	assert.Less(t, traffic.Excess("", []string{"b.1", "a.new"}, 1000), traffic.Excess("", []string{"b.1", "a.1"}, 1000))
+	assert.Contains(t, traffic.WhyBusy("a.1"), "it has more than its share")
+	assert.Empty(t, traffic.WhyBusy("b.1"))
+}

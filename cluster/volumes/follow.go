@@ -83,6 +83,7 @@ type tierPlan struct {
 	reserve    bool    // there is a volume in reserve
 	spread     *spread // nil without load
 	further    []*open // the volumes that stay only because of the load
+	created    []*open // under load: the volumes that this plan creates on the best disks
 }
 
 // sealSpare seals a primary's extra writable volumes while the tier has more than PerTier volumes on its best
@@ -165,11 +166,11 @@ func (p *planner) fill(t Class, plan *tierPlan) {
 	}
 	for _, lead := range onePerNode(plan.leaders) {
 		if !leads[messages.NodeOf(lead)] && n < maxOpen(p.in.Workers) && p.mayPick(Lane{Class: t}) &&
-			p.create(t, lead, plan.best) {
+			p.create(t, lead, plan) {
 			n++
 		}
 	}
-	for ; n < p.in.PerTier && p.create(t, "", plan.best); n++ {
+	for ; n < p.in.PerTier && p.create(t, "", plan); n++ {
 	}
 	if common := shared(plan.stay); plan.ready && !plan.reserve && n == len(plan.stay) && len(common) > 0 {
 		members, judged := p.pick(t, "", true, common...)
@@ -237,9 +238,19 @@ func (p *planner) leaders(t Class, first string, judged []placement.Evaluation) 
 }
 
 // create plans a volume with lead as primary ("" for any). It returns false if there is no place where the volume would
-// stay.
-func (p *planner) create(t Class, lead string, best place) bool {
+// stay. Under concurrent writes, the followers take turns. Their I/O load of the moment could give all volumes of the
+// best disk the same busy follower, and that disk would then get hardly any writes.
+func (p *planner) create(t Class, lead string, plan *tierPlan) bool {
+	best := plan.best
 	members, judged := p.pick(t, lead, false)
+	if s := plan.spread; s != nil && s.Pressure >= Concurrent && len(members) > 0 {
+		others := slices.Concat(plan.stay, plan.further, plan.created)
+		if inTurn := p.createInTurn(Lane{Class: t}, members[0], members[0], others, best); inTurn != nil {
+			plan.created = append(plan.created, &open{replicas: inTurn})
+			p.hold(inTurn)
+			return true
+		}
+	}
 	if p.whyMove(t, members, best) != "" {
 		// Load or latency, which will have changed in a moment, made the difference.
 		members, judged = p.pick(t, lead, true)

@@ -97,6 +97,25 @@ func TestPlan_LoadKeepsVolumesNextToABetterDisk(t *testing.T) {
 	}
 }
 
+func TestPlan_UnderLoadTheVolumesOfABetterDiskHaveDifferentFollowers(t *testing.T) {
+	c := newHosts(6, 1)
+	c.load(volumes.Concurrent, 1)
+	c.converge(t)
+	for i := range c.workers[1:] {
+		c.workers[1+i].IOLoad = 1 // the first disk is idle for a moment
+	}
+	c.join("new hdd")
+	c.converge(t)
+	usable, _ := c.plan()
+	followers := make(map[string]bool)
+	for _, u := range usable {
+		if u.Tier == model.TierImportant && !u.Large && u.Replicas[0] == "new" {
+			followers[u.Replicas[1]] = true
+		}
+	}
+	assert.Len(t, followers, 2)
+}
+
 func TestPlan_ComesToRestWithAllCopiesForAnyDisksAndLoad(t *testing.T) {
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 2))
