@@ -172,6 +172,24 @@ func TestRestore_AddsAnInheritedRuleOnlyIfItCoversNoOtherFiles(t *testing.T) {
 	r.installs("REFUSED bad_path", rule("/c/", enabled))
 }
 
+func TestRestore_OfTheWholeClusterReplacesOnlyBucketsWithoutSettings(t *testing.T) {
+	r := beginRestore(newRig(t))
+	install := func(name string, whole bool) string {
+		saved := &messages.BackupEntry{Tenant: "default", Path: "/" + name + "/", Kind: &messages.BackupEntry_Bucket{
+			Bucket: &messages.BucketRow{Policy: "saved", CreatedUnixMs: 3},
+		}}
+		return verdictName(r.mustDo(restoreCommand(&messages.Restore{
+			Action: messages.Restore_INSTALL, Whole: whole, Entries: []*messages.BackupEntry{saved},
+		})).Verdicts[0])
+	}
+	r.mustDo(changeBucket("blank", &messages.BucketRow{}, nil))
+	r.mustDo(changeBucket("configured", &messages.BucketRow{Policy: "own"}, nil))
+	assert.Equal(t, "EXISTS", install("blank", false))
+	assert.Equal(t, "DONE", install("blank", true))
+	assert.Equal(t, "UNCHANGED", install("blank", true), "it has the saved policy")
+	assert.Equal(t, "EXISTS", install("configured", true))
+}
+
 func TestRestore_RejectsMalformedEntries(t *testing.T) {
 	r := beginRestore(newRig(t))
 	r.installs("REFUSED bad_tenant", &messages.BackupEntry{})

@@ -77,7 +77,7 @@ func TestPlan_TellsADiskFromItsWorker(t *testing.T) {
 			change: sound("b.1")},
 		{name: "a missing disk is no source", workers: disksOf("a b", "a.1", missing), rows: only},
 		{name: "and its drain says so", workers: disksOf("a b", "a.1", missing, drainedAlone), rows: only,
-			jobs: diskJob(drain, "a.1"), views: []string{"DRAIN a.1"}, blocked: "disks remove a.1 --force"},
+			jobs: diskJob(drain, "a.1"), views: []string{"DRAIN a.1"}, blocked: "disks rm a.1 --force"},
 		{name: "one node keeps one copy", workers: disksOf("a", ""), rows: rows(volume(1, "a.1"))},
 		{name: "empties a failed disk", workers: disksOf("a", "a.1", diskFailed), rows: rows(volume(1, "a.1 a.2")),
 			jobs: diskJob(repair, "a.1"), views: []string{"REPAIR a.1"}, change: sound("a.2"),

@@ -51,7 +51,7 @@ func Behind(in Input) Lag {
 	for _, node := range in.Status.WorkerNodes {
 		if row := rows[node]; !votes && row.Address == own.Address && slices.Contains(in.Voters, row.RaftId) {
 			return Lag{Reason: fmt.Sprintf("the voter %s had this node's address and is not replaced yet; "+
-				"if its disk is lost, run 'tiercel workers remove %s'", node, node)}
+				"if its disk is lost, run 'tiercel workers rm %s'", node, node)}
 		}
 	}
 	if copies > 0 {

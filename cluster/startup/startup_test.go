@@ -27,7 +27,7 @@ func TestBehind_WaitsOnlyForWhatCanCatchUp(t *testing.T) {
 		"a learner":              {func() { own.RaftId, in.Learners = 9, []uint64{9} }, "becoming a voter"},
 		"half a voter":           {func() { in.Joint = true }, "becoming a voter"},
 		"a standby":              {func() { in.Voters, in.Learners = []uint64{2}, []uint64{1} }, none},
-		"in a lost voter's pod":  {func() { own.RaftId, own.Address = 9, other.Address }, "workers remove b"},
+		"in a lost voter's pod":  {func() { own.RaftId, own.Address = 9, other.Address }, "workers rm b"},
 		"a short copy":           {func() { replica.FencedEnd-- }, "1 copies"},
 		"away at the seal":       {func() { replica.Fenced = false }, "1 copies"},
 		"its source is offline":  {func() { replica.Fenced, other.State = false, away }, none},

@@ -44,7 +44,7 @@ var (
 	KeyMissing          = declare("key_missing", Critical, "tiercel keyring ls")
 	SealingKeyMissing   = declare("sealing_key_missing", Critical, "tiercel access key --help")
 	KeyPending          = declare("key_pending", Warning, "tiercel keyring ls FILE")
-	IssuerUnreachable   = declare("issuer_unreachable", Warning, "tiercel access issuer list")
+	IssuerUnreachable   = declare("issuer_unreachable", Warning, "tiercel access issuer ls")
 	AccessSuspended     = declare("access_suspended", Warning, "tiercel access resume --help")
 	TokenFilesDiffer    = declare("token_files_differ", Warning, "tiercel token --help")
 	ReloadFailed        = declare("reload_failed", Warning, "")

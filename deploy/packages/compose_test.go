@@ -92,11 +92,11 @@ func TestAsRoot_TheComposeFileGivesAKeyAndBucketsWithoutAnotherCommand(t *testin
 	stop()
 	require.Error(t, command(t, "grep", "-r", "-e", first, "-e", second, c.root+"/var").Run(), "a secret is on disk")
 
-	// As the guide says, --overwrite replaces the buckets that a new volume gets.
+	// The buckets that a new volume gets must not displace those of a backup.
 	run(t, "find", c.root+"/var/lib/tiercel", "-mindepth", "1", "-delete")
 	stop = s.up(t, &c, second)
 	for range 2 {
-		require.NoError(t, c.command(t, "backup", "restore", "--overwrite", "--from", "/tmp/backups").Run())
+		require.NoError(t, c.command(t, "backup", "restore", "--from", "/tmp/backups").Run())
 	}
 	require.Contains(t, s3("admin:"+second, "/models?policy="), "s3:DeleteObject")
 	stop()

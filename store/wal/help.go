@@ -18,5 +18,5 @@ const DamagedHelp = "Do not move log/ away yourself, and do not put an older cop
 const rejoinAdvice = "If the cluster is running without this node, or was recovered or restored elsewhere, " +
 	"run `tiercel recover --worker --data-dir DIR --yes` here and start the node with --join: " +
 	"its volumes stay in use, and it rejoins the log with a new Raft id. " +
-	"(Or start with an empty data directory, as a new node, and remove this one there with `tiercel workers remove`; " +
+	"(Or start with an empty data directory, as a new node, and remove this one there with `tiercel workers rm`; " +
 	"data that only its volumes hold is then lost)"

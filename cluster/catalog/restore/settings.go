@@ -33,6 +33,11 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	name, saved := strings.Trim(in.Path, "/"), proto.CloneOf(in.GetBucket())
 	have := table.Buckets.Get(s, in.Tenant+"\x00"+name)
 	saved.Version = have.GetVersion()
+	// A new cluster has the buckets of --buckets. Keeping those would restore files without their policies.
+	blank := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
+	if s.m.Whole && proto.Equal(have, blank) && !proto.Equal(have, saved) {
+		have = nil
+	}
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
 	}

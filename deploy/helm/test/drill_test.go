@@ -109,7 +109,7 @@ func (d *drill) loseVolume() {
 	d.provision(0)
 	d.start(0)
 	require.Contains(d.t, d.succeeds(d.run("init-again", &d.job.Spec.Template.Spec)), d.id+" exists already")
-	d.awaitProbe(d.pods[0], d.container().StartupProbe, "tiercel workers remove "+old)
+	d.awaitProbe(d.pods[0], d.container().StartupProbe, "tiercel workers rm "+old)
 	d.until("204 No Content", func() string { return d.service.ask("DELETE", "/cluster/workers/"+old) })
 	d.awaitReady(0)
 	d.readAll()

@@ -119,7 +119,7 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
-		r.named = append(r.named, "the settings of the cluster were changed; look at `tiercel config get`")
+		r.named = append(r.named, "the settings of the cluster were changed; look at `tiercel config show`")
 	}
 	if r.part.Cluster.GetLicense().GetInstalledAt() >= r.part.From {
 		r.named = append(r.named, "a licence was installed; look at `tiercel license show`")
