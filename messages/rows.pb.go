@@ -4311,8 +4311,9 @@ type LicenseRow struct {
 	Cluster            string                 `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`                                                      // id of the only cluster it is for; empty: any
 	// The latest forward jump of the time in the log, caused by downtime or by a wrong clock. A recent jump is undone if
 	// the clocks return to a time after leapt_from. 0: none.
-	LeaptFromUnixMs int64 `protobuf:"varint,15,opt,name=leapt_from_unix_ms,json=leaptFromUnixMs,proto3" json:"leapt_from_unix_ms,omitempty"`
-	LeaptToUnixMs   int64 `protobuf:"varint,16,opt,name=leapt_to_unix_ms,json=leaptToUnixMs,proto3" json:"leapt_to_unix_ms,omitempty"`
+	LeaptFromUnixMs int64  `protobuf:"varint,15,opt,name=leapt_from_unix_ms,json=leaptFromUnixMs,proto3" json:"leapt_from_unix_ms,omitempty"`
+	LeaptToUnixMs   int64  `protobuf:"varint,16,opt,name=leapt_to_unix_ms,json=leaptToUnixMs,proto3" json:"leapt_to_unix_ms,omitempty"`
+	PeakWorkers     uint64 `protobuf:"varint,17,opt,name=peak_workers,json=peakWorkers,proto3" json:"peak_workers,omitempty"` // the most data workers that the cluster has had since the installation
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4455,6 +4456,13 @@ func (x *LicenseRow) GetLeaptFromUnixMs() int64 {
 func (x *LicenseRow) GetLeaptToUnixMs() int64 {
 	if x != nil {
 		return x.LeaptToUnixMs
+	}
+	return 0
+}
+
+func (x *LicenseRow) GetPeakWorkers() uint64 {
+	if x != nil {
+		return x.PeakWorkers
 	}
 	return 0
 }
@@ -6562,7 +6570,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"durationMs\"5\n" +
 	"\tTermStart\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x9f\x04\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xc2\x04\n" +
 	"\n" +
 	"LicenseRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -6583,7 +6591,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x15newest_issued_unix_ms\x18\r \x01(\x03R\x12newestIssuedUnixMs\x12\x18\n" +
 	"\acluster\x18\x0e \x01(\tR\acluster\x12+\n" +
 	"\x12leapt_from_unix_ms\x18\x0f \x01(\x03R\x0fleaptFromUnixMs\x12'\n" +
-	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
+	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\x12!\n" +
+	"\fpeak_workers\x18\x11 \x01(\x04R\vpeakWorkers\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05below\x18\x02 \x01(\x04R\x05below\"\x9f\x1f\n" +

@@ -175,7 +175,12 @@ func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *
 	}
 
 	seventh := p.story.addHost()
-	require.False(t, p.story.world.RunUntil(p.in(seventh), 5*time.Second), "no node joins")
+	require.False(t, p.story.world.RunUntil(p.in(seventh), 5*time.Second), "the cluster does not grow")
+	require.Nil(t, ask[*messages.RemoveNodeReply](p, gatewayPath,
+		&messages.RemoveNode{Header: p.header(), Node: string(old.name)}).Error)
+	require.True(t, p.story.world.RunUntil(p.in(seventh), time.Minute), "a replacement: %s", p.story.state())
+	eighth := p.story.addHost()
+	require.False(t, p.story.world.RunUntil(p.in(eighth), 5*time.Second), "the cluster does not grow")
 	require.Nil(t, p.install(license.Enterprise, time.Hour).Error)
-	require.True(t, p.story.world.RunUntil(p.in(seventh), time.Minute), "%s", p.story.state())
+	require.True(t, p.story.world.RunUntil(p.in(eighth), time.Minute), "%s", p.story.state())
 }

@@ -228,6 +228,7 @@ var frames = map[string]func(*frame){
 			"hostname incarnation changed_at metadata_only")
 		f.mayIf(m.Worker.MetadataOnly, "w/"+m.Node, "disks")
 		f.mayIf(m.Worker.RaftId != 0, "w/"+m.Node, "raft_id")
+		f.may("c", "license.peak_workers")
 		f.relabel()
 	}),
 	"change_worker_state": frameFor(func(f *frame, m *messages.ChangeWorkerState) { f.transit(m.Node, m.To) }),

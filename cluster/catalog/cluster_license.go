@@ -48,6 +48,7 @@ func (c *Catalog) setLicense(e core.Entry, set *messages.SetLicense) *messages.C
 		row.License = next
 		c.state.SetCluster(row)
 		c.state.RecordEvent(e, messages.EventRow_LICENSE_INSTALLED, &core.Event{Subject: next.Id})
+		c.state.NotePeakWorkers()
 		c.state.LiftCopies()
 		c.state.Relabel()
 	}

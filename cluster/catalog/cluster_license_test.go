@@ -291,6 +291,43 @@ func TestLicense_ExpiryBlocksNoDeleteNoRepairNoDrainAndNoWorkerThatIsThere(t *te
 	goesOn(t, r)
 }
 
+func TestLicense_AfterExpiryLostWorkersAreReplacedButTheClusterDoesNotGrow(t *testing.T) {
+	r := licensed(t, license.Enterprise)
+	joinsIn := func(n int, dc string) *messages.Command {
+		return register(fmt.Sprintf("w-%d", n), func(w *messages.WorkerRow) { w.RaftId, w.Dc = uint64(n), dc })
+	}
+	r.mustDo(joinsIn(2, "east"))
+	r.mustDo(joinsIn(3, "west"))
+	r.mustDo(joinsIn(4, "west"))
+	r.mustDo(remove("w-4", false))
+	r.mustDo(noteTime(1000))
+	r.mustDo(joinsIn(5, "west")) // for the worker that was lost before the expiry
+
+	r.mustDo(transition("w-2", messages.WorkerState_HEALTHY, messages.WorkerState_DECOMMISSIONED, 10))
+	res := r.refuses(model.CodeLicenseDenied, joinsIn(6, "east")) // w-2 could return
+	assert.Contains(t, res.Message, "cannot grow beyond 4 data workers")
+	assert.Contains(t, res.Message, "tiercel workers rm")
+	r.mustDo(remove("w-2", false))
+	r.mustDo(joinsIn(6, "east"))
+	r.refuses(model.CodeLicenseDenied, joinsIn(7, "east"))
+}
+
+func TestLicense_AnExpiryAllowsNoMoreWorkersThanTheLastLicenceHad(t *testing.T) {
+	r := busy(t)
+	r.mustDo(remove("w-5", false))
+	r.mustDo(setLicense("professional", 200, 1000))
+	r.mustDo(noteTime(1000))
+	r.refuses(model.CodeLicenseDenied, r.joins(6))
+	r.mustDo(remove("w-4", true))
+	r.mustDo(r.joins(6))
+
+	r = busy(t)
+	r.mustDo(setLicense("standard", 200, 1000))
+	r.mustDo(noteTime(1000))
+	r.mustDo(remove("w-5", false))
+	assert.Equal(t, "2", r.refuses(model.CodeLicenseDenied, r.joins(6)).Details["limit"])
+}
+
 func TestLicense_ADowngradeThrowsNobodyOut(t *testing.T) {
 	r := busy(t)
 	r.mustDo(setLicense("standard", 200, 1000))

@@ -37,6 +37,7 @@ func Install(
 	}
 	next = proto.CloneOf(facts)
 	next.InstalledAt, next.InstalledUnixMs, next.Expired = index, set.AtUnixMs, false
+	next.PeakWorkers = 0
 	next.SeenUnixMs, next.NewestIssuedUnixMs = seen, max(old.GetNewestIssuedUnixMs(), facts.IssuedUnixMs)
 	return next, true, false
 }

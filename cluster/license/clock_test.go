@@ -187,16 +187,15 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	require.Len(t, at(88*day, 5).Warnings, 1)
 	assert.Contains(t, at(88*day, 5).Warnings[0].Text, "expires on 1970-04-11T00:00:00Z, in 12 days")
 
+	row.PeakWorkers = 5
 	row = Note(row, 100*day.Milliseconds())
 	after := at(101*day, 5)
 	assert.Equal(t, "free", after.Level)
 	assert.Equal(t, StateExpired, after.State)
-	assert.EqualValues(t, 1, after.MaxWorkers)
-	require.Len(t, after.Warnings, 2, "%v", after.Warnings)
+	assert.EqualValues(t, 5, after.MaxWorkers)
+	require.Len(t, after.Warnings, 1, "%v", after.Warnings)
 	assert.Contains(t, after.Warnings[0].Text,
 		"expired on 1970-04-11T00:00:00Z: "+AfterExpiry)
-	assert.Contains(t, after.Warnings[1].Text,
-		"the cluster has 5 data workers and the licence level free allows 1: they stay")
 
 	early := at(100*day-5*time.Minute, 1)
 	assert.Contains(t, early.Warnings[0].Text,

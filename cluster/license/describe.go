@@ -14,8 +14,8 @@ import (
 const WarnBefore = 30 * 24 * time.Hour
 
 // AfterExpiry tells an operator what an expiry changes.
-const AfterExpiry = "no node can join, rebalancing stops, and new uses of licensed features are refused. " +
-	"The present nodes keep their copies, repair and failover"
+const AfterExpiry = "the cluster cannot grow, rebalancing stops, and new uses of licensed features are refused. " +
+	"Copies, repair and failover continue, and lost nodes can be replaced"
 
 // The states of a licence.
 const (
@@ -103,7 +103,7 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 	if most := g.MaxWorkers(); most > 0 && uint64(workers) > most {
 		out = append(out, warning.LicenseLimits.Newf(
 			"the cluster has %d data workers and the licence level %s allows %d: they stay, and no new worker can join",
-			workers, g.level, most))
+			workers, g.Kept().level, most))
 	}
 	return out
 }

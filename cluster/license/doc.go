@@ -10,8 +10,8 @@
 //     that time.
 //   - A command's time comes from the majority of the cluster's clocks. A leap ahead is undone, with any expiry that it
 //     caused, if the clocks go back within a day.
-//   - Once its expiry is logged, a licence has the level free for new nodes, rules and settings. Copies, placement and
-//     failover keep the level of the licence.
+//   - Once its expiry is logged, a licence has the level free for new rules and settings. Copies, placement and
+//     failover keep the level of the licence. Nodes can join up to the size that the cluster had.
 //   - No licence overrides an explicit min_copies.
 //   - The licence is never checked for reads, deletes, repair, drain, export, or a registered worker.
 //

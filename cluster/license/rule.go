@@ -14,8 +14,8 @@ import (
 // NoteEvery is how often the master logs the time while there is a licence that can expire.
 const NoteEvery = time.Hour
 
-// Grant is what a cluster may do by its licence. Has and the denials judge new nodes, rules and settings by the level
-// in force. Rules that protect data use Kept or Replicates, which an expiry does not change.
+// Grant is what a cluster may do by its licence. Has and the denials judge new rules and settings by the level in
+// force. Rules that protect data use Kept or Replicates, which an expiry does not change.
 type Grant struct {
 	level Level
 	row   *messages.LicenseRow // last installed licence, or nil
@@ -45,13 +45,22 @@ func (g Grant) Level() Level { return g.level }
 // Has reports whether the level has a feature, for any tier.
 func (g Grant) Has(f Feature) bool { return at(g.level, f).has }
 
-// MaxWorkers is how many data workers may register; 0: any number.
+// MaxWorkers is how many data workers may register; 0: any number. After an expiry the cluster keeps the size that it
+// had, so that lost workers can be replaced.
 func (g Grant) MaxWorkers() uint64 {
-	most := at(g.level, DataWorkers).workers
-	if own := g.row.GetMaxWorkers(); own > 0 && !g.row.Expired && (most == 0 || own < most) {
-		return own
+	most := lowerLimit(at(g.Kept().level, DataWorkers).workers, g.row.GetMaxWorkers())
+	if g.row.GetExpired() {
+		return lowerLimit(most, max(g.row.PeakWorkers, 1))
 	}
 	return most
+}
+
+// lowerLimit returns the lower of two limits, of which 0 means none.
+func lowerLimit(a, b uint64) uint64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 // replicates reports whether the level has replication for a tier.
@@ -181,13 +190,17 @@ func Sentence(facts map[string]string) string {
 	current := fmt.Sprintf("the licence level %s of this cluster (%s)", facts["current_level"], why)
 	title, has := Feature(facts["feature"]).Title(), facts["level"]
 	switch {
+	case facts[factLimit] != "" && facts[factExpired] != "":
+		return fmt.Sprintf("%s, so the cluster cannot grow beyond %s, and it has %s. To replace a worker that is "+
+			"gone, remove it with `tiercel workers rm`, and start this node again. %s",
+			why, counted(facts[factLimit], "data worker"), facts[factPresent], toDo)
 	case facts[factLimit] != "":
 		has = "the level " + has + " allows more"
 		if facts["level"] == facts["current_level"] {
 			has = "that licence sets its own limit"
 		}
 		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. %s. "+
-			"Then start this node again; or remove a worker that is gone with `tiercel workers remove`",
+			"Then start this node again; or remove a worker that is gone with `tiercel workers rm`",
 			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has, toDo)
 	case facts[factDC] != "":
 		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; "+

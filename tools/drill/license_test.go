@@ -134,8 +134,7 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 		return strings.Contains(l.must("license", "show"), "state        expired")
 	}))
 	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]), "expired on")
-	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]),
-		"the cluster has 6 data workers and the licence level free allows 1: they stay")
+	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]), "lost nodes can be replaced")
 	l.goesOn("expiry", 6, true)
 	l.copies("/models/expired", 3, false)
 	l.tries(false, "synchronous replication (tier 1)", "professional", "tier", "set", "1", "--copies", "4")

@@ -21,14 +21,30 @@ func (c *State) LiftCopies() {
 	}
 }
 
-// checkNewWorker refuses a new worker if the licence does not allow that many. Registered workers stay.
-func (c *State) checkNewWorker(row *messages.WorkerRow) *messages.CommandResult {
-	present := 0
+func (c *State) presentWorkers() (present int) {
 	for _, n := range c.Labels { // a sum: the order does not matter
 		present += n
 	}
-	if d := c.Grant().DenyWorker(present); d != nil {
+	return present
+}
+
+// NotePeakWorkers records the size to which the cluster may return after its licence has expired.
+func (c *State) NotePeakWorkers() {
+	if l, present := c.ClusterRow.GetLicense(), uint64(c.presentWorkers()); l != nil && present > l.PeakWorkers {
+		row := c.NextCluster()
+		row.License.PeakWorkers = present
+		c.SetCluster(row)
+	}
+}
+
+// checkNewWorker refuses a new worker if the licence does not allow that many. Registered workers stay. After an
+// expiry, a new worker replaces another, and so may be in any datacenter that the licence allowed.
+func (c *State) checkNewWorker(row *messages.WorkerRow) *messages.CommandResult {
+	if d := c.Grant().DenyWorker(c.presentWorkers()); d != nil {
 		return c.Unlicensed(d)
+	}
+	if c.Grant().Kept().Has(license.CrossDC) {
+		return nil
 	}
 	return c.checkDC("", row.Dc)
 }

@@ -119,6 +119,7 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 	c.keepDisks(e, node, old, next)
 	c.SetWorker(node, next)
 	if old == nil {
+		c.NotePeakWorkers()
 		c.RecordEvent(e, messages.EventRow_WORKER_JOINED, &core.Event{Worker: node, Subject: next.Address})
 	} else if next.Incarnation > old.Incarnation {
 		c.RecordEvent(e, messages.EventRow_WORKER_RESTARTED, &core.Event{Worker: node, Subject: next.Version})
