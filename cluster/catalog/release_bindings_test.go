@@ -131,6 +131,25 @@ func TestImport_NeedsAnAdminWhereBindingsCanBeMissing(t *testing.T) {
 	}
 }
 
+func TestImport_IntoADirectoryWithoutACurrentReleaseReplacesNoFile(t *testing.T) {
+	commit := strings.Repeat("a", 40)
+	for _, path := range []string{"w", "other"} {
+		r := newRig(t)
+		from := r.staging(llm)
+		r.mustDo(r.put(from+"w", 2))
+		r.mustDo(r.put(llm+path, 1))
+		r.refusesFor("import_over_files", publishFrom(from, llm, commit, ifCurrent("")))
+
+		r.mustDo(publishFrom(from, llm, commit, func(m *messages.ChangeRelease) { m.Inactive = true }))
+		activate := func() *messages.Command {
+			return changeRelease(messages.ChangeRelease_ACTIVATE, llm, commit, ifCurrent(""))
+		}
+		r.refusesFor("import_over_files", activate())
+		r.mustDo(deleteFile(llm+path, nil))
+		r.mustDo(activate())
+	}
+}
+
 func TestLinkRelease_APeerCannotGiveAnIDOtherContent(t *testing.T) {
 	for _, asName := range []bool{false, true} {
 		_, b := releaseRigs(t, true)

@@ -201,6 +201,9 @@ var refusals = map[Reason]refusal{
 	"import_needs_admin": {model.CodePermissionDenied,
 		"{release} may be the id of a release that a recovery has lost, or that only a linked cluster has; " +
 			"ask an admin of the tenant to import it"},
+	"import_over_files": {model.CodeConflict,
+		"the import would replace the files in {directory}; delete them, or keep them with " +
+			"'tiercel release publish {directory} NAME'"},
 	"upstream_tag_used": {model.CodePermissionDenied,
 		"{release} has meant a local release above or below this directory, so it is not mirrored; use its commit"},
 	model.ReasonIDBound: {model.CodeConflict,

@@ -155,6 +155,13 @@ func checkExpected(m *messages.ChangeRelease, r *messages.Release) *messages.Com
 	return nil
 }
 
+// firstImport reports whether a client activates an upstream commit on the condition that no release is current. The
+// plain files that it would replace may then be in no release.
+func firstImport(a *activation) bool {
+	m := a.Request
+	return model.IsReleaseID(a.Release.Name) && !m.ByMirror && m.IfCurrent != nil && *m.IfCurrent == ""
+}
+
 // countFile accounts for a plain file that will be deleted.
 func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	if grows(a) && c.fileIn(a, baseOf(a), f) != nil {

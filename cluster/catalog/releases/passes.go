@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -104,6 +105,9 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 	case messages.ActivationRow_COUNT:
 		if !InPlace(a) {
 			return Pass{Dir: a.Request.Directory, Visit: func(f *messages.ListedFile) *messages.CommandResult {
+				if firstImport(a) && f.Row.VersionID() <= a.Began {
+					return refusal.New("import_over_files", "directory", a.Request.Directory)
+				}
 				if a.Request.Commit && !deleted.Cover(f.Path) {
 					return c.checkPublished(a, f)
 				}

@@ -78,7 +78,7 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 }
 
 // readReleases reads the releases of the directory. It fails if there are plain files but no current release,
-// unless the import only adds an inactive release to others.
+// unless the import only adds an inactive release to others. That saves the transfer; the cluster checks again.
 func (m *importer) readReleases(ctx context.Context) error {
 	list, err := m.c.Releases(ctx, m.dir)
 	if err != nil {
