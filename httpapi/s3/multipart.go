@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
@@ -125,13 +126,13 @@ func (r *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	tier := a.namedTier()
-	if tier == model.TierUnset {
+	placed := a.namedTier()
+	if placed == model.TierUnset {
 		status, err := r.Store.Cluster(r.ctx)
 		if err != nil {
 			return err
 		}
-		tier, _ = r.Store.TierOf(status.GetCluster().GetTiers(), a.path)
+		placed = tier.NewTable(status.GetCluster().GetTiers()).ForObject(a.path)
 	}
 	var raw [uploadIDBytes]byte
 	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
@@ -143,7 +144,7 @@ func (r *request) createUpload() error {
 		return err
 	}
 	u := r.upload(id)
-	req.Placed = tier
+	req.Placed = placed
 	_, err = u.Begin(r.ctx,
 		multipart.Target{File: multipart.Attributes(req), Key: r.key, NeedsBucket: r.record != nil &&
 			r.record.row != nil})

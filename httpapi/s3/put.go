@@ -35,7 +35,7 @@ func (r *request) storeObject() (*messages.FileRow, error) {
 	}
 	req, err := a.request()
 	if err == nil {
-		err = r.addConditions(req)
+		err = cmp.Or(r.addConditions(req), r.placeUnnamed(req, model.TierUnset))
 	}
 	if err != nil {
 		return nil, err

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/internal/data/multipart/multiparttest"
@@ -242,11 +241,6 @@ func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) 
 
 var defaultTiers = tier.NewTable(tier.DefaultRows())
 
-func (*rowStore) TierOf(_ []*messages.TierRow, path string) (model.Tier, string) {
-	return defaultTiers.Why(path)
-}
-
-func (*rowStore) PlaceClass(_ context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
-	asked, placed = license.PlaceClass(nil, path, class)
-	return asked, placed, nil
+func (*rowStore) RecentCluster(context.Context) (*messages.ClusterRow, error) {
+	return &messages.ClusterRow{Tiers: tier.DefaultRows()}, nil
 }

@@ -41,15 +41,14 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 
-// recentCluster is the cluster's row as PlaceClass has last read it.
+// recentCluster is the cluster's row as RecentCluster has last read it.
 type recentCluster struct {
 	row *messages.ClusterRow
 	at  time.Time
 }
 
-// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. The log does not check
-// the result, so it uses a row of the cluster that is at most a second old, unless none can be read.
-func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+// RecentCluster returns a row of the cluster that is at most a second old, or an older one if none can be read.
+func (c *Client) RecentCluster(ctx context.Context) (*messages.ClusterRow, error) {
 	recent := c.recent.Load()
 	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {
 		switch status, err := c.Cluster(ctx); {
@@ -57,11 +56,10 @@ func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) 
 			recent = &recentCluster{status.Cluster, now}
 			c.recent.Store(recent)
 		case recent == nil:
-			return 0, 0, err
+			return nil, err
 		}
 	}
-	asked, placed = license.PlaceClass(recent.row, path, class)
-	return asked, placed, nil
+	return recent.row, nil
 }
 
 // License returns what the cluster's licence allows.
