@@ -69,10 +69,10 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.next++
 		tenant, bulk := pace.Classify(cmd)
 		c.proposals[c.next] = &proposal{
-			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
+			to: to, id: cmd.Proposal, since: now, write: w, effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
 			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil, rules: cmd.GetSetEncoding().GetTenant(),
-			disks: cmd.GetChangeDisks() != nil,
+			disks: cmd.GetChangeDisks() != nil, waits: waitsFor(cmd, c.Cluster.GetTiers()),
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)

@@ -1,8 +1,11 @@
 package coordinator
 
 import (
+	"cmp"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -18,7 +21,15 @@ const (
 // waitsFor returns how a command of a gateway waits. An acknowledged write of tier 1 must survive a take-over by the
 // standby, so it always waits. Deletes, moves and version changes proceed without the standby if it is offline. Writes
 // of tier 2 and 3 do not wait.
-func waitsFor(cmd *messages.Command) waits {
+func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
+	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area.
+	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())
+	if m := cmd.GetChangeRelease(); m.GetAction() == messages.ChangeRelease_PUBLISH {
+		from = m.From
+	}
+	if model.StagingOf(from) != "" && tier.NewTable(tiers).For(from) == model.TierCritical {
+		return waitsAlways
+	}
 	var file *messages.FileAttributes
 	switch k := cmd.GetKind().(type) {
 	case *messages.Command_PutFile:

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -29,5 +31,32 @@ func TestCoordinator_HoldsADropBackUntilTheStandbyKnowsWhy(t *testing.T) {
 		coordinator := &Coordinator{standby: c.standby, newest: c.newest}
 		assert.Equal(t, c.soon, coordinator.tooSoon(drop), name)
 		assert.False(t, coordinator.tooSoon(other), name)
+	}
+}
+
+func TestCoordinator_FilesOfTier1LeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
+	release := func(action messages.ChangeRelease_Action, from string) *messages.Command {
+		m := &messages.ChangeRelease{Action: action, From: from}
+		return &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: m}}
+	}
+	critical, rebuildable := model.StagingAddress("/models/llm/", 1), model.StagingAddress("/cache/llm/", 1)
+	for name, c := range map[string]struct {
+		cmd  *messages.Command
+		held bool
+	}{
+		"a publish":                {release(messages.ChangeRelease_PUBLISH, critical), true},
+		"a publish in tier 3":      {release(messages.ChangeRelease_PUBLISH, rebuildable), false},
+		"a publish of plain files": {release(messages.ChangeRelease_PUBLISH, "/models/new/"), false},
+		"a discard":                {release(messages.ChangeRelease_DISCARD, critical), false},
+		"a rename of the area": {&messages.Command{Kind: &messages.Command_MoveDirectory{
+			MoveDirectory: &messages.MoveDirectory{From: critical},
+		}}, true},
+		"a rename of a staged file": {&messages.Command{Kind: &messages.Command_MoveFile{
+			MoveFile: &messages.MoveFile{From: critical + "weights"},
+		}}, true},
+	} {
+		offline := &Coordinator{standby: &messages.StandbyMatch{Standing: true, Match: 9}}
+		p := &proposal{waits: waitsFor(c.cmd, tier.DefaultRows())}
+		assert.Equal(t, c.held, offline.mustWait(p, &messages.CommitOutcome{Index: 10}), name)
 	}
 }
