@@ -253,6 +253,14 @@ class Downloads(WithDirectory):
         self.download("v1")
         self.assertEqual(self.files(), V1)
 
+    def test_names_that_would_be_one_file_change_nothing(self) -> None:
+        self.publish("v2", {"README": b"1", "readme": b"2"})
+        self.assertEqual(self.download(), ["README", "readme"])
+        self.download("v1")
+        (self.local / ".TIERCEL").symlink_to(".tiercel")  # as a file system that ignores case shows it
+        self.assertRaisesRegex(tiercel.Conflict, "would be one file", self.download)
+        self.assertEqual((self.local / "config").read_bytes(), V1["config"])
+
     def test_the_release_of_a_parent_directory_is_not_downloaded(self) -> None:
         self.assertRaisesRegex(tiercel.NotFound, "did you mean", self.c.download_release, self.dir + "old", self.local)
 

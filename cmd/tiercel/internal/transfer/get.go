@@ -180,22 +180,31 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 	if g.o.Release != "" {
 		return g.release(ctx, root, prefix)
 	}
-	entries := func(yield func(tiercel.Entry, error) bool) {
+	type download struct {
+		file api.File
+		name string
+		err  error
+	}
+	var spellings Spellings
+	downloads := func(yield func(download, error) bool) {
 		for e, err, ok := first, error(nil), true; ok; e, err, ok = next() {
 			g.o.Progress.Found(1, e.File.SizeBytes)
-			if !yield(e, err) {
+			d := download{file: e.File}
+			if d.name, d.err = localName(prefix, e.File.Path); d.err == nil {
+				d.err = spellings.Claim(root, d.name)
+			}
+			if !yield(d, err) {
 				return
 			}
 		}
 	}
-	err = forEach(ctx, g.o.Jobs, entries, func(e tiercel.Entry) {
+	err = forEach(ctx, g.o.Jobs, downloads, func(d download) {
 		defer g.o.Progress.Done()
-		name, err := localName(prefix, e.File.Path)
-		if err != nil {
-			g.tally.fail(e.File.Path, err)
+		if d.err != nil {
+			g.tally.fail(d.file.Path, d.err)
 			return
 		}
-		g.file(ctx, root, e.File, name)
+		g.file(ctx, root, d.file, d.name)
 	})
 	if err != nil {
 		g.tally.fail(prefix, fmt.Errorf("the listing broke off: %w", err))

@@ -99,9 +99,12 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 	if err != nil {
 		return err
 	}
-	names := map[string]bool{}
+	names, spellings := map[string]bool{}, Spellings{}
 	for _, file := range files {
 		name, err := localName(prefix, file.Path)
+		if err == nil {
+			err = spellings.Claim(root, name)
+		}
 		if err != nil {
 			return err
 		}
@@ -146,23 +149,7 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 	if err := g.install(root, staging, slices.Sorted(maps.Keys(names)), extra); err != nil {
 		return fmt.Errorf("%s is only partly updated; fix this and repeat the command: %w", shown(root.Name()), err)
 	}
-	return checkDistinct(root, len(names))
-}
-
-// checkDistinct returns an error if root has fewer files than were installed. The default file systems of macOS and
-// Windows keep one file for names that differ only in case.
-func checkDistinct(root *os.Root, installed int) error {
-	err := fs.WalkDir(root.FS(), ".", func(_ string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() {
-			installed--
-		}
-		return nil // another program may be using the directory already
-	})
-	if installed > 0 {
-		return fmt.Errorf("%s has fewer files than the release, so do not use it. If their names differ only in case, "+
-			"choose a file system that distinguishes them", shown(root.Name()))
-	}
-	return err
+	return nil
 }
 
 // lockDirectory waits until no other process fetches a release to root. Some file systems have no such locks.

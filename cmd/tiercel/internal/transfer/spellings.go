@@ -1,0 +1,45 @@
+package transfer
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Spellings finds the names of a download that would be one local file. The default file systems of macOS and Windows
+// ignore case, and that of macOS also the Unicode form. The zero value is ready to use, by one goroutine.
+type Spellings struct {
+	first map[string]string // by the folded name
+}
+
+// Claim returns an error if a name leads to the same file in root as an earlier one.
+func (s *Spellings) Claim(root *os.Root, name string) error {
+	folded := strings.ToLower(strings.ToUpper(norm.NFD.String(name)))
+	first, taken := s.first[folded]
+	if !taken {
+		if s.first == nil {
+			s.first = map[string]string{}
+		}
+		s.first[folded] = name
+		return nil
+	}
+	same, err := sameName(root, first, name)
+	if same {
+		return fmt.Errorf("%s and %s would be one file on this file system; choose one that distinguishes them",
+			shown(first), shown(name))
+	}
+	return err
+}
+
+// sameName asks the file system, in a temporary directory. Tests replace it, because Linux distinguishes all names.
+var sameName = func(root *os.Root, a, b string) (bool, error) {
+	dir := ".tiercel-" + rand.Text() + ".part"
+	created := root.MkdirAll(filepath.Join(dir, a), 0o700)
+	_, missing := root.Lstat(filepath.Join(dir, b))
+	return missing == nil, cmp.Or(created, root.RemoveAll(dir))
+}

@@ -1,0 +1,42 @@
+package transfer
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/clients/go/clienttest"
+)
+
+func TestGet_FailsForNamesThatWouldBeOneFile(t *testing.T) {
+	s := clienttest.New(t)
+	all := map[string]string{"A/x": "1", "a/X": "2", "a/y": "3", "e\u0301": "4", "\u00e9": "5"}
+	for name, content := range all {
+		s.Store("/d/"+name, content)
+	}
+	dir := t.TempDir()
+	assert.Empty(t, get(t, s, "/d/", dir).Failed)
+	assert.Equal(t, all, read(t, dir))
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	assert.Len(t, entries, 4, "a probe is left")
+
+	defer func(probe func(*os.Root, string, string) (bool, error)) { sameName = probe }(sameName)
+	sameName = func(*os.Root, string, string) (bool, error) { return true, nil }
+	dir = t.TempDir()
+	assert.Len(t, get(t, s, "/d/", dir).Failed, 2)
+	assert.Equal(t, map[string]string{"A/x": "1", "a/y": "3", "e\u0301": "4"}, read(t, dir))
+}
+
+func TestSameName_AsksTheFileSystem(t *testing.T) {
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	defer root.Close()
+	for other, want := range map[string]bool{"d/a": true, "d/b": false} {
+		same, err := sameName(root, "d/a", other)
+		require.NoError(t, err)
+		assert.Equal(t, want, same, other)
+	}
+}
