@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -95,7 +96,26 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 	}); err != nil {
 		r.Note("the backup is stored, but the cluster's status will not show it: %s", tiercel.Message(err))
 	}
-	return c.Created, nil
+	return c.Created, c.extendLocks(ctx)
+}
+
+// extendLocks makes a bucket with a default retention keep the packs of the backup as long as its manifest.
+func (c *creating) extendLocks(ctx context.Context) error {
+	locker, locks := c.Target.(target.Locker)
+	if !locks {
+		return nil
+	}
+	var names []string
+	for name, bytes := range c.Packs {
+		if bytes > 0 {
+			names = append(names, packsDir+"/"+name, indexDir+"/"+name)
+		}
+	}
+	if err := locker.RetainLike(ctx, backupsDir+"/"+c.Id, names); err != nil {
+		return fmt.Errorf("the backup %s is stored, but the object lock of its packs was not extended: %w; "+
+			"allow s3:PutObjectRetention, and run the backup again", c.Id, err)
+	}
+	return nil
 }
 
 // parseRecipients also returns the salt, which hides the hashes of content from all who lack these public keys.

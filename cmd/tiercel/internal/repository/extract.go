@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"tiercel/cluster/release"
 	"tiercel/cmd/tiercel/internal/target"
 	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/internal/platform"
 	"tiercel/internal/trust/keyring"
 	"tiercel/messages"
 	"tiercel/store/codec"
@@ -47,7 +49,24 @@ type extracting struct {
 	size    uint64
 	crc     uint32
 	failure error
+
+	spellings transfer.Spellings // only produce uses it
+	written   []writtenFile      // they wait for their sync and their names
+	dirs      map[string]bool    // that lead to an extracted file
 }
+
+// writtenFile is a complete file under its unfinished name.
+type writtenFile struct {
+	entry *messages.BackupEntry
+	file  *os.File
+	err   error
+}
+
+// syncedTogether files are synced concurrently, so that the file system can commit them as a group.
+const syncedTogether = 64
+
+// Tests replace these to see what is durable.
+var syncFile, syncDir = (*os.File).Sync, platform.SyncDir
 
 var (
 	castagnoli   = crc32.MakeTable(crc32.Castagnoli)
@@ -56,7 +75,7 @@ var (
 )
 
 // Extract writes the current plain files of a scope into a directory, and never outside of it. A file gets its name
-// only when it is complete. Files that fail are named and counted, and are no error.
+// only when it is complete and durable. Files that fail are named and counted, and are no error.
 func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tally, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return Tally{}, err
@@ -66,7 +85,7 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return Tally{}, err
 	}
 	defer root.Close()
-	x := &extracting{Backup: b, o: o, root: root}
+	x := &extracting{Backup: b, o: o, root: root, dirs: map[string]bool{}}
 	var lost int64
 	err = pipeline(ctx, func(add func(*piece) error) (err error) {
 		lost, err = b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error { return x.produce(e, add) })
@@ -75,6 +94,7 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 	if x.file != nil {
 		_, _ = x.file.Close(), root.Remove(x.partial) // the next run replaces it
 	}
+	err = cmp.Or(err, x.install(), x.syncDirs(dir))
 	x.Failed += lost
 	b.nameUnsaved(o.Scope, true, &x.Tally)
 	if err == nil && x.Tally == (Tally{}) {
@@ -124,6 +144,9 @@ func (x *extracting) check(e *messages.BackupEntry) error {
 	name, row := x.nameOf(e), e.GetFile().Attributes
 	if !filepath.IsLocal(name) || path.Clean(name) != name {
 		return errors.New("its path is not a name within the directory")
+	}
+	if err := x.spellings.Claim(x.root, name); err != nil {
+		return err
 	}
 	switch info, err := x.root.Lstat(name); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -212,19 +235,14 @@ func (x *extracting) consume(p *piece) error {
 		return nil
 	}
 	x.Progress.Done()
-	switch err := x.end(name, row); {
-	case err == nil:
-		x.Files, x.Bytes = x.Files+1, x.Bytes+int64(row.SizeBytes)
-	case errors.Is(err, errUnchanged):
-		x.Unchanged++
-	case errors.Is(err, errExists):
-		x.Kept++
-		x.Note("%s: %v", describe(p.entry), err)
-	default:
-		x.Failed++
-		x.Note("%s is not extracted: %v", describe(p.entry), err)
+	w := writtenFile{p.entry, x.file, x.failure}
+	if x.file, x.failure = nil, nil; w.err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
+		w.err = errors.New("its content does not have the saved size and checksum")
 	}
-	return nil
+	if x.written = append(x.written, w); len(x.written) < syncedTogether {
+		return nil
+	}
+	return x.install()
 }
 
 func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
@@ -241,21 +259,72 @@ func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
 	return err
 }
 
-// end gives the file its name, or removes it after a failure.
-func (x *extracting) end(name string, row *messages.FileRow) error {
-	file, err := x.file, x.failure
-	x.file, x.failure = nil, nil
-	if file == nil {
-		return err
+// install syncs the written files, gives them their names, and counts them. It returns an error if the disk is full.
+func (x *extracting) install() (full error) {
+	var syncing sync.WaitGroup
+	for i := range x.written {
+		if w := &x.written[i]; w.err == nil {
+			syncing.Go(func() {
+				at := modifiedAt(w.entry.GetFile().Attributes)
+				w.err = cmp.Or(x.root.Chtimes(unfinishedName(x.nameOf(w.entry)), time.Time{}, at), syncFile(w.file))
+			})
+		}
 	}
-	if err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
-		err = errors.New("its content does not have the saved size and checksum")
+	syncing.Wait()
+	for _, w := range x.written {
+		name := x.nameOf(w.entry)
+		if w.file != nil {
+			if w.err = cmp.Or(w.err, w.file.Close()); w.err == nil {
+				w.err = x.root.Rename(unfinishedName(name), name)
+			}
+			if w.err != nil {
+				_ = x.root.Remove(unfinishedName(name)) // the first error matters
+			}
+		}
+		if errors.Is(w.err, syscall.ENOSPC) {
+			full = w.err
+		}
+		x.count(w.entry, w.err)
 	}
-	if err = cmp.Or(err, file.Close(), x.root.Chtimes(unfinishedName(name), time.Time{}, modifiedAt(row))); err == nil {
-		err = x.root.Rename(unfinishedName(name), name)
+	x.written = nil
+	return full
+}
+
+func (x *extracting) count(e *messages.BackupEntry, err error) {
+	switch {
+	case err == nil:
+		x.Files, x.Bytes = x.Files+1, x.Bytes+int64(e.GetFile().Attributes.SizeBytes)
+	case errors.Is(err, errUnchanged): // a killed run may not have synced its directory
+		x.Unchanged++
+	case errors.Is(err, errExists):
+		x.Kept++
+		x.Note("%s: %v", describe(e), err)
+		return
+	default:
+		x.Failed++
+		x.Note("%s is not extracted: %v", describe(e), err)
+		return
 	}
-	if err != nil {
-		_ = x.root.Remove(unfinishedName(name)) // the first error matters
+	for dir := path.Dir(x.nameOf(e)); !x.dirs[dir]; dir = path.Dir(dir) {
+		x.dirs[dir] = true
 	}
-	return err
+}
+
+// syncDirs makes the names of the files durable, and that of the directory top, which may be new.
+func (x *extracting) syncDirs(top string) error {
+	for name := range x.dirs {
+		dir, err := x.root.Open(name)
+		if err != nil {
+			return err
+		}
+		// Some network file systems cannot sync a directory.
+		err = cmp.Or(syncDir(dir), dir.Close())
+		if err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+	if parent, err := os.Open(filepath.Join(top, "..")); err == nil { // it need not be readable or writable
+		_, _ = syncDir(parent), parent.Close()
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -57,14 +58,15 @@ type node struct {
 	*tiercel.Client
 	t       *testing.T
 	address string
+	s3      string
 }
 
-func startNode(t *testing.T) *node {
+func startNode(t *testing.T, more ...string) *node {
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	config.AddFlags(flags)
-	require.NoError(t, flags.Parse([]string{
+	require.NoError(t, flags.Parse(append([]string{
 		"--data-dir", filepath.Join(t.TempDir(), "data"), "--http=127.0.0.1:0", "--rpc=127.0.0.1:0", "--s3=off",
-	}))
+	}, more...)))
 	cfg, err := config.Load(flags, nil)
 	require.NoError(t, err)
 	out, stdout := io.Pipe()
@@ -73,8 +75,11 @@ func startNode(t *testing.T) *node {
 	running.Go(func() { stdout.CloseWithError(serve.Run(t.Context(), cfg, slog.New(slog.DiscardHandler), stdout)) })
 	t.Cleanup(running.Wait)
 	n := &node{t: t}
-	_, err = fmt.Fscanf(out, "ready http=%s", &n.address)
+	ready, err := bufio.NewReader(out).ReadString('\n')
 	require.NoError(t, err)
+	_, err = fmt.Sscanf(ready, "ready http=%s", &n.address)
+	require.NoError(t, err)
+	_, n.s3, _ = strings.Cut(strings.TrimSpace(ready), " s3=")
 	n.Client, err = tiercel.New(tiercel.Options{Server: n.address, NoSpread: true})
 	require.NoError(t, err)
 	t.Cleanup(n.Close)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
 	"tiercel/internal/trust/certs"
@@ -27,6 +28,7 @@ const (
 	// maxPause ends the pauses between the tries of a transfer, which double. The library repeats a failed request only
 	// for seconds, and none that stalls or breaks off.
 	maxPause = 3 * time.Minute
+	lockers  = 16 // concurrent requests of RetainLike
 )
 
 // bucket is a target on an S3 service.
@@ -113,6 +115,42 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 			base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	})
+}
+
+// RetainLike implements Locker. A service shows no lock to a credential without the right to read it.
+func (b *bucket) RetainLike(ctx context.Context, model string, names []string) error {
+	mode, until, err := b.retention(ctx, model)
+	if err != nil || until.IsZero() {
+		return err
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(lockers)
+	for _, name := range names {
+		all.Go(func() error {
+			err := b.transfer(ctx, func(ctx context.Context, _ func()) error {
+				return b.client.PutObjectRetention(ctx, b.name, b.prefix+name,
+					minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until})
+			})
+			if err != nil { // a longer retention cannot be shortened
+				if _, has, _ := b.retention(ctx, name); has.Before(until) {
+					return fmt.Errorf("%s: %w", name, err)
+				}
+			}
+			return nil
+		})
+	}
+	return all.Wait()
+}
+
+// retention returns the zero time for an object without one.
+func (b *bucket) retention(ctx context.Context, name string) (mode minio.RetentionMode, until time.Time, err error) {
+	err = b.transfer(ctx, func(ctx context.Context, _ func()) error {
+		info, err := b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{})
+		mode = minio.RetentionMode(info.Metadata.Get("X-Amz-Object-Lock-Mode"))
+		until, _ = time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date"))
+		return err
+	})
+	return mode, until, err
 }
 
 // ReadAt implements Target.

@@ -26,6 +26,12 @@ type Target interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// Locker is a Target that may have object lock.
+type Locker interface {
+	// RetainLike locks objects for at least as long as the object model. It does nothing if that has no retention.
+	RetainLike(ctx context.Context, model string, names []string) error
+}
+
 // Object is an item of a listing.
 type Object struct {
 	Name     string
