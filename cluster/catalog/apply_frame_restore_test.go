@@ -60,6 +60,8 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 	case *messages.BackupEntry_Settings:
 		t.may("c", "settings tiers")
 		t.mayBelow("z/", "+ value")
+	case *messages.BackupEntry_Bucket:
+		t.may(t.key("B/", strings.Trim(in.Path, "/")), "*")
 	case *messages.BackupEntry_Lifecycle:
 		t.may(t.key("o/", in.Path), "*")
 	case *messages.BackupEntry_Versioning:
