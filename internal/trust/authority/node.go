@@ -144,10 +144,12 @@ func (n *Node) startProvisionally(s state) (err error) {
 	return n.use(s)
 }
 
-// renew replaces the certificate in s if it is of another authority, has other names, or is a third through its life.
+// renew replaces the certificate in s if it is of another authority, has other names, is a third through its life, or
+// is from a clock that was ahead.
 func (n *Node) renew(s *state, rows []*messages.AccessRow, unseal unsealer) error {
-	leaf, signer := s.leaf(), signerOf(rows)
-	if left := leaf.NotAfter.Sub(n.cfg.Env.Now()); left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime &&
+	leaf, signer, now := s.leaf(), signerOf(rows), n.cfg.Env.Now()
+	left := leaf.NotAfter.Sub(now)
+	if left > n.cfg.TLSLifetime*2/3 && left <= n.cfg.TLSLifetime && !now.Before(leaf.NotBefore) &&
 		slices.Equal(s.Names, n.cfg.Names) && bytes.Equal(leaf.RawIssuer, certificateOf(signer).RawSubject) {
 		return nil
 	}
