@@ -62,8 +62,12 @@ type writtenFile struct {
 	err   error
 }
 
-// syncedTogether files are synced concurrently, so that the file system can commit them as a group.
-const syncedTogether = 64
+const (
+	// syncedTogether files are synced concurrently, so that the file system can commit them as a group.
+	syncedTogether = 64
+	// A file of syncedAtOnceBytes ends its group, so that a killed run loses little work.
+	syncedAtOnceBytes = 1 << 20
+)
 
 // Tests replace these to see what is durable.
 var syncFile, syncDir = (*os.File).Sync, platform.SyncDir
@@ -239,7 +243,7 @@ func (x *extracting) consume(p *piece) error {
 	if x.file, x.failure = nil, nil; w.err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
 		w.err = errors.New("its content does not have the saved size and checksum")
 	}
-	if x.written = append(x.written, w); len(x.written) < syncedTogether {
+	if x.written = append(x.written, w); len(x.written) < syncedTogether && row.SizeBytes < syncedAtOnceBytes {
 		return nil
 	}
 	return x.install()
