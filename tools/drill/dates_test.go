@@ -1,7 +1,9 @@
 package drill
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -67,9 +69,9 @@ func TestDates_AClusterWithAnExpiredLicenceReplacesALostVoter(t *testing.T) {
 	nodes, licence := managedCluster(t, 3), filepath.Join(t.TempDir(), "licence")
 	first, lost, next := nodes[0], nodes[2], newManagedNode(t)
 	first.await("a licence of a few seconds is installed", func() bool {
-		text := first.must("license", "issue", "-q", "--level=enterprise", "--valid-for=5s")
-		require.NoError(t, os.WriteFile(licence, []byte(text), 0o600))
-		_, err := first.try("license", "install", licence)
+		text, err := exec.Command(build(t), "license", "issue", "--level=enterprise", "--valid-for=5s").Output()
+		require.NoError(t, errors.Join(err, os.WriteFile(licence, text, 0o600)))
+		_, err = first.try("license", "install", licence)
 		return err == nil
 	})
 	first.await("the expiry", func() bool {
