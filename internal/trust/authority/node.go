@@ -173,12 +173,13 @@ func (n *Node) startProvisionally(s state) (err error) {
 	return n.use(s)
 }
 
-// due reports whether the certificate in s is of another authority, has other names, or is a third through its life.
+// due reports whether the certificate in s is of another authority, has other names, is a third through its life, or
+// is from a clock that was ahead.
 func (n *Node) due(s *state, signer *x509.Certificate) bool {
-	leaf := s.leaf()
-	left := leaf.NotAfter.Sub(n.cfg.Env.Now())
-	return left <= n.cfg.TLSLifetime*2/3 || left > n.cfg.TLSLifetime || !slices.Equal(s.Names, n.cfg.Names) ||
-		!bytes.Equal(leaf.RawIssuer, signer.RawSubject)
+	leaf, now := s.leaf(), n.cfg.Env.Now()
+	left := leaf.NotAfter.Sub(now)
+	return left <= n.cfg.TLSLifetime*2/3 || left > n.cfg.TLSLifetime || now.Before(leaf.NotBefore) ||
+		!slices.Equal(s.Names, n.cfg.Names) || !bytes.Equal(leaf.RawIssuer, signer.RawSubject)
 }
 
 // renew replaces the certificate in s if that is due.
