@@ -1,8 +1,6 @@
 package license
 
 import (
-	"cmp"
-
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -47,18 +45,4 @@ func PlaceClass(cluster *messages.ClusterRow, path string, class model.Tier) (as
 		return model.TierUnset, class
 	}
 	return class, model.TierUnset
-}
-
-// PlaceUnnamed returns the Placed of an S3 write that names no class, or TierUnset for the tier of its path. source is
-// the tier of the object that it copies, if any. A copy never gets a lower tier, because S3 renames by copying.
-func PlaceUnnamed(cluster *messages.ClusterRow, path string, source model.Tier) model.Tier {
-	table := tier.NewTable(cluster.GetTiers())
-	class := table.ForObject(path)
-	if source.Valid() {
-		class = min(class, source)
-	}
-	if class == table.For(path) {
-		return model.TierUnset
-	}
-	return cmp.Or(PlaceClass(cluster, path, class))
 }

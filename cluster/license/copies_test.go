@@ -66,29 +66,3 @@ func TestPlaceClass_StandardNeedsNoLicenceAndNeverCostsCopies(t *testing.T) {
 		assert.Equal(t, [2]model.Tier{c.asked, c.placed}, [2]model.Tier{asked, placed}, "%+v", c)
 	}
 }
-
-func TestPlaceUnnamed_NeitherABucketsNameNorACopyCostsCopies(t *testing.T) {
-	for _, c := range []struct {
-		level          Level
-		path           string
-		source, placed model.Tier
-	}{
-		{Enterprise, "/models/a", 0, 0},
-		{Enterprise, "/audit/a", 0, 0},
-		{Enterprise, "/cache/a", 0, 1},
-		{Free, "/tmp/a", 0, 1},
-		{Enterprise, "/cache/a", 3, 1},
-		{Enterprise, "/scratch/a", 0, 0},
-		{Enterprise, "/cache/chosen/a", 0, 0},
-		{Enterprise, "/scratch/a", 1, 1},
-		{Enterprise, "/scratch/a", 2, 2},
-		{Free, "/scratch/a", 2, 2},
-		{Enterprise, "/audit/a", 1, 1},
-		{Standard, "/audit/a", 1, 2},
-		{Enterprise, "/models/a", 3, 0},
-	} {
-		cluster := clusterAt(c.level)
-		cluster.Tiers[2].Prefixes = append(cluster.Tiers[2].Prefixes, "/scratch/", "/cache/chosen/")
-		assert.Equal(t, c.placed, PlaceUnnamed(cluster, c.path, c.source), "%+v", c)
-	}
-}

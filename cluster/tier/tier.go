@@ -24,17 +24,9 @@ func DefaultRows() []*messages.TierRow {
 		},
 		{
 			Tier:     uint32(model.TierRebuildable),
-			Prefixes: slices.Clone(scratchPrefixes),
+			Prefixes: []string{"/cache/", "/thumbnails/", "/tmp/", "/intermediate/"},
 		},
 	}
-}
-
-// scratchPrefixes are the directories that have tier 3 by default.
-var scratchPrefixes = []string{"/cache/", "/thumbnails/", "/tmp/", "/intermediate/"}
-
-// InScratch reports whether a path is in a directory that has tier 3 by default.
-func InScratch(path string) bool {
-	return slices.ContainsFunc(scratchPrefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 
 // Table maps paths to tiers. It is never changed after NewTable, so it may be
@@ -71,16 +63,6 @@ func NewTable(rows []*messages.TierRow) *Table {
 // matching prefix; a path that nothing matches is critical. Of equal patterns the more valuable tier wins.
 func (t *Table) For(path string) model.Tier {
 	r, _ := t.match(path)
-	return r.tier
-}
-
-// ForObject is For for an S3 object. The default prefixes of tier 3 are everyday names of buckets, and S3 clients
-// expect no such name to cost copies. So they do not apply.
-func (t *Table) ForObject(path string) model.Tier {
-	r, _ := t.match(path)
-	if r.tier == model.TierRebuildable && slices.Contains(scratchPrefixes, r.pattern) {
-		return model.TierCritical
-	}
 	return r.tier
 }
 

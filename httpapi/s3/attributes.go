@@ -6,9 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"tiercel/cluster/license"
 	"tiercel/cluster/model"
-	"tiercel/cluster/tier"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/sse"
 	"tiercel/httpapi/s3/storageclass"
@@ -94,18 +92,7 @@ func (r *request) addClass(a *attributes) error {
 	if err != nil || class == model.TierUnset {
 		return err
 	}
-	cluster, err := r.Store.RecentCluster(r.ctx)
-	a.tier, a.placed = license.PlaceClass(cluster, a.path, class)
-	return err
-}
-
-// placeUnnamed chooses the tier of a write that names no class. source is that of the object that it copies, if any.
-func (r *request) placeUnnamed(req *model.PutRequest, source model.Tier) error {
-	if cmp.Or(req.Tier, req.Placed) != model.TierUnset || source == model.TierUnset && !tier.InScratch(req.Path) {
-		return nil
-	}
-	cluster, err := r.Store.RecentCluster(r.ctx)
-	req.Placed = license.PlaceUnnamed(cluster, req.Path, source)
+	a.tier, a.placed, err = r.Store.PlaceClass(r.ctx, a.path, class)
 	return err
 }
 

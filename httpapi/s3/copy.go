@@ -126,9 +126,6 @@ func (c *copying) copy() (*messages.FileRow, error) {
 			}
 		}
 	}
-	if err := c.placeUnnamed(req, model.Tier(row.Tier)); err != nil {
-		return nil, err
-	}
 	return c.copyContent(row, algorithm, req)
 }
 

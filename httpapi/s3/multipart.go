@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/tier"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
@@ -126,13 +125,13 @@ func (r *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	placed := a.namedTier()
-	if placed == model.TierUnset {
+	tier := a.namedTier()
+	if tier == model.TierUnset {
 		status, err := r.Store.Cluster(r.ctx)
 		if err != nil {
 			return err
 		}
-		placed = tier.NewTable(status.GetCluster().GetTiers()).ForObject(a.path)
+		tier, _ = r.Store.TierOf(status.GetCluster().GetTiers(), a.path)
 	}
 	var raw [uploadIDBytes]byte
 	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
@@ -144,7 +143,7 @@ func (r *request) createUpload() error {
 		return err
 	}
 	u := r.upload(id)
-	req.Placed = placed
+	req.Placed = tier
 	_, err = u.Begin(r.ctx,
 		multipart.Target{File: multipart.Attributes(req), Key: r.key, NeedsBucket: r.record != nil &&
 			r.record.row != nil})

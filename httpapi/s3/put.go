@@ -35,7 +35,7 @@ func (r *request) storeObject() (*messages.FileRow, error) {
 	}
 	req, err := a.request()
 	if err == nil {
-		err = cmp.Or(r.addConditions(req), r.placeUnnamed(req, model.TierUnset))
+		err = r.addConditions(req)
 	}
 	if err != nil {
 		return nil, err

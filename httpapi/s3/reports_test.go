@@ -77,23 +77,6 @@ func TestTheStorageClassFollowsTheRealTierAndStandardLeavesTier3(t *testing.T) {
 	shows("STANDARD")
 }
 
-func TestAnObjectWithoutAClassLosesNoCopiesToTheNameOfItsBucketOrToACopy(t *testing.T) {
-	s := newSite(t)
-	s.want("", "writer", "PUT /cache", "")
-	s.want("", "writer", "PUT /audit", "")
-	for _, c := range []struct{ path, header, want string }{
-		{"/cache/plain", "X-Amz-Meta-A: b", "STANDARD"},
-		{"/cache/named", fieldStorageClass + ": REDUCED_REDUNDANCY", "REDUCED_REDUNDANCY"},
-		{"/cache/copy", "X-Amz-Copy-Source: cache/plain", "STANDARD"},
-		{"/audit/plain", "X-Amz-Meta-A: b", "STANDARD_IA"},
-		{"/audit/copy", "X-Amz-Copy-Source: cache/plain", "STANDARD"},
-	} {
-		s.want("", "writer", "PUT "+c.path, "", c.header)
-		head := s.answers("", s.request("reader", "HEAD "+c.path, ""))
-		require.Equal(t, c.want, string(head.Header.Peek(fieldStorageClass)), c.path)
-	}
-}
-
 func TestOnlyAnEmptyNotificationConfigurationIsAccepted(t *testing.T) {
 	s := newSite(t)
 	const line, root = "PUT /pail?notification", "NotificationConfiguration"

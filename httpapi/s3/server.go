@@ -51,7 +51,9 @@ type Store interface {
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
-	RecentCluster(ctx context.Context) (*messages.ClusterRow, error)
+	PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error)
+	// TierOf returns the tier that a table gives a path.
+	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 }
 
 // Keys looks up credentials and principals.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/internal/data/multipart/multiparttest"
@@ -241,6 +242,11 @@ func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) 
 
 var defaultTiers = tier.NewTable(tier.DefaultRows())
 
-func (*rowStore) RecentCluster(context.Context) (*messages.ClusterRow, error) {
-	return &messages.ClusterRow{Tiers: tier.DefaultRows()}, nil
+func (*rowStore) TierOf(_ []*messages.TierRow, path string) (model.Tier, string) {
+	return defaultTiers.Why(path)
+}
+
+func (*rowStore) PlaceClass(_ context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+	asked, placed = license.PlaceClass(nil, path, class)
+	return asked, placed, nil
 }

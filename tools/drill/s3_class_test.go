@@ -24,14 +24,11 @@ func TestS3_EveryKindOfWriteGetsAndShowsItsClassWithoutALicence(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(node.Kill)
 	c := s3Client(address)
-	for bucket, classes := range map[string][]types.StorageClass{
-		"audit": {"STANDARD_IA", "STANDARD_IA"}, "cache": {"STANDARD", "REDUCED_REDUNDANCY"},
-	} {
-		unnamed, byPath := classes[0], classes[1]
+	for bucket, byPath := range map[string]types.StorageClass{"audit": "STANDARD_IA", "cache": "REDUCED_REDUNDANCY"} {
 		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 		require.NoError(t, err)
 		for _, named := range []types.StorageClass{"", byPath, "STANDARD"} {
-			want := cmp.Or(named, unnamed)
+			want := cmp.Or(named, byPath)
 			putAndCopyAs(t, c, bucket, named)
 			assert.Equal(t, want, uploadAs(t, c, bucket, named))
 			list, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket})

@@ -41,14 +41,15 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 
-// recentCluster is the cluster's row as RecentCluster has last read it.
+// recentCluster is the cluster's row as PlaceClass has last read it.
 type recentCluster struct {
 	row *messages.ClusterRow
 	at  time.Time
 }
 
-// RecentCluster returns a row of the cluster that is at most a second old, or an older one if none can be read.
-func (c *Client) RecentCluster(ctx context.Context) (*messages.ClusterRow, error) {
+// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. The log does not check
+// the result, so it uses a row of the cluster that is at most a second old, unless none can be read.
+func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
 	recent := c.recent.Load()
 	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {
 		switch status, err := c.Cluster(ctx); {
@@ -56,10 +57,11 @@ func (c *Client) RecentCluster(ctx context.Context) (*messages.ClusterRow, error
 			recent = &recentCluster{status.Cluster, now}
 			c.recent.Store(recent)
 		case recent == nil:
-			return nil, err
+			return 0, 0, err
 		}
 	}
-	return recent.row, nil
+	asked, placed = license.PlaceClass(recent.row, path, class)
+	return asked, placed, nil
 }
 
 // License returns what the cluster's licence allows.
