@@ -150,8 +150,8 @@ func (s *serving) readAgain(what, path, changes string, err error) {
 		Detail: changes,
 	}
 	if err != nil {
-		s.log.Error("a file was changed and cannot be used; what was read before is in force",
-			"path", path, "error", err)
+		s.log.Error("a file was changed and cannot be used; what was read before is in force "+
+			"(a token file only for one minute)", "path", path, "error", err)
 		a.Outcome, a.Detail = string(model.CodeInvalidArgument), err.Error()
 	} else {
 		s.log.Info("a file was read again", "what", what, "path", path, "changes", changes)

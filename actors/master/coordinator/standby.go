@@ -19,8 +19,8 @@ const (
 )
 
 // waitsFor returns how a command of a gateway waits. An acknowledged write of tier 1 must survive a take-over by the
-// standby, so it always waits. Deletes, moves and version changes proceed without the standby if it is offline. Writes
-// of tier 2 and 3 do not wait.
+// standby, so it always waits. So does a publish or a move out of a staging area of tier 1. Deletes, other moves and
+// version changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area.
 	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())

@@ -113,7 +113,7 @@ func (c *creating) extendLocks(ctx context.Context) error {
 	}
 	if err := locker.RetainLike(ctx, backupsDir+"/"+c.Id, names); err != nil {
 		return fmt.Errorf("the backup %s is stored, but the object lock of its packs was not extended: %w; "+
-			"allow s3:PutObjectRetention, and run the backup again", c.Id, err)
+			"allow s3:PutObjectRetention (in Tiercel: configure), and run the backup again", c.Id, err)
 	}
 	return nil
 }

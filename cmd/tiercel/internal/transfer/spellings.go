@@ -14,11 +14,21 @@ import (
 // Spellings finds the names of a download that would be one local file. The default file systems of macOS and Windows
 // ignore case, and that of macOS also the Unicode form. The zero value is ready to use, by one goroutine.
 type Spellings struct {
-	first map[string]string // by the folded name
+	first    map[string]string // by the folded name
+	distinct bool              // the file system distinguishes all names
 }
+
+// probeAfter is the number of names from which it pays to ask the file system whether they need to be kept.
+const probeAfter = 10_000
 
 // Claim returns an error if a name leads to the same file in root as an earlier one.
 func (s *Spellings) Claim(root *os.Root, name string) error {
+	if len(s.first) == probeAfter && distinguishes(root, "a", "A") && distinguishes(root, "\u00e9", "e\u0301") {
+		s.first, s.distinct = nil, true
+	}
+	if s.distinct {
+		return nil
+	}
 	folded := strings.ToLower(strings.ToUpper(norm.NFD.String(name)))
 	first, taken := s.first[folded]
 	if !taken {
@@ -34,6 +44,11 @@ func (s *Spellings) Claim(root *os.Root, name string) error {
 			shown(first), shown(name))
 	}
 	return err
+}
+
+func distinguishes(root *os.Root, a, b string) bool {
+	same, err := sameName(root, a, b)
+	return !same && err == nil
 }
 
 // sameName asks the file system, in a temporary directory. Tests replace it, because Linux distinguishes all names.

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"os"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -28,6 +29,21 @@ func TestGet_FailsForNamesThatWouldBeOneFile(t *testing.T) {
 	dir = t.TempDir()
 	assert.Len(t, get(t, s, "/d/", dir).Failed, 2)
 	assert.Equal(t, map[string]string{"A/x": "1", "a/y": "3", "e\u0301": "4"}, read(t, dir))
+}
+
+func TestSpellings_KeepsNoNamesForAFileSystemThatDistinguishesThem(t *testing.T) {
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	defer root.Close()
+	defer func(probe func(*os.Root, string, string) (bool, error)) { sameName = probe }(sameName)
+	for same, kept := range map[bool]int{false: 0, true: 2 * probeAfter} {
+		sameName = func(*os.Root, string, string) (bool, error) { return same, nil }
+		var s Spellings
+		for i := range 2 * probeAfter {
+			require.NoError(t, s.Claim(root, strconv.Itoa(i)))
+		}
+		assert.Equal(t, kept, len(s.first))
+	}
 }
 
 func TestSameName_AsksTheFileSystem(t *testing.T) {
