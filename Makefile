@@ -100,10 +100,17 @@ soak:
 
 # Drills run real processes, one drill at a time. These three targets divide the drills without a build tag.
 GATE_DRILLS := Kill_|Failover_|RollingRestart_|Contract_|Start_|TakeOver_|Index_Survives|Heal_Flipped|Access_ACluster
-GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access|Network_)
+GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access|Network_|Fixtures_)
 
 drills-gate:
 	go test -vet=off -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
+
+# Writes the fixture and the OpenAPI baseline of the current format, and checks all fixtures. Released ones never
+# change, so it needs FORCE=1 to replace them.
+.PHONY: fixtures
+fixtures:
+	go test -vet=off -count=1 -run TestFixtures_TheCurrentOne $(DRILLS) -update $(if $(filter 1,$(FORCE)),-force)
+	go test -vet=off -count=1 -run TestFixtures_ $(DRILLS)
 
 drills-s3: s3-clients
 	go test -count=1 -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)

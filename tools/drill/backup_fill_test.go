@@ -3,7 +3,6 @@
 package drill
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/url"
 	"slices"
@@ -14,18 +13,6 @@ import (
 
 // backupLargeBytes is the size of the one large file. It fills several packs, and needs a manifest.
 const backupLargeBytes = 6 * 5 << 20
-
-// customerKeyFor returns the SSE-C headers of a path, or nil if it needs none.
-func customerKeyFor(path string) []string {
-	const header, key = "x-amz-server-side-encryption-customer-", "0123456789abcdef0123456789abcdef"
-	if !strings.HasSuffix(path, "sse-c") {
-		return nil
-	}
-	return []string{
-		header + "algorithm: AES256", header + "key: " + base64.StdEncoding.EncodeToString([]byte(key)),
-		header + "key-MD5: " + base64MD5(key),
-	}
-}
 
 func modelWeights(tenant, release string) string { return strings.Repeat(tenant+release, 50_000) }
 
