@@ -58,7 +58,7 @@ func TestOpenAPI_EachIncompatibleChangeIsFound(t *testing.T) {
 		{`"x",`, ``, "removed: put /a body in/json .mode enum x"},
 		{`"type":"string"`, `"type":"string","enum":["x"]`, "added: put /a query q enum"},
 		{`"q"`, `"q","required":true`, "added: put /a requires query q"},
-		{`"put":{`, `"put":{"parameters":[{"in":"header","name":"H","required":true}],`, "added: put /a requires header H"},
+		{`"parameters":[`, `"parameters":[{"in":"path","name":"p","required":true},`, "added: put /a requires path p"},
 		{`"requestBody":{`, `"requestBody":{"required":true,`, "added: put /a requires body"},
 		{`[]`, `["mode"]`, "added: put /a body in/json requires mode"},
 

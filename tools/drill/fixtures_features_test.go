@@ -73,8 +73,8 @@ func (w *fixtureWriter) files() {
 	w.put("owner /files/vectors/promoted", "promoted")
 	w.must("owner POST /retier", `{"path":"/vectors/promoted","tier":1}`)
 	w.listed("/vectors/promoted", `"tier":1`)
-	w.must("owner POST /batch", `{"path":"/batch/a","data_base64":"YQ=="}`+"\n"+`{"path":"/batch/b","data_base64":"Yg=="}`,
-		"Content-Type: application/x-ndjson", "Idempotency-Key: batch")
+	w.must("owner POST /batch", `{"path":"/batch/a","data_base64":"YQ=="}
+		{"path":"/batch/b","data_base64":"Yg=="}`, "Content-Type: application/x-ndjson", "Idempotency-Key: batch")
 	w.must("owner POST /move", `{"from":"/batch/","to":"/renamed/"}`)
 	w.content("owner GET /files/renamed/a", "a")
 	w.must("owner DELETE /files/renamed/b", "")
@@ -103,7 +103,7 @@ func (w *fixtureWriter) upload(client, path string, parts ...string) string {
 	return "/uploads/" + u.UploadID
 }
 
-// restartThird seals the volumes of the third node.
+// restartThird seals the volumes of the third node, and makes it catch up.
 func (w *fixtureWriter) restartThird() {
 	require.NoError(w.t, w.c.Nodes[2].Stop(procs.Timeout))
 	w.must("owner PUT /files/models/written-by-two", "a")
@@ -196,7 +196,9 @@ func (w *fixtureWriter) versions() {
 	held := put("/locked/a", "held", "X-Storage-Retention-Mode: governance")
 	w.set("owner PUT /lock", `{"path":"/locked/a","legal_hold":true}`, allVersions)
 	for reason, at := range map[string]string{"compliance_retention": retained, "legal_hold": held} {
-		w.change(fact{Request: "owner DELETE " + at + "&bypass_governance=true", Status: 409, Contains: []string{reason}})
+		w.change(fact{
+			Request: "owner DELETE " + at + "&bypass_governance=true", Status: 409, Contains: []string{reason},
+		})
 	}
 }
 

@@ -164,8 +164,11 @@ func (w *fixtureWriter) recordListings() {
 		var response any
 		w.must(request, "").into(w.t, &response)
 		omitted := []string{"next_cursor"}
-		if strings.Contains(request, "/config") || strings.Contains(request, "/quotas") { // these differ after a restore
-			omitted = strings.Fields("version without_effect files logical_bytes used_bytes reserved_bytes forecast_full_at")
+		if strings.Contains(request, "/config") || strings.Contains(request, "/quotas") {
+			omitted = []string{ // these differ after a restore
+				"version", "without_effect", "files", "logical_bytes", "used_bytes", "reserved_bytes",
+				"forecast_full_at",
+			}
 		}
 		objects := objectsIn(response)
 		for _, o := range objects {
@@ -244,8 +247,9 @@ func (w *fixtureWriter) pack() []byte {
 	require.NoError(w.t, err)
 	archive := tar.NewWriter(packed)
 	require.NoError(w.t, fs.WalkDir(os.DirFS(w.dir), ".", func(name string, e fs.DirEntry, err error) error {
+		output, _ := filepath.Match("node-?.log", name) // the pattern is valid
 		switch {
-		case err != nil || filepath.Base(name) == "ballast" || filepath.Dir(name) == "." && filepath.Ext(name) == ".log":
+		case err != nil || output || filepath.Base(name) == "ballast":
 			return err
 		case e.IsDir():
 			return archive.WriteHeader(&tar.Header{Name: name + "/", Typeflag: tar.TypeDir, Mode: 0o700})
