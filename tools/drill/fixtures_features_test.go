@@ -243,12 +243,12 @@ func (w *fixtureWriter) hub() {
 	xet.must("POST /v1/shards", string(fileContent(w.t, recording+".shard")))
 	var commit struct{ CommitOid string }
 	w.must("hub POST "+repo+"commit/main", fmt.Sprintf(`{"key":"header","value":{"summary":"Push"}}
-		{"key":"file","value":{"path":"README.md","encoding":"base64","content":%q}}
+		{"key":"file","value":{"path":"config.json","encoding":"base64","content":%q}}
 		{"key":"lfsFile","value":{"path":"zeros","oid":%q}}
 		{"key":"deletedFile","value":{"path":".gitattributes"}}`,
-		base64.StdEncoding.EncodeToString([]byte("# Pushed")), hexSHA256(zeros)),
+		base64.StdEncoding.EncodeToString([]byte("{}")), hexSHA256(zeros)),
 		"Content-Type: application/x-ndjson").into(w.t, &commit)
-	w.content("hub GET /org/pushed/resolve/main/README.md", "# Pushed", "X-Repo-Commit: "+commit.CommitOid)
+	w.content("hub GET /org/pushed/resolve/main/config.json", "{}", "X-Repo-Commit: "+commit.CommitOid)
 	w.content("hub GET /org/pushed/resolve/"+commit.CommitOid+"/zeros", zeros)
 	w.listings["owner GET /releases?directory=/models/org/pushed/"] = []string{`{"id":"` + commit.CommitOid + `"}`}
 
