@@ -103,11 +103,12 @@ GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoS
 drills-gate:
 	go test -vet=off -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
 
-# Writes the fixture and the OpenAPI baseline of the current format, and checks all fixtures. Released ones never
-# change, so it needs FORCE=1 to replace them.
+# Records the current cluster version: a cluster, its backups, the OpenAPI document and the protobuf schema. Then it
+# checks all fixtures. Released ones never change, so it needs FORCE=1 to replace them.
 .PHONY: fixtures
 fixtures:
 	go test -vet=off -count=1 -run TestFixtures_TheCurrentOne $(DRILLS) -update $(if $(filter 1,$(FORCE)),-force)
+	go test -vet=off -count=1 -run TestSchema_IsCompatible ./cluster/upgrade -update
 	go test -vet=off -count=1 -run TestFixtures_ $(DRILLS)
 
 drills-s3: s3-clients

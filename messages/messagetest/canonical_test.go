@@ -103,3 +103,21 @@ func TestDecoding_DiscardsTheFieldsOfANewerProgram(t *testing.T) {
 	require.NoError(t, messages.DecodeLink(slices.Concat(chunks...), call, func(int64) error { return nil }))
 	assert.Zero(t, proto.Size(call.Ref))
 }
+
+func BenchmarkEncodeRow(b *testing.B) {
+	row := &messages.FileRow{
+		Version: 1 << 30, SizeBytes: 4096, Crc32C: 7, Tier: 1, ModifiedUnixMs: 1 << 40, AgesFromMs: 1 << 30,
+		ContentType: "application/octet-stream", Extents: []*messages.Extent{{Volume: 9, Offset: 1 << 28}},
+	}
+	var buf []byte
+	b.Run("canonical", func(b *testing.B) {
+		for b.Loop() {
+			buf, _ = messages.AppendCanonical(buf[:0], row)
+		}
+	})
+	b.Run("library", func(b *testing.B) {
+		for b.Loop() {
+			buf, _ = proto.MarshalOptions{Deterministic: true}.MarshalAppend(buf[:0], row)
+		}
+	})
+}

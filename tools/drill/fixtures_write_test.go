@@ -35,7 +35,7 @@ import (
 )
 
 var (
-	currentFixture = strconv.Itoa(model.Format)
+	currentFixture = strconv.Itoa(model.ClusterVersion)
 	updateFixture  = flag.Bool("update", false, "write the fixture of the current format")
 	forceFixture   = flag.Bool("force", false, "let -update replace a fixture")
 )
