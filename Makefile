@@ -232,6 +232,11 @@ manifests:
 drill-upgrade:
 	go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
+# A secure cluster with all features, random faults and an upgrade, for DRILL_MINUTES (90). It is not part of the soak.
+.PHONY: endurance
+endurance:
+	go test -count=1 -timeout 0 -failfast -tags $(TAGS),endurance -run TestEndurance -v $(DRILLS)
+
 # Issuers, STS and `tiercel login` against a third-party OpenID provider.
 OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json
 .PHONY: drill-oidc

@@ -24,6 +24,7 @@ type managedNode struct {
 	t              *testing.T
 	dir, http, rpc string
 	host           string
+	program        string   // for the next start and for commands
 	flags          []string // of the last start
 	out, log       *said
 	cmd            *exec.Cmd
@@ -34,7 +35,7 @@ func newManagedNode(t *testing.T) *managedNode {
 	ports, err := procs.FreePorts(2)
 	require.NoError(t, err)
 	n := &managedNode{
-		t: t, dir: t.TempDir(), host: fmt.Sprint("host-", ports[0]),
+		t: t, program: build(t), dir: t.TempDir(), host: fmt.Sprint("host-", ports[0]),
 		http: fmt.Sprint("127.0.0.1:", ports[0]), rpc: fmt.Sprint("127.0.0.1:", ports[1]),
 	}
 	t.Cleanup(func() {
@@ -76,7 +77,7 @@ func (n *managedNode) invite(args ...string) []string {
 func (n *managedNode) start(flags ...string) *managedNode {
 	n.kill()
 	n.flags, n.out, n.log, n.exited = flags, &said{}, &said{}, make(chan struct{})
-	n.cmd = exec.Command(build(n.t), slices.Concat([]string{
+	n.cmd = exec.Command(n.program, slices.Concat([]string{
 		"server", "--data-dir", n.dir, "--http", n.http, "--rpc", n.rpc, "--s3", "off", "--host", n.host,
 	}, flags)...)
 	n.cmd.Stdout, n.cmd.Stderr, n.cmd.Env = n.out, n.log, []string{}
@@ -130,7 +131,7 @@ func (n *managedNode) exits(reason string) {
 }
 
 func (n *managedNode) try(args ...string) (string, error) {
-	cmd := exec.Command(build(n.t), args...)
+	cmd := exec.Command(n.program, args...)
 	cmd.Env = []string{"TIERCEL_DATA_DIR=" + n.dir}
 	if _, err := os.Stat(n.path("SECURE")); err != nil {
 		cmd.Env = []string{"TIERCEL_SERVER=http://" + n.http}
