@@ -138,7 +138,7 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	before := t.TempDir()
 	succeeds(t, exec.Command(u.newer, "backup", "create", "--to", before, "--server", first.Server()))
 	u.restart(u.older, u.Nodes...)
-	tiercel(t, first, "backup", "verify", "--from", before)
+	succeeds(t, exec.Command(u.older, "backup", "verify", "--from", before))
 
 	t.Log("the upgrade is repeated and finalized")
 	u.restart(u.newer, u.Nodes...)
