@@ -195,6 +195,7 @@ type Command struct {
 	//	*Command_SetSettings
 	//	*Command_SetTier
 	//	*Command_TruncateVolume
+	//	*Command_ExtendVolume
 	//	*Command_SetLicense
 	//	*Command_NoteLicenseTime
 	//	*Command_SetQuota
@@ -620,6 +621,15 @@ func (x *Command) GetTruncateVolume() *TruncateVolume {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_TruncateVolume); ok {
 			return x.TruncateVolume
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetExtendVolume() *ExtendVolume {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ExtendVolume); ok {
+			return x.ExtendVolume
 		}
 	}
 	return nil
@@ -1055,6 +1065,10 @@ type Command_TruncateVolume struct {
 	TruncateVolume *TruncateVolume `protobuf:"bytes,50,opt,name=truncate_volume,json=truncateVolume,proto3,oneof"`
 }
 
+type Command_ExtendVolume struct {
+	ExtendVolume *ExtendVolume `protobuf:"bytes,53,opt,name=extend_volume,json=extendVolume,proto3,oneof"`
+}
+
 type Command_SetLicense struct {
 	SetLicense *SetLicense `protobuf:"bytes,55,opt,name=set_license,json=setLicense,proto3,oneof"`
 }
@@ -1250,6 +1264,8 @@ func (*Command_SetSettings) isCommand_Kind() {}
 func (*Command_SetTier) isCommand_Kind() {}
 
 func (*Command_TruncateVolume) isCommand_Kind() {}
+
+func (*Command_ExtendVolume) isCommand_Kind() {}
 
 func (*Command_SetLicense) isCommand_Kind() {}
 
@@ -5136,6 +5152,76 @@ func (x *TruncateVolume) GetEnd() uint64 {
 	return 0
 }
 
+// Undoes a loss up to end, because the disk that lacked those bytes has them again: an outdated clone had been mounted
+// in its place. The disk becomes a member if it is none, and all members must be verified again.
+type ExtendVolume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	End           uint64                 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendVolume) Reset() {
+	*x = ExtendVolume{}
+	mi := &file_messages_commands_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendVolume) ProtoMessage() {}
+
+func (x *ExtendVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendVolume.ProtoReflect.Descriptor instead.
+func (*ExtendVolume) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *ExtendVolume) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ExtendVolume) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ExtendVolume) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *ExtendVolume) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
 // Replaces the licence with one that the proposer has verified. at_unix_ms is the proposer's time. A licence that has
 // expired by that time, or by the highest time the log has seen, is refused. A licence issued after all earlier ones
 // resets that highest time. With if_newer, a licence that was not issued after the current one changes nothing.
@@ -5150,7 +5236,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5248,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5261,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -5209,7 +5295,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5221,7 +5307,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5234,7 +5320,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -5256,7 +5342,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5268,7 +5354,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5281,7 +5367,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -5308,7 +5394,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5320,7 +5406,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5333,7 +5419,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -5355,7 +5441,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5453,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5466,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{57}
+	return file_messages_commands_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -5421,7 +5507,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5433,7 +5519,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5446,7 +5532,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{58}
+	return file_messages_commands_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -5495,7 +5581,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5593,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5606,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{59}
+	return file_messages_commands_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5585,7 +5671,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5597,7 +5683,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5610,7 +5696,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{60}
+	return file_messages_commands_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5688,7 +5774,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5700,7 +5786,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5713,7 +5799,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{61}
+	return file_messages_commands_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5747,7 +5833,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[63]
+	mi := &file_messages_commands_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5845,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[63]
+	mi := &file_messages_commands_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5885,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[64]
+	mi := &file_messages_commands_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +5897,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[64]
+	mi := &file_messages_commands_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5846,7 +5932,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc2\"\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x83#\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5895,7 +5981,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fset_draining\x18/ \x01(\v2\x17.tiercel.v1.SetDrainingH\x00R\vsetDraining\x12<\n" +
 	"\fset_settings\x180 \x01(\v2\x17.tiercel.v1.SetSettingsH\x00R\vsetSettings\x120\n" +
 	"\bset_tier\x181 \x01(\v2\x13.tiercel.v1.SetTierH\x00R\asetTier\x12E\n" +
-	"\x0ftruncate_volume\x182 \x01(\v2\x1a.tiercel.v1.TruncateVolumeH\x00R\x0etruncateVolume\x129\n" +
+	"\x0ftruncate_volume\x182 \x01(\v2\x1a.tiercel.v1.TruncateVolumeH\x00R\x0etruncateVolume\x12?\n" +
+	"\rextend_volume\x185 \x01(\v2\x18.tiercel.v1.ExtendVolumeH\x00R\fextendVolume\x129\n" +
 	"\vset_license\x187 \x01(\v2\x16.tiercel.v1.SetLicenseH\x00R\n" +
 	"setLicense\x12I\n" +
 	"\x11note_license_time\x188 \x01(\v2\x1b.tiercel.v1.NoteLicenseTimeH\x00R\x0fnoteLicenseTime\x123\n" +
@@ -6317,7 +6404,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x10\n" +
-	"\x03end\x18\x05 \x01(\x04R\x03end\"w\n" +
+	"\x03end\x18\x05 \x01(\x04R\x03end\"l\n" +
+	"\fExtendVolume\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\x12\x12\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\x04R\x03end\"w\n" +
 	"\n" +
 	"SetLicense\x120\n" +
 	"\alicense\x18\x01 \x01(\v2\x16.tiercel.v1.LicenseRowR\alicense\x12\x1c\n" +
@@ -6384,7 +6478,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
@@ -6441,56 +6535,57 @@ var file_messages_commands_proto_goTypes = []any{
 	(*SetSettings)(nil),         // 52: tiercel.v1.SetSettings
 	(*SetTier)(nil),             // 53: tiercel.v1.SetTier
 	(*TruncateVolume)(nil),      // 54: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),          // 55: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 56: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 57: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 58: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 59: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 60: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 61: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 62: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 63: tiercel.v1.MarkScanned
-	nil,                         // 64: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 65: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 66: tiercel.v1.Evict.Need
-	(*AuditAuthor)(nil),         // 67: tiercel.v1.AuditAuthor
-	(*ChangeLink)(nil),          // 68: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 69: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 70: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 71: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 72: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 73: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 74: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 75: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 76: tiercel.v1.ChangeAccess
-	(*AckAudit)(nil),            // 77: tiercel.v1.AckAudit
-	(*Restore)(nil),             // 78: tiercel.v1.Restore
-	(*TierRow)(nil),             // 79: tiercel.v1.TierRow
-	(*Settings)(nil),            // 80: tiercel.v1.Settings
-	(*Survival)(nil),            // 81: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 82: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 83: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 84: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 85: tiercel.v1.Digests
-	(*Encryption)(nil),          // 86: tiercel.v1.Encryption
-	(*Extent)(nil),              // 87: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 88: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 89: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 90: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 91: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 92: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 93: tiercel.v1.DiskRow
-	(*Election)(nil),            // 94: tiercel.v1.Election
-	(WorkerState)(0),            // 95: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 96: tiercel.v1.StormBrake
-	(JobKind)(0),                // 97: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 98: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 99: tiercel.v1.JobWalk
-	(JobState)(0),               // 100: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 101: tiercel.v1.LicenseRow
+	(*ExtendVolume)(nil),        // 55: tiercel.v1.ExtendVolume
+	(*SetLicense)(nil),          // 56: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 57: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 58: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 59: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 60: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 61: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 62: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 63: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 64: tiercel.v1.MarkScanned
+	nil,                         // 65: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 66: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 67: tiercel.v1.Evict.Need
+	(*AuditAuthor)(nil),         // 68: tiercel.v1.AuditAuthor
+	(*ChangeLink)(nil),          // 69: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 70: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 71: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 72: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 73: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 74: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 75: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 76: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 77: tiercel.v1.ChangeAccess
+	(*AckAudit)(nil),            // 78: tiercel.v1.AckAudit
+	(*Restore)(nil),             // 79: tiercel.v1.Restore
+	(*TierRow)(nil),             // 80: tiercel.v1.TierRow
+	(*Settings)(nil),            // 81: tiercel.v1.Settings
+	(*Survival)(nil),            // 82: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 83: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 84: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 85: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 86: tiercel.v1.Digests
+	(*Encryption)(nil),          // 87: tiercel.v1.Encryption
+	(*Extent)(nil),              // 88: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 89: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 90: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 91: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 92: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 93: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 94: tiercel.v1.DiskRow
+	(*Election)(nil),            // 95: tiercel.v1.Election
+	(WorkerState)(0),            // 96: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 97: tiercel.v1.StormBrake
+	(JobKind)(0),                // 98: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 99: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 100: tiercel.v1.JobWalk
+	(JobState)(0),               // 101: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 102: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
-	67,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
+	68,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
 	3,   // 1: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
 	4,   // 2: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
 	7,   // 3: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
@@ -6521,102 +6616,103 @@ var file_messages_commands_proto_depIdxs = []int32{
 	52,  // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
 	53,  // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
 	54,  // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	55,  // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	56,  // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	57,  // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	58,  // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	59,  // 35: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	60,  // 36: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	61,  // 37: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	62,  // 38: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	35,  // 39: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	36,  // 40: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	12,  // 41: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	18,  // 42: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
-	13,  // 43: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
-	15,  // 44: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
-	19,  // 45: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	20,  // 46: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	21,  // 47: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	68,  // 48: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	63,  // 49: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	44,  // 50: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	46,  // 51: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	69,  // 52: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	70,  // 53: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	71,  // 54: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	22,  // 55: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	72,  // 56: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	73,  // 57: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	74,  // 58: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	50,  // 59: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	30,  // 60: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
-	75,  // 61: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	76,  // 62: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	77,  // 63: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
-	78,  // 64: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
-	79,  // 65: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	80,  // 66: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	55,  // 67: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	81,  // 68: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	82,  // 69: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	64,  // 70: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 71: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	83,  // 72: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	84,  // 73: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	85,  // 74: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	86,  // 75: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 76: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	87,  // 77: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 78: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	87,  // 79: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 80: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 81: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 82: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	82,  // 83: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 84: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	82,  // 85: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 86: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 87: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 88: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 89: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 90: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	88,  // 91: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 92: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	89,  // 93: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	90,  // 94: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	91,  // 95: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 96: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	65,  // 97: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	84,  // 98: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	66,  // 99: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	87,  // 100: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 101: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	92,  // 102: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	93,  // 103: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	94,  // 104: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	95,  // 105: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	95,  // 106: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	96,  // 107: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	40,  // 108: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	40,  // 109: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	87,  // 110: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	87,  // 111: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	87,  // 112: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	87,  // 113: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	97,  // 114: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	98,  // 115: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	99,  // 116: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	100, // 117: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	80,  // 118: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	79,  // 119: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	101, // 120: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	40,  // 121: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	122, // [122:122] is the sub-list for method output_type
-	122, // [122:122] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	55,  // 31: tiercel.v1.Command.extend_volume:type_name -> tiercel.v1.ExtendVolume
+	56,  // 32: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	57,  // 33: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	58,  // 34: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	59,  // 35: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	60,  // 36: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	61,  // 37: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	62,  // 38: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	63,  // 39: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	35,  // 40: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	36,  // 41: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	12,  // 42: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	18,  // 43: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	13,  // 44: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
+	15,  // 45: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
+	19,  // 46: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	20,  // 47: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	21,  // 48: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	69,  // 49: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	64,  // 50: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	44,  // 51: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	46,  // 52: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	70,  // 53: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	71,  // 54: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	72,  // 55: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	22,  // 56: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	73,  // 57: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	74,  // 58: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	75,  // 59: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	50,  // 60: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	30,  // 61: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
+	76,  // 62: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	77,  // 63: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	78,  // 64: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
+	79,  // 65: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
+	80,  // 66: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	81,  // 67: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	56,  // 68: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	82,  // 69: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	83,  // 70: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	65,  // 71: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 72: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	84,  // 73: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	85,  // 74: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	86,  // 75: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	87,  // 76: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 77: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	88,  // 78: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 79: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	88,  // 80: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	6,   // 81: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 82: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 83: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	83,  // 84: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	17,  // 85: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	83,  // 86: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 87: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 88: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	17,  // 89: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	16,  // 90: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	14,  // 91: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	89,  // 92: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	8,   // 93: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	90,  // 94: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	91,  // 95: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	92,  // 96: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 97: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	66,  // 98: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	85,  // 99: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	67,  // 100: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	88,  // 101: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	27,  // 102: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	93,  // 103: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	94,  // 104: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	95,  // 105: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	96,  // 106: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	96,  // 107: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	97,  // 108: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	40,  // 109: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	40,  // 110: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	88,  // 111: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	88,  // 112: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	88,  // 113: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	88,  // 114: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	98,  // 115: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	99,  // 116: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	100, // 117: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	101, // 118: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	81,  // 119: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	80,  // 120: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	102, // 121: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	40,  // 122: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	123, // [123:123] is the sub-list for method output_type
+	123, // [123:123] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6667,6 +6763,7 @@ func file_messages_commands_proto_init() {
 		(*Command_SetSettings)(nil),
 		(*Command_SetTier)(nil),
 		(*Command_TruncateVolume)(nil),
+		(*Command_ExtendVolume)(nil),
 		(*Command_SetLicense)(nil),
 		(*Command_NoteLicenseTime)(nil),
 		(*Command_SetQuota)(nil),
@@ -6711,7 +6808,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   65,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

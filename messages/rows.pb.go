@@ -2310,6 +2310,7 @@ type LostRange struct {
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	LoggedAt      uint64                 `protobuf:"varint,3,opt,name=logged_at,json=loggedAt,proto3" json:"logged_at,omitempty"`
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // the only holder, if it came back without the range; see ExtendVolume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2363,6 +2364,13 @@ func (x *LostRange) GetLoggedAt() uint64 {
 		return x.LoggedAt
 	}
 	return 0
+}
+
+func (x *LostRange) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
 }
 
 // volume row: v/<id 16 hex>
@@ -6332,11 +6340,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"unreported\x12\x16\n" +
 	"\x06absent\x18y \x01(\bR\x06absent\x12\x1a\n" +
 	"\bfragment\x18\n" +
-	" \x01(\rR\bfragment\"L\n" +
+	" \x01(\rR\bfragment\"`\n" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xf8\b\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\x12\x12\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\"\xf8\b\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +

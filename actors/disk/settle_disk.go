@@ -34,7 +34,7 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		return &settled{req: m, absent: true, why: state.Damage}
 	case keepsTail && m.Erasure == 0:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
-			"the copy of volume %d has records that are newer than the recovered catalog; it is not trimmed", m.Volume)}
+			"the copy of volume %d has records that the catalog does not expect yet; it is not trimmed", m.Volume)}
 	case state.ReplicaGen > m.ReplicaGen || state.Generation > m.Generation:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d is of generation %d and replica generation %d, not %d and %d; it is left alone",

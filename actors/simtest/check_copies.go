@@ -64,6 +64,9 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 				now[row.Id]++
 			}
 		}
+		if len(row.Lost) > 0 {
+			delete(now, row.Id) // no copy is whole, and a longer one may withdraw the loss
+		}
 		if row.Recovered && len(row.Digest) == 0 {
 			continue // a longer copy has extended it, so all copies are verified again
 		}

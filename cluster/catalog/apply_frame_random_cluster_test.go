@@ -64,6 +64,8 @@ func (s *randomSite) volumes() {
 		})
 	case v.Recovered && s.oneIn(2):
 		s.adopt(v, member)
+	case len(v.Lost) > 0 && n > 7:
+		s.send(&messages.ExtendVolume{Volume: id, Generation: generation, Disk: v.Lost[0].Disk, End: end})
 	case n < 3:
 		s.send(&messages.VerifyMember{
 			Volume: id, Generation: generation, Disk: node, ReplicaGen: replica, Digest: digest, End: v.SealedEnd,

@@ -267,3 +267,34 @@ func TestTruncateVolume_OnlyTheOnlyHolderTellsWhatIsLost(t *testing.T) {
 	r.mustDo(verify(1, "n-1", gen, "digest"))
 	r.refuses(model.CodeConflict, truncate(1, "n-1", gen, 100)) // it is whole by now
 }
+
+func extendVolume(disk string, generation, end uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_ExtendVolume{ExtendVolume: &messages.ExtendVolume{
+		Volume: 1, Generation: generation, Disk: disk, End: end,
+	}}}
+}
+
+func TestExtendVolume_WithdrawsALossAsFarAsItsDiskHasTheBytes(t *testing.T) {
+	r := newRig(t)
+	for _, path := range []string{"/a", "/b", "/c"} {
+		r.mustDo(r.put(path, 10))
+	}
+	r.mustDo(reopen(1, 1, 50))
+	short := verify(1, "n-1", r.volume(1).Members[0].ReplicaGen, "short")
+	short.GetVerifyMember().End = 50
+	r.mustDo(short)
+
+	r.refuses(model.CodeConflict, extendVolume("n-1", 2, 150))
+	r.mustDo(extendVolume("n-2", 1, 150))
+	r.mustDo(extendVolume("n-1", 1, 50))
+	assert.True(t, r.volume(1).Members[0].Verified, "neither another disk nor the short copy changes anything")
+
+	r.mustDo(extendVolume("n-1", 1, 100))
+	assert.EqualValues(t, 100, r.volume(1).Lost[0].From)
+	assert.NotEmpty(t, r.do(short).Code, "a late result for the short copy")
+	assert.False(t, r.volume(1).Members[0].Verified)
+
+	r.mustDo(extendVolume("n-1", 1, 200))
+	assert.Empty(t, r.volume(1).Lost)
+	assert.EqualValues(t, 150, r.volume(1).SealedEnd, "the rest was never committed")
+}

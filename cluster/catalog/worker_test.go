@@ -37,7 +37,7 @@ func remove(node string, forced bool) *messages.Command {
 
 func verify(volume uint64, node string, replicaGen uint64, digest string) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
-		Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen, Digest: []byte(digest),
+		Volume: volume, Generation: 1, Disk: node, ReplicaGen: replicaGen, Digest: []byte(digest), End: 1 << 30,
 	}}}
 }
 

@@ -1,6 +1,10 @@
 package replication
 
-import "tiercel/messages"
+import (
+	"slices"
+
+	"tiercel/messages"
+)
 
 // Adoptable reports whether a copy that a disk has reported should join or rejoin its sealed volume. It must be from
 // before a recovery, or (lost) from a part of the log that is lost, so that the volume's row does not know it as it is.
@@ -30,4 +34,16 @@ func Adoptable(
 		return true
 	}
 	return r.Generation > row.Generation && len(row.Members) == 1
+}
+
+// LostOn reports whether the end of a volume counts as lost because this disk, its only holder, came back without it.
+// That may have been an outdated clone, so a longer copy on this disk must be neither trimmed nor deleted. row may be
+// nil.
+func LostOn(row *messages.VolumeRow, disk string) bool {
+	return disk != "" && slices.ContainsFunc(row.GetLost(), func(l *messages.LostRange) bool { return l.Disk == disk })
+}
+
+// HasLostContent reports whether a copy that a disk has reported has bytes that count as lost. row may be nil.
+func HasLostContent(row *messages.VolumeRow, disk string, r *messages.VolumeReport) bool {
+	return LostOn(row, disk) && r.Generation == row.Generation && r.End > row.SealedEnd
 }

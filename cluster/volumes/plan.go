@@ -365,6 +365,10 @@ func (p *planner) planSingleReplica(
 		return sealed(a, "its disk or its actor failed"), false
 	case r.Fenced:
 		return sealed(a, "it was fenced and the seal was not logged"), false
+	case r.Generation < row.Generation && row.CommittedEnd > row.GenerationStart:
+		// The disk is an outdated clone. It lacks this generation's records, whose offsets must not be reused.
+		reopen.Recovered = min(r.End, row.GenerationStart)
+		return reopen, full
 	case r.Generation < row.Generation && r.End >= row.GenerationStart:
 		// The new generation was logged and the disk never opened it, so nothing
 		// was appended in it.

@@ -26,3 +26,12 @@ func (r *Repair) adopt(
 	})
 	return true
 }
+
+// extend proposes to withdraw a loss. If the volume is busy, the next sweep finds the copy again.
+func (r *Repair) extend(ctx *runtime.Context, disk string, row *messages.VolumeRow, end uint64) {
+	r.edit(ctx, row.Id, "extend a volume", &messages.Command{Kind: &messages.Command_ExtendVolume{
+		ExtendVolume: &messages.ExtendVolume{Volume: row.Id, Generation: row.Generation, Disk: disk, End: end},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Info("a disk has returned with content that counted as lost", "volume", row.Id, "disk", disk)
+	})
+}

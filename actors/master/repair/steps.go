@@ -97,7 +97,9 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 		Replace: m.Damaged, Sources: c.sources(m),
 		Erasure: row.Erasure, Fragment: m.Fragment, Holders: row.Holders(c.isOffline),
 	}
-	if row.Recovered {
+	if replication.LostOn(row, m.Disk) {
+		order.KeepTailBelow = m.ReplicaGen + 1
+	} else if row.Recovered {
 		order.KeepTailBelow = j.work.AdoptBelow
 	}
 	ctx.Request(j.diskActor(ctx, m.Disk), order)

@@ -144,6 +144,8 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
+		case replication.HasLostContent(row, disk, report):
+			r.extend(ctx, disk, row, report.End)
 		case r.adoptRecovered(ctx, disk, row, report, unknown):
 		case r.adopt(ctx, disk, row, m, report):
 		case row == nil && storage.MayBeData(r.cluster(), id):

@@ -101,7 +101,7 @@ func (c *State) keepFragments(e core.Entry, v *Volume, stay []*messages.VolumeMe
 		moveEnd(row, row.CommittedEnd)
 	}
 	if lost && row.LiveBytes > 0 && len(row.Lost) == 0 {
-		c.lose(e, row, 0)
+		c.lose(e, row, 0, "")
 	}
 	row.Members = stay
 	c.VolumeChanged(v)

@@ -79,14 +79,7 @@ func (c *State) forgetVolume(v *Volume) {
 	if at, found := slices.BinarySearch(c.VolumeIDs, v.Row.Id); found {
 		c.VolumeIDs = slices.Delete(c.VolumeIDs, at, at+1)
 	}
-	if len(v.Row.Lost) == 0 {
-		return
-	}
-	// No upload can refer to the lost ranges of this volume any more.
-	c.LostAt = 0
-	for _, other := range c.VolumeByID { // a maximum: the order does not matter
-		for _, lost := range other.Row.Lost {
-			c.LostAt = max(c.LostAt, lost.LoggedAt)
-		}
+	if len(v.Row.Lost) > 0 {
+		c.recomputeLostAt() // no upload can refer to the lost ranges of this volume any more
 	}
 }

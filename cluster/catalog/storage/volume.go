@@ -208,7 +208,7 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 		row.SealedEnd, row.SealedUnixMs = recovered, e.Cmd.ProposedUnixMs
 		// Like every other copy, this one counts as whole only after VerifyMember.
 		row.Members[0].Verified = false
-		c.lose(e, row, recovered)
+		c.lose(e, row, recovered, row.Members[0].Disk)
 	}
 	c.VolumeChanged(v)
 	return volumeResult(row)
@@ -234,7 +234,7 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return volumeResult(row) // nothing is missing
 	}
 	if cut.End < row.CommittedEnd {
-		c.lose(e, row, cut.End)
+		c.lose(e, row, cut.End, cut.Disk)
 	}
 	row.SealedEnd, row.Digest = cut.End, nil
 	c.VolumeChanged(v)

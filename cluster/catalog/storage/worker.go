@@ -293,23 +293,15 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 			row.State, row.SealedEnd = messages.VolumeState_SEALED, row.CommittedEnd
 		}
 		if row.LiveBytes > 0 {
-			c.lose(e, row, 0)
+			c.lose(e, row, 0, "")
 		}
 	case !verified && known && end < row.CommittedEnd:
 		// The volume now ends where the longest remaining copy ends.
-		c.lose(e, row, end)
+		c.lose(e, row, end, "")
 		row.SealedEnd, row.Digest = end, nil
 	}
 	row.Members = stay
 	c.VolumeChanged(v)
-}
-
-// lose records that no copy exists of what was committed from an offset on.
-func (c *State) lose(e core.Entry, row *messages.VolumeRow, from uint64) {
-	row.Lost = append(row.Lost, &messages.LostRange{From: from, To: row.CommittedEnd, LoggedAt: e.Index})
-	c.LostAt = e.Index
-	c.RecordEvent(e, messages.EventRow_CONTENT_LOST,
-		&core.Event{Number: row.Id, Subject: refusal.Decimal(uint64(row.Tier))})
 }
 
 // VerifyMember records that a member's copy of a sealed volume is whole.
@@ -329,7 +321,7 @@ func (c *State) VerifyMember(verify *messages.VerifyMember) *messages.CommandRes
 		return refusal.BadField("digest")
 	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest),
 		row.Scheme().Coded() && verify.End != row.SealedEnd, // its end has moved meanwhile
-		row.Recovered && verify.End < row.SealedEnd:         // a longer copy has extended the volume meanwhile
+		verify.End < row.SealedEnd:                          // a longer copy has extended the volume meanwhile
 		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	}
 	row.Digest = slices.Clone(verify.Digest)

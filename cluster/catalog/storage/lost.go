@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+// lose records that no copy exists of what was committed from an offset on. disk is the only holder, whose copy ends
+// there, or "" if the holders were removed.
+func (c *State) lose(e core.Entry, row *messages.VolumeRow, from uint64, disk string) {
+	row.Lost = append(row.Lost, &messages.LostRange{From: from, To: row.CommittedEnd, LoggedAt: e.Index, Disk: disk})
+	c.LostAt = e.Index
+	c.RecordEvent(e, messages.EventRow_CONTENT_LOST,
+		&core.Event{Number: row.Id, Subject: refusal.Decimal(uint64(row.Tier))})
+}
+
+// ExtendVolume withdraws a loss as far as the disk that caused it has the bytes again. They are the committed ones,
+// because a loss seals the volume, so their offsets were not reused. A repeated command changes nothing.
+func (c *State) ExtendVolume(extend *messages.ExtendVolume) *messages.CommandResult {
+	v, refused := c.volumeAt(extend.GetVolume(), extend.GetGeneration())
+	if refused != nil {
+		return refused
+	}
+	row := v.Row
+	if !replication.LostOn(row, extend.Disk) || extend.End <= row.SealedEnd {
+		return volumeResult(row)
+	}
+	if row.MemberOn(extend.Disk) == nil { // the short copy was moved meanwhile
+		if refused := c.checkDisk(extend.Disk); refused != nil {
+			return refused
+		}
+		cluster := c.NextCluster()
+		row.Members = append(row.Members, &messages.VolumeMember{Disk: extend.Disk, ReplicaGen: cluster.NextReplicaGen})
+		cluster.NextReplicaGen++
+		c.SetCluster(cluster)
+	}
+	m := row.MemberOn(extend.Disk)
+	m.Job, m.Damaged = 0, false
+	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
+	unverifyExtended(row)
+	for _, lost := range row.Lost {
+		lost.From = max(lost.From, row.SealedEnd)
+	}
+	row.Lost = slices.DeleteFunc(row.Lost, func(lost *messages.LostRange) bool { return lost.From >= lost.To })
+	c.recomputeLostAt()
+	c.VolumeChanged(v)
+	return volumeResult(row)
+}
+
+// unverifyExtended forgets which copies of a replicated volume are complete, because it has become longer.
+func unverifyExtended(row *messages.VolumeRow) {
+	for _, m := range row.Members {
+		if m.Verified {
+			m.Job = 0 // it must not be mistaken for an unfinished copy
+		}
+		m.Verified, m.Fenced = false, false
+	}
+}
+
+func (c *State) recomputeLostAt() {
+	c.LostAt = 0
+	for _, other := range c.VolumeByID { // a maximum: the order does not matter
+		for _, lost := range other.Row.Lost {
+			c.LostAt = max(c.LostAt, lost.LoggedAt)
+		}
+	}
+}
