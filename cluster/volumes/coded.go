@@ -29,17 +29,19 @@ func (p *planner) classesOnDemand() []Class {
 	return slices.DeleteFunc(slices.Compact(classes), func(t Class) bool { return !t.OnDemand() })
 }
 
-// countLarge returns the number of volumes that maxVolumes limits. All schemes of a tier count together.
-func (p *planner) countLarge(t Class) (n int) {
-	if !t.Scheme.Coded() {
-		return len(p.large[t])
+// atLimit reports whether maxVolumes forbids a further volume for large writes. All schemes of a tier count together,
+// but each can have one volume, so that the schemes of one tenant cannot crowd out those of another.
+func (p *planner) atLimit(t Class) bool {
+	if !t.Scheme.Coded() || len(p.large[t]) == 0 {
+		return len(p.large[t]) >= maxVolumes
 	}
+	n := 0
 	for _, other := range p.classesOnDemand() {
 		if other.Tier == t.Tier {
 			n += len(p.large[other])
 		}
 	}
-	return n
+	return n >= maxVolumes
 }
 
 // planCoded returns where new volumes of a coded class go, or nil if there is no place. The best primary is the first

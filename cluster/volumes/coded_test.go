@@ -122,3 +122,15 @@ func TestSealCommand_EndsWhereEnoughMembersReach(t *testing.T) {
 		assert.Len(t, seal.Fenced, len(fenced))
 	}
 }
+
+func TestPlan_EachSchemeGetsOneVolumeWhenOthersHaveReachedTheLimit(t *testing.T) {
+	c := newCodedCluster(t)
+	other := volumes.Action{
+		Kind: volumes.Create, Tier: model.TierCritical, Scheme: model.SchemeOf(3, 1), Large: true,
+		Replicas: []string{"a", "b", "c", "d"},
+	}
+	c.apply(slices.Repeat([]volumes.Action{other}, 256))
+	c.entries[twoPlusTwo] = []string{"a", "c"}
+	_, actions := c.plan()
+	assert.Len(t, slices.DeleteFunc(actions, func(a volumes.Action) bool { return a.Scheme != twoPlusTwo.Scheme }), 1)
+}

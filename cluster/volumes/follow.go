@@ -9,7 +9,7 @@ import (
 )
 
 // maxVolumes limits the open volumes of a lane, because each write looks at all of them. The coded lanes of a tier
-// count together.
+// count together; see atLimit.
 const maxVolumes = 256
 
 // maxOpen returns the most ordinary volumes that a tier has open without load. With one for every four workers, the

@@ -163,7 +163,7 @@ func (p *planner) nearest(node string, plan *tierPlan) []string {
 
 // createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
 func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPlan) *open {
-	if plan == nil || len(old) == 0 && p.countLarge(t) >= maxVolumes || !p.mayPick(Lane{t, true}) {
+	if plan == nil || len(old) == 0 && p.atLimit(t) || !p.mayPick(Lane{t, true}) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
