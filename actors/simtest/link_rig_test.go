@@ -12,6 +12,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/actors/task"
+	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
@@ -46,6 +47,7 @@ type linkParams struct {
 
 	encoding      encodingMix
 	largeReleases bool // modelDir is linked, and the story checks it
+	policies      bool // links obey site.policies
 }
 
 // twoSites is two clusters in one world. The link is added in a, which therefore drives it.
@@ -79,6 +81,7 @@ type site struct {
 	troubled bool                // its nodes have had a fault
 	due      map[*edit]string    // the edits that it must have, and why
 	keyring  siteKeys
+	policies map[string]*policy.Policy
 }
 
 // siteNode holds the components that a process runs in addition to its actors.
@@ -131,10 +134,14 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	s.both.t.Cleanup(c.release)
 	n := &siteNode{coroutines: c, site: s, ctx: timeless{context.Background()}}
 	n.startEdge(h, stepTimeout)
-	n.links = links.New(links.Config{
+	cfg := links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },
-	})
+	}
+	if s.both.params.policies {
+		cfg.Policies = func(context.Context, string) (map[string]*policy.Policy, error) { return s.policies, nil }
+	}
+	n.links = links.New(cfg)
 	s.nodes[h], n.keys.Cluster = n, n.edge
 	h.mover = mover.Config{
 		Edge: n.edge, Asker: c, Repair: rt.Local(messages.RepairPath), RetireKeys: n.keys.RetireUnused,

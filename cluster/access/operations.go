@@ -53,6 +53,7 @@ var (
 	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
 	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target
+	CopyVersion = onObjects(model.ActionRead, s3Get, s3GetTags, s3GetVersion, s3GetVersionTags)
 	CopyTo      = copying(model.ActionWrite, s3Put)
 	Retier      = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put)
 	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3GetVersionTags, s3Put)

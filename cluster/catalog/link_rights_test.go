@@ -149,6 +149,51 @@ func TestLinkRelease_ALinkThatMayNotDeleteRebindsNothing(t *testing.T) {
 	}
 }
 
+func TestLinkRelease_ALinkThatMayNotDeleteMovesABranchButRemovesNone(t *testing.T) {
+	dev := func(m *messages.ChangeRelease) { m.Branch = "dev" }
+	const done, denied = messages.LinkVerdict_LINK_DONE, messages.LinkVerdict_LINK_DENIED
+	for _, head := range []string{"v0", "v2"} { // before and after the old head
+		a, b := releaseRigs(t, false)
+		send := func(name string) messages.LinkVerdict {
+			in := a.unsentRecord(name)
+			in.Undeletable = llm
+			sendFilesOf(in, a, b)
+			return b.verdictOn(in)
+		}
+		a.mustDo(changeRelease(messages.ChangeRelease_TAG, llm, a.published("v1", 10).Name, dev))
+		shipReleases(a, b)
+		a.writerPublishes(llm, head, pushedTo("dev"))
+		assert.Equal(t, denied, send("v1"), "the new head may never arrive")
+		assert.Equal(t, done, send(head))
+		assert.Equal(t, done, send("v1"))
+
+		a.mustDo(changeRelease(messages.ChangeRelease_UNTAG, llm, "", dev))
+		assert.Equal(t, denied, send(head), "a removal")
+		a.mustDo(tagRelease(llm, "v1", "dev", false))
+		assert.Equal(t, denied, send("v1"), "a tag in its place")
+		a.mustDo(untag(llm, "dev"))
+		assert.Equal(t, denied, send(a.published("dev", 30).Name), "a name in its place")
+		assert.Equal(t, head, b.find(llm, "dev").Name)
+
+		shipReleases(a, b)
+		assert.Empty(t, a.fresh(0).Entries, "without the Deny")
+	}
+}
+
+func TestLink_AWalkLearnsNothingOfASuspendedDirectory(t *testing.T) {
+	a, _ := releaseRigs(t, false)
+	a.mustDo(a.put("/m/z", 10))
+	read := func() *messages.LinkPage {
+		page, err := a.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_FILES, Paths: []string{llm}}, 0)
+		require.NoError(t, err)
+		require.Len(t, page.Entries, 1)
+		return page
+	}
+	before := read()
+	a.published("v1", 10)
+	assert.Equal(t, before.Digest, read().Digest)
+}
+
 func TestLinkRelease_APeerCannotKeepALinkBusyUntilItsRemovalIsRepeated(t *testing.T) {
 	for _, removes := range []bool{true, false} {
 		a, b := releaseRigs(t, false)

@@ -1,6 +1,8 @@
 package links
 
 import (
+	"strconv"
+
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
@@ -58,7 +60,13 @@ func (c *State) dequeue(l *End, path string) *messages.LinkPending {
 //
 // A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
 // a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
+//
+// A single withheld entry is a directory that the walk had to skip. See resumeSkipped.
 func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) *messages.CommandResult {
+	if len(found) == 1 && found[0].GetWithheld() && link.IsSkipped(found[0].Path) {
+		c.enqueueCopy(l, found[0].Path, 0, 0)
+		return &messages.CommandResult{Version: e.Index}
+	}
 	if refused := c.checkEntries(l, found); refused != nil {
 		return refused
 	}
@@ -145,7 +153,9 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 		case p == nil:
 			continue
 		case ack.Sent && p.Change == ack.Change:
-			if id := c.queueAfterRelease(e, l, ack.Path, p); id != "" {
+			if link.IsSkipped(ack.Path) {
+				c.resumeSkipped(l, ack.Path, p)
+			} else if id := c.queueAfterRelease(e, l, ack.Path, p); id != "" {
 				c.enqueue(l, ack.Path, p)
 				return stillBusy(e, id, len(acks.Acks)-i)
 			}
@@ -164,4 +174,20 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 		c.enqueue(l, ack.Path, p)
 	}
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// resumeSkipped applies the ack of a skipped directory that the link may list again. The first ack requests a walk, and
+// stores its number in p.Cursor. The directory stays held until that walk has ended and earlier writes have arrived, so
+// the link does not count as complete without its files.
+func (c *State) resumeSkipped(l *End, dir string, p *messages.LinkPending) {
+	walk := l.Row.Report.GetWalk()
+	if awaited, err := strconv.ParseUint(p.Cursor, 10, 64); err != nil {
+		c.requestWalk(l)
+		l.Row.Changes++
+		p.Change, p.Cursor = l.Row.Changes, strconv.FormatUint(l.Row.Terms.Settings.Compares, 10)
+	} else if walk.GetEndedUnixMs() != 0 && walk.Compares >= awaited && c.oldestWrite(l) > p.Change {
+		return
+	}
+	p.Queue, p.Reason = messages.LinkQueue_LINK_HELD, "the directory can be listed again, and is being compared"
+	c.enqueue(l, dir, p)
 }

@@ -150,14 +150,11 @@ func brief(state *messages.LinkEntry) *messages.LinkEntry {
 }
 
 // readLinkedFiles fills half a page with files, so that the differences of two such pages fit into one. Two clusters
-// get the same digest exactly if all these files are link.Equal.
+// get the same digest exactly if all these files are link.Equal. It skips the directories in q.Paths.
 func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
 	var digest table.Multiset
 	for after, size := q.After, 0; ; {
-		path := c.nextLinkedFile(l.Row.Scope, after+"\x00")
-		if record := c.nextLinkedRecord(l.Row.Scope, after+"\x00"); record != "" {
-			path = min(cmp.Or(path, record), record)
-		}
+		path := c.nextLinkedPath(l.Row.Scope, q.Paths, after+"\x00")
 		if path == "" || q.Through != "" && path > q.Through {
 			break
 		}
@@ -173,6 +170,21 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 	}
 	if page.Digest = digest.Bytes(); bytes.Equal(page.Digest, q.Digest) {
 		page.Entries = nil
+	}
+}
+
+// nextLinkedPath returns the first path of a file or a record that is at least from and not suspended, or "".
+func (c *State) nextLinkedPath(scope *messages.LinkScope, suspended link.Suspended, from string) string {
+	for {
+		path := c.nextLinkedFile(scope, from)
+		if record := c.nextLinkedRecord(scope, from); record != "" {
+			path = min(cmp.Or(path, record), record)
+		}
+		prefix := suspended.PrefixOf(path)
+		if !strings.HasSuffix(prefix, "/") {
+			return path
+		}
+		from = pastDirectory(prefix)
 	}
 }
 

@@ -14,15 +14,30 @@ func (c *State) Rebinds(tenant string, r *messages.Release) bool {
 }
 
 // NeedsDelete reports whether storing a record from a link needs the right to delete the releases of a directory, which
-// may be empty. It does if it rebinds a ref, removes a tag or clears keep.
+// may be empty. It does if it rebinds a ref, removes a tag or a branch, or clears keep.
 func (c *State) NeedsDelete(tenant string, r *messages.Release, dir string) bool {
 	if dir == "" {
 		return false
 	}
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
 	removed := func(tag string) bool { return !slices.Contains(r.Tags, tag) }
-	return dir == r.Directory && (old.GetKeep() && !r.Keep || slices.ContainsFunc(old.GetTags(), removed)) ||
-		c.rebinds(tenant, r, func(string) string { return dir })
+	ended := func(branch string) bool { return c.endsBranch(tenant, r, branch) }
+	if dir == r.Directory && (old.GetKeep() && !r.Keep || slices.ContainsFunc(old.GetTags(), removed) ||
+		slices.ContainsFunc(old.GetBranches(), ended)) {
+		return true
+	}
+	return c.rebinds(tenant, r, func(string) string { return dir })
+}
+
+// endsBranch reports whether a record from a link would leave a branch of its release without a head. A move does not,
+// once the record of the new head has arrived.
+func (c *State) endsBranch(tenant string, r *messages.Release, branch string) bool {
+	if slices.Contains(r.Branches, branch) || c.tagOwner(tenant, r.Directory, branch) != r.Name {
+		return false
+	}
+	others := setMember(c.Tagged(tenant, r.Directory, branch), r.Name, false)
+	return len(others) == 0 || slices.Contains(r.Tags, branch) ||
+		!slices.Contains(c.NamedRelease(tenant, r.Directory, others[len(others)-1]).GetBranches(), branch)
 }
 
 func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref string) string) bool {
@@ -35,6 +50,10 @@ func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref
 		meant := c.NamedRelease(tenant, r.Directory, ref)
 		if meant == nil {
 			meant = c.NamedRelease(tenant, r.Directory, c.tagOwner(tenant, r.Directory, ref))
+		}
+		fixed := ref == r.Name || slices.Contains(r.Tags, ref) && !slices.Contains(known.GetTags(), ref)
+		if fixed && m.Undeletable == r.Directory && slices.Contains(meant.GetBranches(), ref) && meant.Name != r.Name {
+			return true // it would hide a branch, which has no binding
 		}
 		unchanged := meant.GetId() == r.Id || slices.Contains(known.GetTags(), ref)
 		if slices.Contains(r.Branches, ref) { // anybody can move it, so it must not take the place of a tag

@@ -67,15 +67,15 @@ func (l *lane) run(ctx context.Context) error {
 
 // pass sends the queue, oldest first, and reports whether it had anything.
 func (l *lane) pass(ctx context.Context) (found bool, err error) {
-	for after := ""; ; found = true {
+	for after := ""; ; {
 		page, err := l.from.query(ctx, &messages.LinkQuery{
 			Of: messages.LinkQuery_QUEUE, Queue: l.queue, After: after, MostBytes: pagePieces * l.pieceBytes(),
 		})
-		if err != nil || len(page.Entries) == 0 {
-			return found, err
+		if err == nil && len(page.Entries) > 0 { // a page of suspended paths is empty, but need not be the last
+			found, err = true, l.sendPage(ctx, page)
 		}
-		if err := l.sendPage(ctx, page); err != nil || page.Next == "" {
-			return true, err
+		if err != nil || page.Next == "" {
+			return found, err
 		}
 		if l.queue == messages.LinkQueue_LINK_HELD { // other queues drop their entries once they are acknowledged
 			after = page.Next

@@ -8,12 +8,13 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
+	"tiercel/cluster/link"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
 const (
-	readDenied   = "a bucket policy of the sending cluster denies reading it"
+	readDenied   = "a bucket policy of the sending cluster denies reading it or its tags"
 	changeDenied = "a bucket policy of the receiving cluster denies this change"
 )
 
@@ -26,8 +27,9 @@ func WithCaller(ctx context.Context, principal string) context.Context {
 
 // denials applies the Deny statements of this cluster's bucket policies to one call.
 type denials struct {
-	policies map[string]*policy.Policy
-	names    []string
+	policies  map[string]*policy.Policy
+	names     []string
+	suspended link.Suspended
 }
 
 func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (d denials, err error) {
@@ -38,19 +40,27 @@ func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (d denials
 	if s.cfg.Policies != nil {
 		d.policies, err = s.cfg.Policies(ctx, ref.Tenant)
 	}
+	if err != nil || len(d.policies) == 0 {
+		return d, err
+	}
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, &messages.LinkQuery{Of: messages.LinkQuery_PATHS}, false)
+	if err == nil {
+		d.suspended = d.unlistable(page.Link.Scope)
+	}
 	return d, err
 }
 
 func (d denials) deny(op *access.Operation, path string) bool {
-	return len(d.policies) > 0 && path != "" && access.DeniesLink(d.policies, d.names, op, release.UserPath(path))
+	return len(d.policies) > 0 && path != "" &&
+		(d.suspended.Has(path) || access.DeniesLink(d.policies, d.names, op, release.UserPath(path)))
 }
 
-// denyRead reports whether the content at a path must stay in this cluster.
+// denyRead reports whether the file at a path must stay in this cluster. Like a copy, it would take its tags along.
 func (d denials) denyRead(path string) bool {
 	if _, inRelease := release.Parse(path); inRelease {
-		return d.deny(access.ReadVersion, path)
+		return d.deny(access.CopyVersion, path)
 	}
-	return d.deny(access.Read, path)
+	return d.deny(access.CopyFrom, path)
 }
 
 // denyChange reports whether an entry of the other cluster must not be applied.
@@ -64,7 +74,9 @@ func (d denials) denyChange(e *messages.LinkEntry) bool {
 		return d.deny(access.Activate, place.Directory)
 	case record:
 		return d.deny(access.Destroy, place.Directory)
-	case e.GetRow().GetPublic() && d.deny(access.WritePublic, e.Path):
+	case e.GetRow().GetPublic() && d.deny(access.WritePublic, e.Path),
+		e.GetRow().GetLock().GetMode() != 0 && d.deny(access.SetRetention, e.Path),
+		e.GetRow().GetLock().GetLegalHold() && d.deny(access.SetLegalHold, e.Path):
 		return true
 	case e.GetRow() != nil:
 		return d.deny(access.Write, e.Path)
@@ -78,19 +90,33 @@ func (d denials) undeletable(e *messages.LinkEntry) string {
 	return release.DeepestDenied(place.Directory, func(dir string) bool { return d.deny(access.Destroy, dir) })
 }
 
-// query answers a driver's query, without the attributes of files and releases that the link may not read.
+// query answers a driver's query. It leaves out the paths that the link may not list, and the attributes of files and
+// releases that it may not read.
 func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.LinkQuery) (*messages.LinkPage, error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)
-	if of := q.GetOf(); err != nil || len(page.GetEntries()) == 0 ||
-		of == messages.LinkQuery_PATHS || of == messages.LinkQuery_FILES || of == messages.LinkQuery_MISSING {
-		return page, err // these have no attributes
+	if q.GetOf() == messages.LinkQuery_FILES {
+		return s.queryFiles(ctx, ref, q)
 	}
-	d, err := s.denials(ctx, ref)
-	if err != nil || len(d.policies) == 0 {
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)
+	if err != nil || len(page.GetEntries()) == 0 && page.GetNext() == "" ||
+		q.GetOf() == messages.LinkQuery_MISSING { // the other cluster has offered those
 		return page, err
 	}
-	page = proto.CloneOf(page)
+	d, err := s.denials(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	page = &messages.LinkPage{Link: page.Link, Site: page.Site, Next: page.Next, Entries: slices.Clone(page.Entries)}
+	if err := s.hideSuspended(ctx, ref, d, q, page); err != nil || len(d.policies) == 0 {
+		return page, err
+	}
 	for i, e := range page.Entries {
+		if d.deny(access.List, e.Pending.GetMovedFrom()) {
+			e = proto.CloneOf(e)
+			page.Entries[i], e.Pending.MovedFrom, e.MovedStamp = e, "", nil
+		}
+		if q.Of == messages.LinkQuery_PATHS { // it has no more than a listing
+			continue
+		}
 		if denied, err := s.unreadable(ctx, ref, d, e); err != nil {
 			return nil, err
 		} else if denied {
@@ -106,7 +132,7 @@ func (s *Service) unreadable(
 	ctx context.Context, ref *messages.LinkRef, d denials, e *messages.LinkEntry,
 ) (bool, error) {
 	denied := func(f *messages.LinkEntry) bool { return f.Row != nil && d.denyRead(f.Path) }
-	if place, _ := release.Parse(e.Path); e.Release == nil || !d.deny(access.ReadVersion, place.Directory) {
+	if place, _ := release.Parse(e.Path); e.Release == nil || !d.deny(access.CopyVersion, place.Directory) {
 		return denied(e), nil
 	}
 	for after, more := "", true; more; more = after != "" {

@@ -79,6 +79,9 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if err != nil {
 		return nil, err
 	}
+	if err := s.dropSuspended(ctx, change); err != nil {
+		return nil, err
+	}
 	withheld, err := s.withhold(ctx, ref, change.GetOffer())
 	if errors.Is(err, errHashing) {
 		return busy, nil

@@ -104,7 +104,11 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 	var found [2][]*messages.LinkEntry
 	for p, path := range paths {
 		before, pair := reads[0].Entries[p], [2]*messages.LinkEntry{reads[2].Entries[p], reads[1].Entries[p]}
-		if link.Equal(pair[0], pair[1]) {
+		// A cluster holds the directory of a withheld path. A switch waits only for the source, so that must queue
+		// the files that a target withholds.
+		skipped := pair[0].GetWithheld() && link.Writable(reads[2].Link) ||
+			pair[1].GetWithheld() && link.Writable(reads[1].Link)
+		if skipped || link.Equal(pair[0], pair[1]) {
 			continue
 		}
 		if i := slices.IndexFunc(pair[:], (*messages.LinkEntry).GetEvicted); i >= 0 &&
