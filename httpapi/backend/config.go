@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -92,6 +93,8 @@ type Config struct {
 	// MaxConnectionsPerIP bounds the connections of one address (IPv6: one /64) that have never authenticated, also by
 	// eviction. Default 1,024.
 	MaxConnectionsPerIP int
+	// Balancers are the addresses that may name another client with the PROXY protocol. Default: none.
+	Balancers []netip.Prefix
 	// MaxRequests is the number of request slots that the tenants share (admission.Gate). Default 2,048, or three
 	// quarters of MaxConnections if that is less, so that a connection can always be evicted.
 	MaxRequests int

@@ -32,7 +32,10 @@ import (
 type Conn struct {
 	net.Conn
 	owner  *Listener
-	source Source
+	source Source // guarded by owner.mu
+
+	balancer *balancerConn               // nil unless the socket's peer is a load balancer
+	client   atomic.Pointer[net.TCPAddr] // from its PROXY header
 
 	Session admission.Session
 	known   bool // it has authenticated; used by the goroutine of its requests
@@ -117,8 +120,12 @@ func (c *Conn) BeginResponse() {
 }
 
 func (c *Conn) Read(p []byte) (int, error) {
+	from := c.Conn
+	if c.balancer != nil {
+		from = c.balancer
+	}
 	if !c.pacing {
-		n, err := c.Conn.Read(p)
+		n, err := from.Read(p)
 		c.received(n, err)
 		return n, err
 	}
@@ -136,7 +143,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 		c.armed = true
-		n, err := c.Conn.Read(p)
+		n, err := from.Read(p)
 		c.received(n, err)
 		c.owner.Windows.received(c.Conn, &c.inflow, n)
 		// Bytes of this read are not parsed yet, and may be a large piece.

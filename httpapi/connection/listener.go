@@ -92,26 +92,39 @@ func passes(err error) bool {
 
 // Admit registers c. It returns nil if there is no room for it.
 func (l *Listener) Admit(c net.Conn) *Conn {
-	key, now := SourceOf(c.RemoteAddr()), time.Now()
+	wrapped, now := &Conn{Conn: c, owner: l}, time.Now()
+	if l.isBalancer(c.RemoteAddr()) {
+		wrapped.balancer = &balancerConn{Conn: c, identified: wrapped.identified}
+	} else {
+		wrapped.source = SourceOf(c.RemoteAddr())
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.unknown[key]) >= l.limits.MaxConnectionsPerIP {
-		l.evict(l.unknown[key], now)
-	}
+	l.makeRoomFor(wrapped.source)
 	if len(l.open) >= l.limits.MaxConnections && !l.evict(l.open, now) {
 		return nil
 	}
-	wrapped := &Conn{Conn: c, owner: l, source: key}
 	wrapped.Session.Open(c, now)
 	l.open[wrapped] = struct{}{}
 	l.Opened.Add(1)
-	if key.Addr.IsValid() {
-		if l.unknown[key] == nil {
-			l.unknown[key] = make(connSet)
-		}
-		l.unknown[key][wrapped] = struct{}{}
-	}
+	l.addUnknown(wrapped)
 	return wrapped
+}
+
+// makeRoomFor evicts a connection of a source that is at its limit.
+func (l *Listener) makeRoomFor(s Source) {
+	if len(l.unknown[s]) >= l.limits.MaxConnectionsPerIP {
+		l.evict(l.unknown[s], time.Now())
+	}
+}
+
+func (l *Listener) addUnknown(c *Conn) {
+	if c.source.Addr.IsValid() {
+		if l.unknown[c.source] == nil {
+			l.unknown[c.source] = make(connSet)
+		}
+		l.unknown[c.source][c] = struct{}{}
+	}
 }
 
 // evictionSample is how many evictable connections are compared. It bounds the cost of a flood of connections.
@@ -166,8 +179,11 @@ func (l *Listener) refuseConn(c net.Conn) {
 		stray := &Conn{Conn: c, owner: l}
 		defer stray.Close()
 		to := c
+		if l.isBalancer(c.RemoteAddr()) {
+			to = &balancerConn{Conn: c, identified: stray.identified}
+		}
 		if l.limits.TLS != nil {
-			to = tls.Server(c, l.limits.TLS)
+			to = tls.Server(to, l.limits.TLS)
 		}
 		// Set the read deadline, too: TLS waits for the client's hello.
 		if c.SetDeadline(time.Now().Add(l.limits.LingerTimeout)) == nil {

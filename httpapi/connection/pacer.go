@@ -56,7 +56,7 @@ func (d *download) release() {
 // track adds a connection that writes a download, unless its client is on this host. p may be nil.
 func (p *Pacer) track(c *Conn) {
 	c.downloading.Store(true)
-	if p == nil || c.tracked.Swap(true) || onSameHost(c) {
+	if p == nil || c.tracked.Swap(true) || onSameHost(c.Conn) {
 		return
 	}
 	d := &download{conn: c, delivered: sendStateOf(c.Conn).delivered}

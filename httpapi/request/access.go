@@ -101,7 +101,7 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 		}
 	}
 	if err == nil && who.Source == model.SourceNode {
-		if from := c.HTTP.RemoteIP(); !from.IsLoopback() && !from.Equal(c.HTTP.LocalIP()) {
+		if from := c.HTTP.RemoteIP(); c.conn.Relayed() || !from.IsLoopback() && !from.Equal(c.HTTP.LocalIP()) {
 			err = model.Errorf(model.CodeUnauthenticated, op, "the local token is valid only on the node's machine; "+
 				"create a token there with 'tiercel access token create'")
 		}

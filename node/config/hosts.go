@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
 	"regexp"
 	"strings"
 )
@@ -15,6 +16,24 @@ func parseHosts(dst *[]string, v string) error {
 			return fmt.Errorf("%q is not a DNS name, *.DOMAIN or *; write it without a scheme or a port", name)
 		}
 		*dst = append(*dst, name)
+	}
+	return nil
+}
+
+func parseBalancers(dst *[]netip.Prefix, v string) error {
+	*dst = nil
+	for text := range strings.FieldsSeq(strings.ReplaceAll(v, ",", " ")) {
+		network, _ := netip.ParsePrefix(text)
+		if ip, err := netip.ParseAddr(text); err == nil {
+			network = netip.PrefixFrom(ip, ip.BitLen())
+		}
+		switch {
+		case !network.IsValid() || network.Addr().Is4In6():
+			return fmt.Errorf("%q is not an address such as 10.0.0.9, or a network such as 10.0.1.0/28", text)
+		case network.Bits() == 0:
+			return fmt.Errorf("%s would let every client choose its address; list only the load balancers", text)
+		}
+		*dst = append(*dst, network)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,10 +44,11 @@ type Server struct {
 	Failover                bool          // allow several voters; used only when bootstrapping
 
 	LogLevel     slog.Level
-	LogFormat    string   // text, json
-	Pprof        string   // host:port on loopback; empty: off
-	Insecure     bool     // listen beyond loopback without authentication and TLS
-	AllowedHosts []string // DNS names under which a node without tokens answers; see Hosts
+	LogFormat    string         // text, json
+	Pprof        string         // host:port on loopback; empty: off
+	Insecure     bool           // listen beyond loopback without authentication and TLS
+	AllowedHosts []string       // DNS names under which a node without tokens answers; see Hosts
+	Balancers    []netip.Prefix // may send a PROXY header
 	Traces       Traces
 	Audit        Audit
 	Hub          mirror.Settings
@@ -278,6 +280,9 @@ var settings = []setting{
 		usage: "`NAME,…` additional host names that a node without --auth-tokens accepts; *.DOMAIN for subdomains, " +
 			"* for all",
 		parse: func(s *Server, v string) error { return parseHosts(&s.AllowedHosts, v) }},
+	{name: "proxy-protocol-from",
+		usage: "`ADDRESS,…` IP addresses or networks of load balancers that name each client with PROXY protocol v2",
+		parse: func(s *Server, v string) error { return parseBalancers(&s.Balancers, v) }},
 	{name: "insecure", value: "false", boolean: true,
 		usage: "allow listening beyond loopback without authentication and TLS",
 		parse: func(s *Server, v string) error { return parseBool(&s.Insecure, v) }},

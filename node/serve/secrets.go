@@ -173,7 +173,7 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 		cfg.Authority = s.secrets.managed
 		cfg.TokensReady = func() error { return errors.Join(s.secrets.managed.Ready(), s.identity.Ready()) }
 	}
-	cfg.Hosts = s.cfg.Hosts()
+	cfg.Hosts, cfg.Balancers = s.cfg.Hosts(), s.cfg.Balancers
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
 	cfg.Watched, cfg.SearchAudit, cfg.AdmitAudit = s.watched, s.searchAudit, s.secrets.audit.Admit
 	return cfg

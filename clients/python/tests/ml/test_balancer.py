@@ -52,6 +52,7 @@ class Site:
         (folder / "license").write_text(run(rig.BINARY, "license", "issue", "--level", "enterprise"))
         flags = ["--secure", "--license", str(folder / "license")]
         for host in "abc":
+            flags += ["--proxy-protocol-from", "127.0.0.1"]  # also the address of the direct calls of admin
             self.nodes.append(rig.Node("--host", host, "--s3", "127.0.0.1:0", "--tls-names", FRONT, *flags))
             stack.callback(self.nodes[-1].close)
             flags = self.admin("access join-token create").split()[2:]
@@ -72,6 +73,8 @@ class Site:
         text = re.sub(r"(user|group) haproxy", "", text).replace("/etc/haproxy/tiercel-ca.crt", self.ca)
         for number, node in enumerate(self.nodes, 1):
             text = text.replace(f"10.0.0.{number}:8880", node.http).replace(f"10.0.0.{number}:8890", node.s3)
+        # Nodes ignore a loopback address in a header, so HAProxy sees 127.0.0.N as 192.0.2.N.
+        text = text.replace("bind :", "tcp-request connection set-src src,regsub(127.0.0,192.0.2)\n    bind :")
         (self.folder / "haproxy.cfg").write_text(text.replace("bind :", f"bind {FRONT}:1"))
         self.api, self.s3 = f"https://{FRONT}:18880", f"https://{FRONT}:18890"
         proxy = stack.enter_context(subprocess.Popen(["/usr/sbin/haproxy", "-f", self.folder / "haproxy.cfg"]))
@@ -97,6 +100,16 @@ class Site:
         run(rig.BINARY, "get", "/models/acme/lfs/weights.bin", "copy", env=env, cwd=self.folder)
         assert (self.folder / "copy").read_bytes() == content
 
+    def s3_client(self, key):
+        return boto3.client(
+            "s3",
+            endpoint_url=self.s3,
+            verify=self.ca,
+            aws_access_key_id=key["access_key"],
+            aws_secret_access_key=key["secret_key"],
+            config=botocore.config.Config(signature_version="s3v4"),
+        )
+
     def tls(self):
         return ssl.create_default_context(cafile=self.ca)
 
@@ -109,16 +122,27 @@ def site(tmp_path, monkeypatch):
         yield Site(stack, tmp_path)
 
 
+def test_policies_and_the_audit_log_see_the_client_behind_haproxy(site):
+    def get(url, source, **headers):
+        with httpx.Client(transport=httpx.HTTPTransport(verify=site.tls(), local_address=source)) as http:
+            return http.get(url, headers=headers, timeout=None).status_code
+
+    s3 = site.s3_client(json.loads(site.admin("access key create owner --role admin -o json")))
+    s3.create_bucket(Bucket="data")
+    s3.put_object(Bucket="data", Key="a", Body=b"a")
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::data/*"}
+    deny["Condition"] = {"NotIpAddress": {"aws:SourceIp": "192.0.2.7/32"}}
+    s3.put_bucket_policy(Bucket="data", Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+    url = site.s3_client(site.key).generate_presigned_url("get_object", {"Bucket": "data", "Key": "a"})
+    wait_for(lambda: get(url, "127.0.0.8") == 403)
+    assert get(url, "127.0.0.7") == 200
+    assert get(site.api + "/api/v1/storage/files/a", "127.0.0.9", Authorization="Bearer wrong") == 401
+    wait_for(lambda: {"192.0.2.8", "192.0.2.9"} <= set(re.findall(r"[\d.]+", site.admin("audit -o json"))))
+
+
 def test_clients_work_through_haproxy_while_the_master_dies(site):
     site.use_hub_and_command_line()
-    s3 = boto3.client(
-        "s3",
-        endpoint_url=site.s3,
-        verify=site.ca,
-        aws_access_key_id=site.key["access_key"],
-        aws_secret_access_key=site.key["secret_key"],
-        config=botocore.config.Config(signature_version="s3v4"),
-    )
+    s3 = site.s3_client(site.key)
     s3.create_bucket(Bucket="data")
     odd = {"Bucket": "data", "Key": "a b+c%2F/ü?.bin"}  # a proxy that normalizes it would break the signature
     content = site.new_file(160 * MIB)
