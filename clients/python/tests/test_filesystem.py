@@ -59,6 +59,17 @@ class Reading(Case):
                 self.fs.get(self.d + "/", local, recursive=True, callback=plant)
             self.assertEqual(os.listdir(outside), [])
 
+    def test_get_rejects_names_that_would_be_one_file(self) -> None:
+        def in_any_case(path) -> bool:
+            return path.name.lower() in map(str.lower, os.listdir(path.parent))
+
+        self.write("README", "readme")
+        with tempfile.TemporaryDirectory() as local:
+            with mock.patch("os.path.lexists", in_any_case), self.assertRaisesRegex(tiercel.Conflict, "one file"):
+                self.fs.get(self.d + "/", local + "/new", recursive=True)
+            self.fs.get(self.d + "/", local, recursive=True)
+            self.assertEqual(sorted(os.listdir(local)), ["README", "readme"])
+
     def test_directories_and_files(self) -> None:
         fs, d = self.fs, self.d
         self.write("a/b.csv", "c.csv")

@@ -13,7 +13,6 @@ import json
 import os
 import sys
 import threading
-import unicodedata
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path, PurePath
 from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Optional
@@ -21,7 +20,7 @@ from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Optional
 from . import _download, _manifest
 from ._calls import Calls
 from ._manifest import Entry
-from ._root import Root
+from ._root import Root, check_spellings
 from .errors import Conflict, InvalidArgument
 from .types import Release
 
@@ -32,7 +31,7 @@ PARTS, RECORD = STATE + "/parts", STATE + "/files"
 def checkout(calls: Calls, release: Release, local: str, threads: Optional[int]) -> None:
     files = _list(calls, release)
     with contextlib.closing(Root(local)) as root, _locked(root), _locked_against_cli(root.path):
-        _check_spellings(root, files)
+        check_spellings(files, lambda _: (root.path / STATE.upper()).exists())
         written = set()
         with contextlib.suppress(FileNotFoundError), root.open(RECORD, "r") as record:
             written = set(json.load(record))
@@ -75,17 +74,6 @@ def _list(calls: Calls, release: Release) -> Dict[str, Entry]:
             raise InvalidArgument(f"{release.directory}{name} cannot be a local path; read it with get(…, release=)")
     # A downloaded directory may have been published again, with our own bookkeeping in it.
     return {name: entry for name, entry in files.items() if PurePath(name).parts[0] != STATE}
-
-
-def _check_spellings(root: Root, names: Iterable[str]) -> None:
-    """Rejects names that would be one file, as on the default file systems of macOS and Windows."""
-    if not (root.path / STATE.upper()).exists():
-        return
-    first: Dict[str, str] = {}
-    for name in names:
-        other = first.setdefault(unicodedata.normalize("NFD", name).upper().lower(), name)
-        if other != name:
-            raise Conflict(f"{other} and {name} would be one file in {root.path}; use a file system that respects case")
 
 
 class _Fetch:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import os
+import tempfile
+import unicodedata
 from pathlib import Path
-from typing import Any, Iterator, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, Iterator, Optional, Tuple
 
 from .errors import Conflict
 
@@ -81,6 +83,22 @@ class Root(Paths):
                     at = os.open(step, _DIRECTORY | _NO_FOLLOW, dir_fd=at)
                     opened.callback(os.close, at)
             yield str(self.path / name) if at is None else Path(name).name, at
+
+
+def check_spellings(names: Iterable[str], ignores_case_at: Callable[[str], bool]) -> None:
+    """Rejects names that would be one file, as on the default file systems of macOS and Windows."""
+    first: Dict[str, str] = {}
+    for name in names:
+        other = first.setdefault(unicodedata.normalize("NFD", name).upper().lower(), name)
+        if other != name and ignores_case_at(name):
+            raise Conflict(f"{other} and {name} would be one file; download to a file system that respects case")
+
+
+def ignores_case(path: str) -> bool:
+    """Tests the nearest existing directory at or above an absolute path, with a temporary file."""
+    directory = next(p for p in (Path(path), *Path(path).parents) if p.is_dir())
+    with tempfile.NamedTemporaryFile(prefix=".tiercel-", dir=directory) as probe:
+        return os.path.lexists(directory / Path(probe.name).name.upper())
 
 
 def _reject_link(path: Path) -> None:

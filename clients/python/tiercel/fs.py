@@ -25,7 +25,7 @@ from ._fs_local import Sources, check_sources
 from ._fs_paths import Pair, goes_inside, is_list, pairs, relative_to, select
 from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree, VerifiedTree
-from ._root import Paths, Root
+from ._root import Paths, Root, check_spellings, ignores_case
 from .aio import AsyncFile
 from .client import Client
 from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied, TooLarge
@@ -199,6 +199,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
         tree = VerifiedTree.of(fs)
         found = pairs(tree, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
         local, root = Paths(), "" if is_list(lpath) else LocalFileSystem._strip_protocol(lpath)
+        check_spellings((p.target for p in found if not p.is_directory), lambda name: ignores_case(root or name))
         if root and any(p.target != root.rstrip("/") for p in found):  # otherwise the user has named each target
             found, local = relative_to(root, found), Root(root)
         # The files of a release that an id names are installed only when all are verified.
