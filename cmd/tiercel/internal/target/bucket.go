@@ -117,7 +117,7 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	})
 }
 
-// RetainLike implements Locker. A service shows no lock to a credential without the right to read it.
+// RetainLike implements Locker.
 func (b *bucket) RetainLike(ctx context.Context, model string, names []string) error {
 	mode, until, err := b.retention(ctx, model)
 	if err != nil || until.IsZero() {
@@ -148,6 +148,18 @@ func (b *bucket) retention(ctx context.Context, name string) (mode minio.Retenti
 		info, err := b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{})
 		mode = minio.RetentionMode(info.Metadata.Get("X-Amz-Object-Lock-Mode"))
 		until, _ = time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date"))
+		if err != nil || !until.IsZero() || cmp.Or(info.VersionID, "null") == "null" { // only versions have locks
+			return err
+		}
+		// A service omits those headers if the credential may not read them. Only this request shows the difference.
+		hasMode, hasUntil, err := b.client.GetObjectRetention(ctx, b.name, b.prefix+name, "")
+		if hasMode != nil && hasUntil != nil {
+			mode, until = *hasMode, *hasUntil
+		}
+		switch minio.ToErrorResponse(err).StatusCode {
+		case http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented:
+			return nil // the object, the bucket or the service has no lock
+		}
 		return err
 	})
 	return mode, until, err

@@ -28,7 +28,8 @@ type Target interface {
 
 // Locker is a Target that may have object lock.
 type Locker interface {
-	// RetainLike locks objects for at least as long as the object model. It does nothing if that has no retention.
+	// RetainLike locks objects for at least as long as the object model. It does nothing if that has no retention,
+	// and fails if it may not find out.
 	RetainLike(ctx context.Context, model string, names []string) error
 }
 
