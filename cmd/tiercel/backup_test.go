@@ -44,6 +44,14 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	expect("restore --from ~/t --prefix /d --into /e --at "+first, cli.ExitDone, "restored 1 file")
 	assert.Equal(t, "first", c.must("get", "/e/a", "-"))
 
+	require.NoError(t, os.WriteFile(dir+"/key", []byte(strings.Repeat("k", 32)), 0o600))
+	expect("create --to ~/signed --signing-key ~/key", cli.ExitDone, "2 files")
+	expect("verify --from ~/signed --signing-key ~/key", cli.ExitDone, "no damage")
+	expect("restore --from ~/signed --signing-key=", cli.ExitUsage, "must name a file")
+	for _, verb := range []string{"ls", "verify", "restore", "extract ~/out", "prune --keep-last 1"} {
+		expect(verb+" --from ~/t --signing-key ~/key", cli.ExitFailed, "not signed")
+	}
+
 	c.environ = []string{"TIERCEL_SERVER=127.0.0.1:1"} // the other commands need no cluster
 	expect("extract --from ~/t --prefix /d ~/out --at "+first, cli.ExitDone, "extracted 1 file (5 B)")
 	expect("extract --from ~/t --prefix /d ~/out", cli.ExitFailed, "a different file exists")

@@ -113,7 +113,8 @@ func (c *creating) extendLocks(ctx context.Context) error {
 	}
 	if err := locker.RetainLike(ctx, backupsDir+"/"+c.Id, names); err != nil {
 		return fmt.Errorf("the backup %s is stored, but the object lock of its packs was not extended: %w; "+
-			"allow s3:PutObjectRetention (in Tiercel: configure), and run the backup again", c.Id, err)
+			"allow s3:GetObjectRetention and, with object lock, s3:PutObjectRetention (in Tiercel: configure), "+
+			"and run the backup again", c.Id, err)
 	}
 	return nil
 }
@@ -132,11 +133,14 @@ func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
 	return recipients, salted([]byte("tiercel backup salt\n"), []byte(text)), nil
 }
 
-// claim checks that the target has only backups of this cluster, for these recipients.
+// claim checks that the target has only backups of this cluster, for these recipients and this signing key.
 func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest) error {
 	own := &messages.BackupOwner{ClusterId: c.ClusterId}
 	if c.Encrypted {
 		own.Recipients = salted(c.contents.Salt, []byte("recipients"))
+	}
+	if c.SigningKey != nil {
+		own.Recipients = mac(c.SigningKey, append([]byte(ownerDir), own.Recipients...))
 	}
 	objects, err := c.list(ctx, ownerDir, idPattern)
 	if err != nil {
@@ -157,7 +161,7 @@ func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest
 			"Give each cluster a separate directory or prefix", c.Name, cluster, c.ClusterId)
 	case owner != nil && !proto.Equal(owner, own), len(earlier) > 0 && earlier[0].Encrypted != c.Encrypted:
 		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or without "+
-			"one; use --recipient exactly as for the first of them, or use a new target", c.Name)
+			"one; use --recipient and --signing-key exactly as for the first of them, or use a new target", c.Name)
 	case owner == nil:
 		if last := c.export.cluster.LastBackup; last.GetTarget() == c.Name && len(earlier) == 0 {
 			c.Note("warning: %s is empty, although the backup %s went there; is it mounted?", c.Name, last.Id)

@@ -142,7 +142,7 @@ func FuzzDecodeLeaf(f *testing.F) {
 }
 
 func FuzzDecodeObject(f *testing.F) {
-	seed, err := encodeObject(&messages.BackupManifest{Id: "id", Packs: map[string]uint64{forgedPack: 1}})
+	seed, err := encodeObject(&messages.BackupManifest{Id: "id", Packs: map[string]uint64{forgedPack: 1}}, nil)
 	require.NoError(f, err)
 	f.Add(seed[:len(seed)-sha256.Size], uint(headerBytes+2))
 	f.Fuzz(func(t *testing.T, data []byte, flip uint) {
@@ -150,9 +150,10 @@ func FuzzDecodeObject(f *testing.F) {
 			&messages.BackupManifest{}, &messages.BackupOwner{}, &messages.PackIndex{}, &messages.PackList{},
 		} {
 			summed := slices.Concat(data, salted(nil, data))
-			_, _ = decodeObject("x", data, m), decodeObject("x", summed, m)
+			_, _ = decodeObject("x", data, m, nil), decodeObject("x", summed, m, nil)
+			require.ErrorIs(t, decodeObject("x", summed, m, []byte("key")), target.ErrUnreadable)
 			summed[flip%uint(len(summed))] ^= 1
-			require.ErrorIs(t, decodeObject("x", summed, m), target.ErrUnreadable)
+			require.ErrorIs(t, decodeObject("x", summed, m, nil), target.ErrUnreadable)
 		}
 	})
 }

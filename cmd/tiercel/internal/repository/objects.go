@@ -31,17 +31,22 @@ func isDamage(err error) bool { return errors.Is(err, target.ErrUnreadable) }
 
 func damage(name string) error { return fmt.Errorf("%s is %w", name, target.ErrUnreadable) }
 
-func encodeObject(m proto.Message) ([]byte, error) {
+// encodeObject signs the object, unless key is nil.
+func encodeObject(m proto.Message, key []byte) ([]byte, error) {
 	header := binary.BigEndian.AppendUint32([]byte(magic), model.BackupFormat.Oldest)
 	data, err := proto.MarshalOptions{}.MarshalAppend(header, m)
+	if key != nil {
+		data = append(data, signature(key, data)...)
+	}
 	sum := sha256.Sum256(data)
 	return append(data, sum[:]...), err
 }
 
-func decodeObject(name string, data []byte, m proto.Message) error {
+// decodeObject treats an object without the signature of key as damaged, unless key is nil.
+func decodeObject(name string, data []byte, m proto.Message, key []byte) error {
 	end := len(data) - sha256.Size
 	if end < headerBytes || string(data[:len(magic)]) != magic ||
-		sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
+		sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) || key != nil && !isSignedBy(key, data[:end]) {
 		return damage(name)
 	}
 	if err := model.BackupFormat.Check("backup", name, binary.BigEndian.Uint32(data[len(magic):])); err != nil {
@@ -61,7 +66,7 @@ func (r *Repository) get(ctx context.Context, o target.Object, m proto.Message) 
 	if err := r.read(ctx, o.Name, data, 0); err != nil {
 		return err
 	}
-	return decodeObject(o.Name, data, m)
+	return decodeObject(o.Name, data, m, r.keyFor(o.Name))
 }
 
 func (r *Repository) read(ctx context.Context, name string, buf []byte, offset uint64) error {
@@ -73,7 +78,7 @@ func (r *Repository) read(ctx context.Context, name string, buf []byte, offset u
 }
 
 func (r *Repository) put(ctx context.Context, dir, name string, m proto.Message) error {
-	data, err := encodeObject(m)
+	data, err := encodeObject(m, r.keyFor(dir+"/"+name))
 	if err == nil && len(data) > maxObjectBytes {
 		err = invalid("%s/%s would be too large; make several backups with --prefix or --tenant", dir, name)
 	}

@@ -126,8 +126,8 @@ func (r *Repository) allManifests(ctx context.Context) ([]*messages.BackupManife
 	switch {
 	case err != nil:
 	case len(damaged) > 0:
-		err = model.Errorf(model.CodeCorrupt, "", "%s/%s in %s is damaged, so it is unknown which packs it needs; "+
-			"repair or delete that object, and prune again", backupsDir, damaged[0], r.Name)
+		err = model.Errorf(model.CodeCorrupt, "", "%s/%s in %s is %s, so it is unknown which packs it needs; "+
+			"repair or delete that object, and prune again", backupsDir, damaged[0], r.Name, r.Rejection())
 	case len(all) == 0:
 		err = model.Errorf(model.CodeNotFound, "", "%s has no backup", r.Name)
 	}

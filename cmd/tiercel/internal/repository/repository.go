@@ -37,6 +37,7 @@ type Repository struct {
 	Target     target.Target
 	Name       string         // of the target, for messages
 	Identities []age.Identity // to read an encrypted target
+	SigningKey []byte         // nil: signatures are neither written nor checked
 	Progress   transfer.Progress
 	Note       func(format string, args ...any) // names a problem that does not end the command
 
@@ -45,6 +46,7 @@ type Repository struct {
 	cachedKeys atomic.Int64 // that were ever added
 	indexed    sync.Once
 	indexErr   error
+	warned     sync.Once
 }
 
 // Close removes the temporary files.
@@ -82,7 +84,7 @@ func (r *Repository) list(ctx context.Context, dir string, pattern *regexp.Regex
 	return byName, nil
 }
 
-// Manifests returns the backups, oldest first, and the ids of those whose manifest is damaged.
+// Manifests returns the backups, oldest first, and the ids of those whose manifest is damaged or forged.
 func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManifest, damaged []string, _ error) {
 	objects, err := r.list(ctx, backupsDir, idPattern)
 	for _, id := range slices.Sorted(maps.Keys(objects)) {
@@ -96,6 +98,7 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 			all = append(all, m)
 		}
 	}
+	r.warnIfUnchecked(all)
 	return all, damaged, err
 }
 
@@ -188,7 +191,7 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 	for _, bad := range damaged {
 		if bad == id || id == "" && (found == nil || bad > found.Manifest.Id) {
 			return nil, model.Errorf(model.CodeCorrupt, "",
-				"the manifest of the backup %s is damaged; choose another backup with --at", bad)
+				"the manifest of the backup %s is %s; choose another backup with --at", bad, r.Rejection())
 		}
 	}
 	if found == nil {

@@ -135,6 +135,7 @@ type rig struct {
 	node    *node
 	fault   fault
 	key     *age.HybridIdentity // or nil
+	signing []byte              // or nil
 	garbled string              // the proxy damages this content in responses
 	saved   map[string]files    // by the id of the backup
 }
@@ -253,6 +254,7 @@ func (g rig) repository() *Repository {
 		defer g.mu.Unlock()
 		g.notes = append(g.notes, fmt.Sprintf(format, args...))
 	}}
+	r.SigningKey = g.signing
 	if g.key != nil {
 		r.Identities = []age.Identity{g.key}
 	}

@@ -23,7 +23,8 @@ does not have yet, so it also continues an interrupted backup. It never changes 
 earlier one. A file that cannot be read is named, the rest is saved, and the exit status is 1.
 
 Encrypted files stay encrypted, so keep a copy of the keyring. With --recipient, everything is
-encrypted, including names; restoring then also needs the private age key.
+encrypted, including names; restoring then also needs the private age key. With --signing-key,
+the other commands can reject backups that another writer of TARGET has forged.
 
 ` + targetHelp,
 		Example: `  tiercel backup create --to /mnt/backups/tiercel
@@ -93,7 +94,9 @@ then stores that content again, if the cluster still has it, which also repairs 
 		if valid := read >= 0 && read <= 1; err != nil || !valid {
 			return cli.Usagef("the share of --read-data must be from 0%% to 100%%, such as 10%% or 0.1")
 		}
+		var rejection string
 		v, err := use(c, &f, "verifying", func(r *repository.Repository) (repository.Verified, error) {
+			rejection = r.Rejection()
 			return r.Verify(c.Context(), f.at, read)
 		})
 		damaged := slices.Concat(v.DamagedPacks, v.DamagedManifests)
@@ -101,7 +104,7 @@ then stores that content again, if the cluster still has it, which also repairs 
 			return c.Result(v, err, "no damage in %s; read %s: the lists of files, and %.4g%% of the packs\n",
 				cli.Count(v.Backups, "backup"), cli.Bytes(v.ReadBytes), 100*read)
 		}
-		return cmp.Or[error](c.Result(v, nil, "missing or damaged:\n  %s\n", strings.Join(damaged, "\n  ")),
+		return cmp.Or[error](c.Result(v, nil, "missing or %s:\n  %s\n", rejection, strings.Join(damaged, "\n  ")),
 			model.Errorf(model.CodeCorrupt, "", "%s is damaged, with %s lost; 'tiercel backup create' stores again "+
 				"what the cluster still has", f.location, cli.Count(v.LostFiles, "file")))
 	})
@@ -121,7 +124,7 @@ func pruneCommand() *cli.Command {
 		Long: `Removes the backups that neither --keep-last nor --keep-within keeps, and then the content that
 only they need. Backups of different prefixes or tenants are counted separately. Empty, incomplete
 and damaged backups are not counted, and the newest complete one always stays. It needs no cluster
-and no key.
+and no age key. With --signing-key, it removes nothing while TARGET has a forged backup.
 
 ` + targetHelp,
 		Example: "  tiercel backup prune --from /mnt/backups/tiercel --keep-last 7 --keep-within 30d --dry-run",

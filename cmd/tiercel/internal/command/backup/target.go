@@ -27,16 +27,17 @@ AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE, or the credentials file, or the 
 
 // targetFlags are the flags of the commands that use a target.
 type targetFlags struct {
-	flag                                            string // "to" or "from"
-	location, endpoint, limit, identity, at, prefix string
+	flag                                                        string // "to" or "from"
+	location, endpoint, limit, identity, signingKey, at, prefix string
 }
 
-// addTo adds the flag of the target and its endpoint, and the other named ones.
+// addTo adds the flags of the target, its endpoint and its signing key, and the other named ones.
 func (f *targetFlags) addTo(cmd *cli.Command, flag string, others ...string) *cli.Command {
 	f.flag = flag
 	flags := cmd.Flags()
 	flags.StringVar(&f.location, flag, "", "`TARGET`: a directory, or s3://BUCKET/PREFIX")
 	flags.StringVar(&f.endpoint, "s3-endpoint", "", "`URL` of the target's S3 service; also AWS_ENDPOINT_URL")
+	flags.StringVar(&f.signingKey, "signing-key", "", "`FILE` with the secret that signs the backups of the target")
 	if flags.Lookup("quiet") == nil {
 		flags.BoolP("quiet", "q", false, "suppress progress")
 	}
@@ -106,6 +107,13 @@ func use[T any](
 			// The value may be the key itself, so the message does not repeat it.
 			return none, cli.Usagef("--identity must name a file from age-keygen: %v",
 				cmp.Or(errors.Unwrap(err), errors.New("it has no private key")))
+		}
+	}
+	if c.Changed("signing-key") { // an empty value must not turn the check off
+		text, err := os.ReadFile(f.signingKey)
+		if r.SigningKey = bytes.TrimSpace(text); err != nil || len(r.SigningKey) < repository.MinSigningKeyBytes {
+			return none, cli.Usagef("--signing-key must name a file as from 'openssl rand -hex 32': %v",
+				cmp.Or(errors.Unwrap(err), errors.New("it is too short")))
 		}
 	}
 	if c.Variable("GOMEMLIMIT") == "" { // most of the heap is a few large buffers, so collections are cheap
@@ -183,11 +191,13 @@ func (b shownBackup) state() string {
 // listTarget is 'backup ls --from'.
 func listTarget(c *cli.Call, f *targetFlags) error {
 	var damaged []string
+	var rejection string
 	var intact func(*messages.BackupManifest) bool
 	all, err := use(c, f, "listing", func(r *repository.Repository) (all []*messages.BackupManifest, err error) {
 		if all, damaged, err = r.Manifests(c.Context()); err == nil {
 			intact, err = r.Intact(c.Context())
 		}
+		rejection = r.Rejection()
 		return all, err
 	})
 	list := []shownBackup{}
@@ -206,7 +216,7 @@ func listTarget(c *cli.Call, f *targetFlags) error {
 		}
 	})
 	if err == nil && len(damaged) > 0 {
-		return model.Errorf(model.CodeCorrupt, "", "the manifest is damaged: %s", cli.List(damaged, "and"))
+		return model.Errorf(model.CodeCorrupt, "", "the manifest is %s: %s", rejection, cli.List(damaged, "and"))
 	}
 	return err
 }
