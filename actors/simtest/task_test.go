@@ -227,3 +227,15 @@ func TestStory_ANodeFetchesTheSealingKeyThatItHasMissed(t *testing.T) {
 	}, time.Minute))
 	assert.Empty(t, p.story.bad)
 }
+
+func TestStory_AVitalTaskThatKeepsFailingHaltsItsNode(t *testing.T) {
+	begin := make(chan struct{})
+	p := newTaskProbe(t, 8509, 1, func(h *host, _ *accessNode) {
+		run := func(context.Context, env.Env) error { return io.EOF }
+		h.tasks = append(h.tasks, task.Task{Name: "buggy", Run: run, After: begin, Vital: true})
+	})
+	close(begin)
+	node := p.story.hosts[0].node
+	p.story.world.RunUntil(func() bool { return node.Halted() != nil }, time.Minute)
+	require.ErrorContains(t, node.Halted(), "buggy keeps failing")
+}

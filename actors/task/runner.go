@@ -22,6 +22,8 @@ const (
 	failureWindow = 5 * time.Minute
 	// warnAfter failures within failureWindow raise a warning.
 	warnAfter = 3
+	// haltAfter failures of a vital task within failureWindow halt the node. Their backoffs take 13 seconds.
+	haltAfter = 8
 	// stuckAfter is how long a cancelled run may take to end before it raises a warning.
 	stuckAfter = time.Minute
 )
@@ -129,10 +131,12 @@ func (r *Runner) cancel(path string) {
 	}
 }
 
-func (r *Runner) recordFailure(path, reason string) {
+// recordFailure returns the number of recent failures.
+func (r *Runner) recordFailure(path, reason string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failures[path] = append(r.recentFailures(path), failure{r.env.Now(), reason})
+	return len(r.failures[path])
 }
 
 func (r *Runner) clearFailures(path string) {

@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -19,6 +20,8 @@ type Task struct {
 	Run func(ctx context.Context, e env.Env) error
 	// After, if not nil, delays Run until it is closed.
 	After <-chan struct{}
+	// Vital halts the node if the task keeps failing. It is for tasks without which the node would trust former peers.
+	Vital bool
 }
 
 // busyRetry is how often an actor checks whether the previous run has ended.
@@ -69,7 +72,10 @@ func (s *supervisor) Receive(ctx *runtime.Context, msg any) {
 			ctx.After(busyRetry, startRun{})
 		}
 	case runFailed:
-		s.runner.recordFailure(path, m.reason)
+		if failures := s.runner.recordFailure(path, m.reason); s.task.Vital && failures >= haltAfter {
+			ctx.Runtime().Halt(fmt.Errorf("the task %s keeps failing (%s), so this node cannot tell which peers to "+
+				"trust; see its log", path, m.reason))
+		}
 		ctx.Fail(m.reason)
 	case *actor.Restarting:
 		s.runner.cancel(path)

@@ -171,6 +171,9 @@ func remove(c *request.Call, node, disk string) error {
 	}
 	_, err := request.Operate[*messages.RemoveNodeReply](c,
 		&messages.RemoveNode{Node: node, Disk: disk, Forced: force == "true"})
+	if self := c.Env.Config.Node; err == nil && disk == "" && self != nil {
+		self.AwaitRemoval(c.Context(), model.NodeID(node))
+	}
 	return c.AnswerEmpty(err)
 }
 

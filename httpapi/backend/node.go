@@ -62,6 +62,8 @@ type Node interface {
 	ActivateKeys(ctx context.Context) error
 	// RotateSealingKey replaces the sealing key, and reseals the secrets of all rows.
 	RotateSealingKey(ctx context.Context) (api.SealingRotation, error)
+	// AwaitRemoval waits some seconds at most until the reachable members have stored a removal outside of the log.
+	AwaitRemoval(ctx context.Context, node model.NodeID)
 }
 
 // Authority is the certificate authority that a secure cluster manages.
@@ -74,6 +76,8 @@ type Authority interface {
 	Describe(ctx context.Context, table *access.Table) (api.Authorities, error)
 	// PlanRotation adds a new signer to change. With force it does not need the old key.
 	PlanRotation(ctx context.Context, table *access.Table, change *messages.ChangeAccess, force bool) error
+	// AwaitWithdrawal is like Node.AwaitRemoval, for a committed withdrawal.
+	AwaitWithdrawal(ctx context.Context, authority *messages.AuthorityRow)
 	// PlanWithdrawal adds the deletion of all other authorities to change, once no node needs them. With force, a
 	// majority of the voters is enough.
 	PlanWithdrawal(ctx context.Context, table *access.Table, change *messages.ChangeAccess, force bool) error

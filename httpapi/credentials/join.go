@@ -152,6 +152,9 @@ func changeAuthorities(
 	if err != nil {
 		return err
 	}
+	if len(change.Delete) > 0 { // nodes store all withdrawals of a change at once
+		c.Env.Config.Authority.AwaitWithdrawal(c.Context(), change.Delete[0].GetAuthority())
+	}
 	var done api.AuthorityChange
 	for _, row := range change.Delete {
 		if row.GetAuthority() != nil {

@@ -2,6 +2,8 @@ package services
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -38,23 +40,33 @@ func Removed(status *messages.ClusterStatusReply) (nodes []string) {
 	return nodes
 }
 
-// The status lists all workers, so the nodes of a large cluster read it less often.
 const (
-	followEvery          = 2 * time.Second
-	followEveryPerWorker = 20 * time.Millisecond
+	confirmTimeout = 8 * time.Second
+	attemptTimeout = 2 * time.Second
+	confirmRetry   = 100 * time.Millisecond
+	maxConfirms    = 256 // in flight
 )
 
-// FollowRemovals keeps passing the removed nodes to exclude, until ctx ends. A removal is permanent, so a stale status
-// does no harm.
-func FollowRemovals(ctx context.Context, e env.Env, read Status, exclude func(model.NodeID)) {
-	for pause := time.Duration(0); e.Sleep(ctx, pause); {
-		status, err := read(ctx)
-		pause = followEvery + time.Duration(len(status.GetWorkers()))*followEveryPerWorker
-		if err != nil {
-			continue
+// Confirm repeats call for each reachable member until it succeeds. After some seconds it returns the remaining errors.
+func Confirm(
+	ctx context.Context, e env.Env, status *messages.ClusterStatusReply, call func(context.Context, model.NodeID) error,
+) error {
+	ctx, cancel := e.Timeout(ctx, confirmTimeout)
+	defer cancel()
+	problems := make([]error, len(status.Workers))
+	env.Each(e, len(problems), maxConfirms, func(i int) {
+		for status.Workers[i].State < messages.WorkerState_UNREACHABLE {
+			attempt, cancel := e.Timeout(ctx, attemptTimeout)
+			err := call(attempt, model.NodeID(status.WorkerNodes[i]))
+			cancel()
+			if err == nil {
+				return
+			}
+			if !e.Sleep(ctx, confirmRetry) {
+				problems[i] = fmt.Errorf("%s: %w", status.WorkerNodes[i], err)
+				return
+			}
 		}
-		for _, node := range Removed(status) {
-			exclude(model.NodeID(node))
-		}
-	}
+	})
+	return errors.Join(problems...)
 }

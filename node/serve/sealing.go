@@ -3,10 +3,11 @@ package serve
 import (
 	"context"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/removals"
 	"tiercel/internal/trust/sealing"
 	"tiercel/messages"
 )
@@ -33,17 +34,33 @@ func (s *serving) RotateSealingKey(ctx context.Context) (api.SealingRotation, er
 	return api.SealingRotation(done), err
 }
 
-// excludeRemoved tells the network and the managed authority which nodes were removed, until ctx ends.
-func (s *serving) excludeRemoved(ctx context.Context, e env.Env) error {
-	read := func(ctx context.Context) (*messages.ClusterStatusReply, error) {
-		status, err := s.client.Cluster(ctx)
-		if err == nil && s.secrets.managed != nil {
-			s.secrets.managed.NoteRemovals(status, s.identity.Last())
-		}
-		return status, err
+// openRemovals rejects the removed nodes, if nodes authenticate each other. It must precede the start of the actors.
+func (s *serving) openRemovals() (err error) {
+	if s.secrets.certs.Nodes() == nil {
+		return nil
 	}
-	services.FollowRemovals(ctx, e, read, s.node.Exclude)
-	return nil
+	s.removals, err = removals.Open(removals.Config{
+		DataDir: s.cfg.DataDir, Identity: s.data.Dir.Identity, Cluster: s.client, Exclude: s.node.Exclude,
+		Env: s.env, Log: s.log, Observe: func(status *messages.ClusterStatusReply) {
+			if s.secrets.managed != nil {
+				s.secrets.managed.NoteRemovals(status, s.identity.Last())
+			}
+		},
+	})
+	if err == nil {
+		s.services.Register(removals.Service, s.removals.Serve)
+	}
+	return err
+}
+
+// AwaitRemoval implements httpapi.Node.
+func (s *serving) AwaitRemoval(ctx context.Context, node model.NodeID) {
+	if s.removals == nil || node == s.node.Node() { // members do not answer a removed node
+		return
+	}
+	if err := s.removals.Spread(ctx); err != nil {
+		s.log.Warn("not all nodes have stored the removal yet", "error", err)
+	}
 }
 
 func (s *serving) isMaster() bool { return s.node.MasterTerm() != 0 }

@@ -66,6 +66,7 @@ func (s *serving) openSecrets() error {
 		sec.certs, err = certs.Open(f, s.env.Now)
 		problems = append(problems, err)
 		s.watch(files, "certificates", f.Cert, func() (string, error) { return "", sec.certs.Reload() })
+		sec.reloads[len(sec.reloads)-1].Vital = f.CA != ""
 	}
 	if path := s.cfg.LinkSecrets; path != "" {
 		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })

@@ -36,6 +36,7 @@ import (
 	"tiercel/internal/trust/identity"
 	"tiercel/internal/trust/issuers"
 	"tiercel/internal/trust/licensing"
+	"tiercel/internal/trust/removals"
 	"tiercel/internal/trust/sealing"
 	"tiercel/internal/version"
 	"tiercel/messages"
@@ -138,6 +139,7 @@ type serving struct {
 	identity    *identity.Directory
 	issuers     *issuers.Verifier
 	services    *services.Registry
+	removals    *removals.List // nil without TLS between nodes
 	sealer      *sealing.Sealer
 	licence     licensing.File
 	registry    *prometheus.Registry
@@ -247,6 +249,9 @@ func (s *serving) startNode(ctx context.Context) error {
 	s.secrets.keys.Cluster = s.client
 	s.openIdentity()
 	if err := s.openSealing(); err != nil {
+		return err
+	}
+	if err := s.openRemovals(); err != nil {
 		return err
 	}
 	s.attachManaged()

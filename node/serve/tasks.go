@@ -12,7 +12,7 @@ import (
 func (s *serving) tasks() []task.Task {
 	sec := &s.secrets
 	tasks := []task.Task{
-		{Name: "access-table", Run: s.identity.Run, After: s.ready},
+		{Name: "access-table", Run: s.identity.Run, After: s.ready, Vital: sec.managed != nil},
 		{Name: "audit", Run: sec.audit.Run},
 		{Name: "audit-effects", Run: s.collectAudit, After: s.ready},
 		{Name: "download-pacing", Run: s.http.Pace},
@@ -36,7 +36,7 @@ func (s *serving) tasks() []task.Task {
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
 	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
 	addIf(sec.local != nil && sec.local.Socket != "", task.Task{Name: "local-token", Run: sec.local.Serve})
-	addIf(sec.certs.Nodes() != nil, task.Task{Name: "removed-nodes", Run: s.excludeRemoved})
+	addIf(s.removals != nil, task.Task{Name: "removed-nodes", Run: s.removals.Run, Vital: true})
 	return append(tasks, sec.reloads...)
 }
 

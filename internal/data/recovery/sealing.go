@@ -49,8 +49,8 @@ func (s *sources) retireAuthorities(b *base, now time.Time) error {
 	rows := b.authorities()
 	if !s.report.Backup && !s.dirs[0].node.Returning() {
 		if len(rows) > 0 {
-			s.report.note("a CA that was withdrawn after the last change is trusted again, and so is a node that " +
-				"was removed. Block such nodes before you start; see docs/operations/certificates.md#recovery")
+			s.report.note("if the first node was down or cut off during the removal of a node, block that node " +
+				"before you start; see docs/operations/certificates.md#recovery")
 		}
 		return nil
 	}

@@ -91,20 +91,21 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, model.Errorf(model.CodeInvalidArgument, "", "the public key is malformed")
 	}
-	rows := authoritiesOf(table)
+	rows := n.trusted(table)
 	a, err := openAuthority(signerOf(rows), n.cluster.Sealer.Unseal)
 	if err != nil {
 		return none, err
 	}
 	leaf, err := a.SignNode(r.Node, key, nil, n.cfg.Env.Now(), joinLifetime)
-	return response{Chain: append([][]byte{leaf}, crossSigned(rows)...), Roots: rootsOf(rows)}, err
+	chain := append([][]byte{leaf}, crossSigned(rows)...)
+	return response{Chain: chain, Roots: rootsOf(rows), Withdrawn: n.state.Load().Withdrawn}, err
 }
 
 // checkToken returns the row of a usable token whose authority is not withdrawn.
 func (n *Node) checkToken(table *access.Table, token access.JoinToken) (*messages.AccessRow, error) {
 	row, err := table.JoinToken(token, n.cfg.Env.Now())
 	pinned := func(a *messages.AccessRow) bool { return pinOf(certificateOf(a)) == token.Pin }
-	if err == nil && !slices.ContainsFunc(authoritiesOf(table), pinned) {
+	if err == nil && !slices.ContainsFunc(n.trusted(table), pinned) {
 		err = model.Errorf(model.CodeUnauthenticated, "", "the authority of the join token was withdrawn")
 	}
 	return row, err

@@ -36,10 +36,11 @@ type request struct {
 }
 
 type response struct {
-	Chain [][]byte `json:"chain,omitempty"`
-	Roots [][]byte `json:"roots,omitempty"`
-	Error string   `json:"error,omitempty"`
-	Final bool     `json:"final,omitempty"` // no other member would accept the request
+	Chain     [][]byte `json:"chain,omitempty"`
+	Roots     [][]byte `json:"roots,omitempty"`
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	Error     string   `json:"error,omitempty"`
+	Final     bool     `json:"final,omitempty"` // no other member would accept the request
 }
 
 var errPin = errors.New("it is not a node of the authority that the join token pins, so the token was not sent. " +
@@ -63,7 +64,7 @@ func (n *Node) join(ctx context.Context, token access.JoinToken) error {
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	s.Chain, s.Roots = granted.Chain, granted.Roots
+	s.Chain, s.Roots, s.Withdrawn = granted.Chain, granted.Roots, granted.Withdrawn
 	if err := n.use(s); err != nil {
 		return fmt.Errorf("join: the new certificate is not valid; check this machine's clock: %w", err)
 	}

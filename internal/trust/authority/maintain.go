@@ -47,6 +47,8 @@ type Cluster struct {
 func (n *Node) Attach(c Cluster) {
 	n.cluster = c
 	c.Services.Register(certificateService, n.serveCertificate)
+	c.Services.Register(withdrawnService, n.serveWithdrawn)
+	n.lastTable.Store(new(c.Rows.Last))
 }
 
 var errNotAlone = errors.New("this node has no certificate, and its cluster has other nodes. If they are secure, " +
@@ -123,7 +125,11 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	if table, err = n.ensureAuthority(ctx, table); err != nil {
 		return err
 	}
-	s, rows := *n.state.Load(), authoritiesOf(table)
+	s, rows := *n.state.Load(), n.trusted(table)
+	if n.provisional == nil {
+		s.noteWithdrawals(table)
+		n.state.Store(new(s))
+	}
 	failed := n.renew(&s, rows, n.cluster.Sealer.Unseal)
 	s.Roots = rootsOf(rows)
 	if _, err := n.cluster.Sealer.Unseal(signerOf(rows)); err == nil { // otherwise the old rows are of more use
@@ -139,18 +145,21 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	}
 	if !reflect.DeepEqual(&s, n.state.Load()) {
 		if err := n.use(s); err != nil {
+			if n.provisional == nil { // the withdrawals do not depend on a new certificate
+				err = errors.Join(err, n.save(*n.state.Load()))
+			}
 			return errors.Join(failed, err)
 		}
 	}
 	n.provisional = nil
-	return errors.Join(failed, n.save(s), n.writeCommand())
+	return errors.Join(failed, n.save(s), n.writeCommand(), n.withdrawAgain(ctx, table))
 }
 
-// ensureAuthority stores an authority in place of all others if the cluster has no signer, as after a restore, or if
-// the only voter has lost its key. It returns the table with it.
+// ensureAuthority stores an authority in place of all others if the cluster has no trusted signer, as after a restore,
+// or if the only voter has lost its key. It returns the table with it.
 func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *access.Table, err error) {
 	rows, a, s := authoritiesOf(table), n.provisional, *n.state.Load()
-	if signer := signerOf(rows); signer != nil {
+	if signer := signerOf(n.trusted(table)); signer != nil {
 		if _, err := n.cluster.Sealer.Unseal(signer); err == nil || a == nil {
 			return table, nil
 		}
@@ -185,7 +194,7 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 		return nil, err
 	}
 	n.record(api.AuditRecord{Route: "create authority", Subject: row.Name, Detail: "sha256 " + pinOf(a.Cert).String()})
-	if len(rows) > 0 {
+	if len(rows) > 0 && (n.provisional != nil || s.leaf().CheckSignatureFrom(a.Cert) != nil) {
 		n.cfg.Log.Warn("this node has replaced the cluster's CA, after a restore or the loss of its key; the other " +
 			"nodes need 'tiercel access join-token create --rejoin', and clients need the new ca.crt")
 	}
@@ -197,7 +206,7 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 func (n *Node) lastAuthority(s state) (*certs.Authority, error) {
 	var page messages.AccessPage
 	if proto.Unmarshal(s.Rows, &page) == nil {
-		if a, err := openAuthority(signerOf(page.Rows), n.offline(page.Rows)); err == nil {
+		if a, err := openAuthority(signerOf(page.Rows), n.offline(page.Rows)); err == nil && !s.withdrew(a.Cert.Raw) {
 			return a, nil
 		}
 	}

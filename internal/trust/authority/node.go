@@ -59,6 +59,8 @@ type Node struct {
 	problem atomic.Pointer[error]    // of a maintenance that keeps failing
 	exposed atomic.Pointer[[]string] // the removed nodes that had the key of a trusted authority
 	initial *certs.Authority         // of Config.InitialCA, or nil
+	// lastTable is set by Attach, when peers may already connect.
+	lastTable atomic.Pointer[func() *access.Table]
 	// provisional has signed the certificate of a node that has started without one. It is never stored, unless it
 	// becomes the cluster's authority.
 	provisional *certs.Authority
@@ -69,6 +71,7 @@ type Node struct {
 // initial authority, or a provisional one. A node that must join waits until a member responds.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, Certs: certs.NewManaged(cfg.Env.Now)}
+	n.Certs.Withdrawn = n.isWithdrawn
 	s, err := readState(cfg.DataDir)
 	if err == nil {
 		err = s.unwrap(cfg.Wrappers())

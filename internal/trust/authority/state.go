@@ -32,8 +32,10 @@ type state struct {
 	Wrapped [][]byte `json:"wrapped,omitempty"`
 
 	Chain [][]byte `json:"chain"` // the node's certificate, then the cross-signed authorities
-	Roots [][]byte `json:"roots"`
-	Names []string `json:"names"` // with which the node has signed its certificate; none if a peer has
+	Roots [][]byte `json:"roots"` // newest first
+	// Withdrawn has the fingerprints of former roots. The node never trusts them again, even if its catalog does.
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	Names     []string `json:"names"` // with which the node has signed its certificate; none if a peer has
 	// Rows is an AccessPage with the authorities and the sealing keys, for a renewal without the cluster.
 	Rows     []byte `json:"rows"`
 	Redeemed []byte `json:"redeemed"` // hash of the last join token that this node has used

@@ -47,6 +47,9 @@ type loaded struct {
 
 // Live holds the last valid certificates. It is safe for concurrent use.
 type Live struct {
+	// Withdrawn, if not nil, overrides the trust in an authority. It must be set before the first connection.
+	Withdrawn func(*x509.Certificate) bool
+
 	files   Files
 	managed bool // see NewManaged
 	now     func() time.Time
@@ -63,18 +66,32 @@ func Open(files Files, now func() time.Time) (*Live, error) {
 	return l, nil
 }
 
-// Reload reads the files again. On an error the old certificates stay in use.
+// Reload reads the files again. On an error the old certificates stay in use, except for withdrawn authorities.
 func (l *Live) Reload() error {
 	read, problems := load(l.files, l.now())
 	if len(problems) > 0 {
 		err := errors.Join(problems...)
 		text := err.Error()
 		l.problem.Store(&text)
+		l.dropWithdrawn()
 		return err
 	}
 	l.current.Store(read)
 	l.problem.Store(nil)
 	return nil
+}
+
+// dropWithdrawn ends the trust in the authorities that a readable CA file no longer has.
+func (l *Live) dropWithdrawn() {
+	listed, err := readCertificates(l.files.CA)
+	if err != nil || l.current.Load() == nil {
+		return
+	}
+	next := *l.current.Load()
+	next.authorities = slices.DeleteFunc(slices.Clone(next.authorities),
+		func(c *x509.Certificate) bool { return !slices.ContainsFunc(listed, c.Equal) })
+	next.roots = Pool(next.authorities...)
+	l.current.Store(&next)
 }
 
 // Warnings reports a failed reload, a world-readable key, and a certificate near or past its expiry.
@@ -243,7 +260,11 @@ func (l *Live) stillTrusts(state tls.ConnectionState) error {
 	// A managed node renews its own certificate, so ending its connections at the expiry would only disturb writes.
 	expired := func(c *x509.Certificate) bool { return !l.managed && now.After(c.NotAfter) }
 	for _, chain := range state.VerifiedChains {
-		if slices.ContainsFunc(authorities, chain[len(chain)-1].Equal) && !slices.ContainsFunc(chain, expired) {
+		root := chain[len(chain)-1]
+		if l.Withdrawn != nil && l.Withdrawn(root) {
+			continue
+		}
+		if slices.ContainsFunc(authorities, root.Equal) && !slices.ContainsFunc(chain, expired) {
 			return nil
 		}
 	}

@@ -3,6 +3,7 @@ package certs_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"os"
 	"testing"
 	"time"
 
@@ -39,4 +40,19 @@ func TestLive_AVerifiedPeerFailsOnceItExpiresOrLosesItsAuthority(t *testing.T) {
 		now = now.Add(time.Second)
 		require.Error(t, config.VerifyConnection(state))
 	}
+}
+
+func TestLive_WithdrawsAnAuthorityEvenIfTheReloadFails(t *testing.T) {
+	files := filesOf(authority(t, "n-1"), "n-1")
+	live := open(t, files)
+	nodes := live.Nodes()()
+	chains, err := nodes.Certificates[0].Leaf.Verify(x509.VerifyOptions{Roots: nodes.RootCAs})
+	require.NoError(t, err)
+	peer := tls.ConnectionState{PeerCertificates: chains[0], VerifiedChains: chains}
+	require.NoError(t, os.Remove(files.Key))
+	require.Error(t, live.Reload())
+	require.NoError(t, nodes.VerifyConnection(peer))
+	require.NoError(t, os.Rename(filesOf(authority(t, "n-1"), "n-1").CA, files.CA))
+	require.Error(t, live.Reload())
+	require.Error(t, nodes.VerifyConnection(peer))
 }

@@ -1,0 +1,123 @@
+package removals
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/env"
+	"tiercel/internal/services"
+	"tiercel/messages"
+)
+
+// Service takes the caller's list, and returns the union with the node's own once that is on disk.
+const Service = "removals"
+
+const (
+	// The status lists all workers, so the nodes of a large cluster read it less often.
+	followEvery          = 2 * time.Second
+	followEveryPerWorker = 20 * time.Millisecond
+	// exchangeEvery is the interval of the exchanges with the master, after the first one of a generation.
+	exchangeEvery = time.Minute
+	callTimeout   = 3 * time.Second
+)
+
+// Run follows the removals until ctx ends. A removal is permanent, so a stale status does no harm.
+func (l *List) Run(ctx context.Context, e env.Env) error {
+	var generation uint64
+	var exchanged time.Time
+	for pause := time.Duration(0); e.Sleep(ctx, pause); {
+		status, err := l.cfg.Cluster.Cluster(ctx)
+		pause = followEvery + time.Duration(len(status.GetWorkers()))*followEveryPerWorker
+		if err != nil {
+			continue
+		}
+		removed := l.add(removedIn(status))
+		l.cfg.Observe(status)
+		if len(removed) > 0 {
+			_ = l.exchange(ctx, l.self) // saves with a timeout; the next round tries again
+		}
+		master, current := model.NodeID(status.Cluster.GetMaster()), status.Cluster.GetGeneration()
+		if master == l.self {
+			l.removeAgain(ctx, status, removed)
+		} else if (current != generation || e.Now().Sub(exchanged) >= exchangeEvery) && l.exchange(ctx, master) == nil {
+			generation, exchanged = current, e.Now()
+		}
+	}
+	return nil
+}
+
+func removedIn(status *messages.ClusterStatusReply) nodes {
+	removed, voters := nodes{}, services.Voters(status)
+	for i, node := range status.WorkerNodes {
+		switch {
+		case status.Workers[i].State != messages.WorkerState_LEFT:
+		case slices.Contains(voters, node):
+			removed[model.NodeID(node)] = status.Cluster.GetGeneration() + 1
+		default:
+			removed[model.NodeID(node)] = 0
+		}
+	}
+	return removed
+}
+
+// removeAgain repeats the removals that the catalog has lost.
+func (l *List) removeAgain(ctx context.Context, status *messages.ClusterStatusReply, removed nodes) {
+	ctx, cancel := l.cfg.Env.Timeout(ctx, callTimeout)
+	defer cancel()
+	for i, node := range status.WorkerNodes {
+		if _, listed := removed[model.NodeID(node)]; listed && status.Workers[i].State != messages.WorkerState_LEFT {
+			// The catalog refuses while the node seems to have the only copy of a file.
+			if _, err := l.cfg.Cluster.Ask(ctx, &messages.RemoveNode{Node: node}); err == nil {
+				l.cfg.Log.Info("repeated the removal of a node", "peer", node)
+			}
+		}
+	}
+}
+
+// Spread waits until the reachable members have stored the committed removals.
+func (l *List) Spread(ctx context.Context) error {
+	status, err := l.cfg.Cluster.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	l.add(removedIn(status))
+	return services.Confirm(ctx, l.cfg.Env, status, l.exchange)
+}
+
+// exchange calls the Service of a node.
+func (l *List) exchange(ctx context.Context, node model.NodeID) error {
+	ctx, cancel := l.cfg.Env.Timeout(ctx, callTimeout)
+	defer cancel()
+	request, err := json.Marshal(l.add(nil))
+	if err != nil {
+		return err
+	}
+	response, err := l.cfg.Cluster.CallNode(ctx, node, Service, request)
+	if err != nil {
+		return err
+	}
+	return l.merge(response)
+}
+
+// Serve implements Service.
+func (l *List) Serve(_ context.Context, _ model.NodeID, request []byte) ([]byte, error) {
+	if err := l.merge(request); err != nil {
+		return nil, err
+	}
+	if err := l.save(); err != nil {
+		return nil, err
+	}
+	return json.Marshal(l.add(nil))
+}
+
+func (l *List) merge(text []byte) error {
+	var more nodes
+	if err := json.Unmarshal(text, &more); err != nil {
+		return err
+	}
+	l.add(more)
+	return nil
+}
