@@ -57,6 +57,9 @@ notices:
 	go test -count=1 ./tools/linked -update
 
 DRILLS := ./tools/drill
+# make lint vets all drills once. With go test, that would analyze all their libraries again.
+DRILL_TEST := go test -vet=off -count=1
+DRILL_TAGS := backup,conformance,disks,endurance,monitoring,oidc,partitions,readme,upgrade
 
 # $(MISSING) CHECK NEEDS reports a check that cannot run on this machine, and fails if CI=true.
 MISSING := "$(CURDIR)/.ci/missing"
@@ -101,21 +104,21 @@ GATE_DRILLS := Kill_|Failover_|RollingRestart_|Contract_|Start_|TakeOver_|Index_
 GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access|Network_|Fixtures_)
 
 drills-gate:
-	go test -vet=off -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
+	$(DRILL_TEST) -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
 
 # Records the current cluster version: a cluster, its backups, the OpenAPI document and the protobuf schema. Then it
 # checks all fixtures. Released ones never change, so it needs FORCE=1 to replace them.
 .PHONY: fixtures
 fixtures:
-	go test -vet=off -count=1 -run TestFixtures_TheCurrentOne $(DRILLS) -update $(if $(filter 1,$(FORCE)),-force)
+	$(DRILL_TEST) -run TestFixtures_TheCurrentOne $(DRILLS) -update $(if $(filter 1,$(FORCE)),-force)
 	go test -vet=off -count=1 -run TestSchema_IsCompatible ./cluster/upgrade -update
-	go test -vet=off -count=1 -run TestFixtures_ $(DRILLS)
+	$(DRILL_TEST) -run TestFixtures_ $(DRILLS)
 
 drills-s3: s3-clients
-	go test -count=1 -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)
+	$(DRILL_TEST) -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)
 
 drills-soak:
-	go test -v -count=1 -timeout 60m -skip '$(GATE_DRILLS)|^TestS3_' $(DRILLS)
+	$(DRILL_TEST) -v -timeout 60m -skip '$(GATE_DRILLS)|^TestS3_' $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
 # it says of this server is a Go test.
@@ -196,7 +199,7 @@ modules:
 drill-partitions: modules
 	@if unshare -n iptables -L >/dev/null 2>&1; then \
 		unshare -n sh -c 'ip link set lo up && \
-			go test -count=1 -timeout 20m -tags $(TAGS),partitions -run TestPartition -v $(DRILLS)'; \
+			$(DRILL_TEST) -timeout 20m -tags $(TAGS),partitions -run TestPartition -v $(DRILLS)'; \
 	else \
 		$(MISSING) "partitions" "root, unshare, ip and iptables"; \
 	fi
@@ -205,7 +208,7 @@ drill-partitions: modules
 .PHONY: drill-readme
 drill-readme: modules
 	@export PYTHON='$(PYTHON)'; \
-	test="go test -vet=off -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
+	test="$(DRILL_TEST) -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
 # Disks of real processes that hang, fail and fill up, in a separate mount namespace;
@@ -217,7 +220,7 @@ drill-disks:
 		tests=TestDisk; if ! command -v bindfs >/dev/null 2>&1; then \
 			tests=TestDisk_OneThat; $(MISSING) "a disk that answers nothing" "bindfs" || exit; fi; \
 		unshare -m sh -c 'mount --make-rprivate / && \
-			go test -count=1 -timeout 20m -tags $(TAGS),disks -run '"$${tests}"' -v $(DRILLS)'; \
+			$(DRILL_TEST) -timeout 20m -tags $(TAGS),disks -run '"$${tests}"' -v $(DRILLS)'; \
 	else \
 		$(MISSING) "disks" "root, unshare, loop devices and mkfs.ext4"; \
 	fi
@@ -238,12 +241,12 @@ manifests:
 
 # A test-only next version under load: upgrade, downgrade, finalization, and links between both.
 drill-upgrade:
-	go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
+	$(DRILL_TEST) -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
 # A secure cluster with all features, random faults and an upgrade, for DRILL_MINUTES (90). It is not part of the soak.
 .PHONY: endurance
 endurance:
-	go test -count=1 -timeout 0 -failfast -tags $(TAGS),endurance -run TestEndurance -v $(DRILLS)
+	$(DRILL_TEST) -timeout 0 -failfast -tags $(TAGS),endurance -run TestEndurance -v $(DRILLS)
 
 # Issuers, STS and `tiercel login` against a third-party OpenID provider.
 OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json
@@ -251,7 +254,7 @@ OIDC_PROVIDER := .ci/oidc/node_modules/.package-lock.json
 drill-oidc: ml-env
 	@if command -v npm >/dev/null 2>&1; then \
 		$(MAKE) -s $(OIDC_PROVIDER) && \
-			ML_ENV=$(ML_ENV) go test -count=1 -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
+			ML_ENV=$(ML_ENV) $(DRILL_TEST) -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
 	else \
 		$(MISSING) "OIDC drills" "Node.js 20 and npm"; \
 	fi
@@ -261,7 +264,7 @@ MINIO ?= $(CURDIR)/bin/minio/bin/minio
 .PHONY: drill-backup minio
 drill-backup: minio
 	@if program=$$(command -v "$(MINIO)"); then \
-		MINIO=$$(realpath "$$program") go test -count=1 -timeout 20m -tags $(TAGS),backup -run TestBackup_ $(DRILLS); \
+		MINIO=$$(realpath "$$program") $(DRILL_TEST) -timeout 20m -tags $(TAGS),backup -run TestBackup_ $(DRILLS); \
 	else \
 		$(MISSING) "backup drill" "micromamba, or a MinIO server in MINIO"; \
 	fi
@@ -279,7 +282,7 @@ monitoring:
 	@if command -v prometheus >/dev/null 2>&1 && command -v promtool >/dev/null 2>&1; then \
 		promtool check rules deploy/monitoring/alerts.yaml && \
 		promtool test rules deploy/monitoring/alerts_test.yaml && \
-		go test -count=1 -timeout 20m -tags $(TAGS),monitoring -run TestMonitoring $(DRILLS); \
+		$(DRILL_TEST) -timeout 20m -tags $(TAGS),monitoring -run TestMonitoring $(DRILLS); \
 	else \
 		$(MISSING) "monitoring" "prometheus and promtool"; \
 	fi
@@ -367,7 +370,7 @@ s3-conformance:
 	go -C .ci/s3 build -o ../../bin/s3-versity ./versity
 	go -C .ci/s3 build -o ../../bin/s3-minio-functional \
 		"$$(go -C .ci/s3 list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go"
-	go test -count=1 -timeout 60m -tags $(TAGS),conformance -run TestConformance -v $(DRILLS)
+	$(DRILL_TEST) -timeout 60m -tags $(TAGS),conformance -run TestConformance -v $(DRILLS)
 
 # Packages and container images, in bin/dist. ARCH is amd64, arm64 or both.
 HOST_ARCH   := $(shell go env GOHOSTARCH)
@@ -418,7 +421,7 @@ format:
 	if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 
 lint: format
-	go vet -tags $(TAGS),readme ./...
+	go vet -tags $(TAGS),$(DRILL_TAGS) ./...
 	go tool staticcheck ./...
 
 .PHONY: vulncheck

@@ -5083,6 +5083,7 @@ type TruncateVolume struct {
 	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	End           uint64                 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
+	Outdated      bool                   `protobuf:"varint,6,opt,name=outdated,proto3" json:"outdated,omitempty"` // the member was verified, and its disk has since returned with an older copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5150,6 +5151,13 @@ func (x *TruncateVolume) GetEnd() uint64 {
 		return x.End
 	}
 	return 0
+}
+
+func (x *TruncateVolume) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
 }
 
 // Undoes a loss up to end, because the disk that lacked those bytes has them again: an outdated clone had been mounted
@@ -6395,7 +6403,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04tier\x18\x01 \x01(\v2\x13.tiercel.v1.TierRowR\x04tier\x12!\n" +
 	"\fcopies_asked\x18\x02 \x01(\bR\vcopiesAsked\x12\x1d\n" +
 	"\n" +
-	"disk_asked\x18\x03 \x01(\bR\tdiskAsked\"\x8f\x01\n" +
+	"disk_asked\x18\x03 \x01(\bR\tdiskAsked\"\xab\x01\n" +
 	"\x0eTruncateVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -6404,7 +6412,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04disk\x18\x03 \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x10\n" +
-	"\x03end\x18\x05 \x01(\x04R\x03end\"l\n" +
+	"\x03end\x18\x05 \x01(\x04R\x03end\x12\x1a\n" +
+	"\boutdated\x18\x06 \x01(\bR\boutdated\"l\n" +
 	"\fExtendVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -34,18 +35,19 @@ func (c *diskRepair) volumeWith(path string) *messages.VolumeRow {
 
 func TestStory_ClonedDisk_TheOriginalBringsBackWhatItsCloneLacked(t *testing.T) {
 	for _, tc := range []struct {
-		name             string
-		nodes            int
-		outage           time.Duration
-		reopened, copied bool
+		name                     string
+		nodes                    int
+		outage                   time.Duration
+		reopened, filled, copied bool
 	}{
 		{name: "the volume is open", nodes: 1},
 		{name: "the volume was reopened after the cloning", nodes: 1, reopened: true},
+		{name: "the volume was sealed after the cloning", nodes: 1, filled: true},
 		{name: "the volume was sealed during the swap", nodes: 3, outage: time.Minute},
 		{name: "the short copy was replicated", nodes: 3, copied: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			p := newProbeOf(t, Params{Seed: 6601, Nodes: tc.nodes, Disks: 1, Still: true, Alike: true})
+			p := newProbeOf(t, Params{Seed: 6601, NoArchive: true, Nodes: tc.nodes, Disks: 1, Still: true, Alike: true})
 			require.Nil(t, p.put("/cache/old", "old", nil).Error)
 			p.story.world.Run(10 * time.Second)
 			c := &diskRepair{probe: p}
@@ -56,8 +58,13 @@ func TestStory_ClonedDisk_TheOriginalBringsBackWhatItsCloneLacked(t *testing.T) 
 				c.victim.host.turnOff(false)
 				p.comeBack(c.victim.host)
 			}
-			require.Nil(t, p.put("/cache/new", "new", nil).Error)
-			require.Equal(t, c.volumeWith("/cache/old").Id, c.volumeWith("/cache/new").Id)
+			c.await("both files share a volume", func() bool { // the open volumes take turns
+				require.Nil(t, p.put("/cache/new", "new", nil).Error)
+				return c.volumeWith("/cache/old").Id == c.volumeWith("/cache/new").Id
+			})
+			for i := 0; tc.filled && c.volumeWith("/cache/old").State == messages.VolumeState_OPEN; i++ {
+				require.Nil(t, p.put(fmt.Sprint("/cache/filler", i), "filler", nil).Error)
+			}
 
 			original := c.swap(clone, tc.outage)
 			c.await("the loss is recorded", func() bool { return len(c.volumeWith("/cache/new").Lost) > 0 })

@@ -48,6 +48,7 @@ func TestLink_TheFirstCopyIsCompletedWhenItMayList(t *testing.T) {
 			w.world.Run(10 * time.Second)
 			require.Zero(t, w.b.reach(link.StateHeld).CompleteUntilUnixMs)
 			require.False(t, w.b.hasLinked("file"))
+			require.Empty(t, w.sites()[i].master().catalog.Verify())
 			w.sites()[i].policies = nil
 			w.endsWith([]*edit{file})
 		})

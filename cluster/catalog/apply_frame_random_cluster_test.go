@@ -73,7 +73,9 @@ func (s *randomSite) volumes() {
 	case n == 3:
 		s.send(&messages.MarkDamaged{Volume: id, Generation: generation, Disk: node, ReplicaGen: replica})
 	case n == 4:
-		s.send(&messages.TruncateVolume{Volume: id, Generation: generation, Disk: node, ReplicaGen: replica, End: end})
+		s.send(&messages.TruncateVolume{
+			Volume: id, Generation: generation, Disk: node, ReplicaGen: replica, End: end, Outdated: s.index%2 == 0,
+		})
 	case n < 8:
 		m := s.change(id, []string{s.node()}[s.some(2):], oneOf(s, "", node)).GetChangeMembers()
 		m.Job = oneOf[uint64](s, 1, 1, 2)

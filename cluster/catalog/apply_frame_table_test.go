@@ -182,6 +182,7 @@ var frames = map[string]func(*frame){
 	"truncate_volume": frameFor(func(f *frame, m *messages.TruncateVolume) {
 		coded := f.volume(m.Volume).Scheme().Coded()
 		f.mayIf(!coded, volumeKey(m.Volume), "sealed_end digest lost.+")
+		f.mayIf(m.Outdated, volumeKey(m.Volume), memberFields("*", "verified fenced job"))
 		f.mayIf(coded, volumeKey(m.Volume), "sealed_end digest members.*.verified members.*.job")
 	}),
 	"extend_volume": frameFor(func(f *frame, m *messages.ExtendVolume) {

@@ -54,7 +54,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetSealVolume, s.SealVolume),
 		on((*command).GetReopenVolume, s.ReopenVolume),
 		on((*command).GetTruncateVolume, s.TruncateVolume),
-		on((*command).GetExtendVolume, anyEntry(s.ExtendVolume)),
+		on((*command).GetExtendVolume, s.ExtendVolume),
 		on((*command).GetRegisterWorker, s.RegisterWorker),
 		on((*command).GetChangeWorkerState, s.ChangeWorkerState),
 		on((*command).GetChangeDisks, s.ChangeDisks),

@@ -47,3 +47,10 @@ func LostOn(row *messages.VolumeRow, disk string) bool {
 func HasLostContent(row *messages.VolumeRow, disk string, r *messages.VolumeReport) bool {
 	return LostOn(row, disk) && r.Generation == row.Generation && r.End > row.SealedEnd
 }
+
+// Outdated reports whether the only copy of a sealed volume is intact, but from a time before its last commit. It must
+// not count as damaged: compaction would move its records, probably to the same clone, where the original lacks them.
+func Outdated(row *messages.VolumeRow, r *messages.VolumeReport) bool {
+	return len(row.Members) == 1 && !row.Scheme().Coded() && row.LiveBytes > 0 && r.Damage == "" &&
+		r.ReplicaGen == row.Members[0].ReplicaGen && r.End < min(row.CommittedEnd, row.SealedEnd)
+}

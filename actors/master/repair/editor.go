@@ -69,6 +69,20 @@ func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *m
 	})
 }
 
+// recordLoss ends a volume where the copy of its only holder ends.
+func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, end uint64) {
+	e.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
+		TruncateVolume: &messages.TruncateVolume{
+			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: end,
+			Outdated: m.Verified,
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
+			"disk", m.Disk, "from", end, "to", row.CommittedEnd)
+		e.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
+	})
+}
+
 // clipText shortens a text to fit into a row.
 func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
 

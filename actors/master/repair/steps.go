@@ -73,7 +73,8 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
 		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "disk", s.Disk,
 			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
-		if change.Remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
+		// The sweep decides about a copy that may be longer than its volume.
+		if change.Remove != nil && !remove.Unreported && !replication.LostOn(row, s.Disk) {
 			j.drop(ctx, s.Disk, row.Id, remove.ReplicaGen, false, s.Why)
 		}
 	})
@@ -195,18 +196,11 @@ func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 // was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
 func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	holder := replication.SoleHolder(row)
-	if !m.Intact || holder.GetDisk() != m.Disk || holder.Verified || holder.Damaged || m.End >= row.SealedEnd {
+	if !m.Intact || holder.GetDisk() != m.Disk || holder.ReplicaGen != m.ReplicaGen || holder.Verified ||
+		holder.Damaged || m.End >= row.SealedEnd {
 		return
 	}
-	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
-		TruncateVolume: &messages.TruncateVolume{
-			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: m.End,
-		},
-	}}, func(ctx *runtime.Context) {
-		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
-			"disk", m.Disk, "from", m.End, "to", row.CommittedEnd)
-		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
-	})
+	j.recordLoss(ctx, row, holder, m.End)
 }
 
 // cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.

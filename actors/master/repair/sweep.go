@@ -164,7 +164,9 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
 		case m == nil:
 			r.drop(ctx, disk, id, report.ReplicaGen, false, "the catalog does not list it as a replica of its volume")
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
-			if why := wrongCopy(row, m, report); why != "" {
+			if replication.Outdated(row, report) {
+				r.recordLoss(ctx, row, m, report.End)
+			} else if why := wrongCopy(row, m, report); why != "" {
 				r.markDamaged(ctx, row, m, why)
 			}
 		}

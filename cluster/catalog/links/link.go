@@ -319,7 +319,7 @@ func (c *State) VerifyQueues(problem func(format string, args ...any)) {
 				want.MisdatedFiles++
 			}
 			if named, _ := c.Value(l.queueKey(p)); named != path ||
-				c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) {
+				c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) && !link.IsSkipped(path) {
 				problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.Row.Scope.Name)
 			}
 		})

@@ -20,7 +20,7 @@ func (c *State) lose(e core.Entry, row *messages.VolumeRow, from uint64, disk st
 
 // ExtendVolume withdraws a loss as far as the disk that caused it has the bytes again. They are the committed ones,
 // because a loss seals the volume, so their offsets were not reused. A repeated command changes nothing.
-func (c *State) ExtendVolume(extend *messages.ExtendVolume) *messages.CommandResult {
+func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(extend.GetVolume(), extend.GetGeneration())
 	if refused != nil {
 		return refused
@@ -41,18 +41,19 @@ func (c *State) ExtendVolume(extend *messages.ExtendVolume) *messages.CommandRes
 	m := row.MemberOn(extend.Disk)
 	m.Job, m.Damaged = 0, false
 	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
-	unverifyExtended(row)
+	unverifyResized(row)
 	for _, lost := range row.Lost {
 		lost.From = max(lost.From, row.SealedEnd)
 	}
 	row.Lost = slices.DeleteFunc(row.Lost, func(lost *messages.LostRange) bool { return lost.From >= lost.To })
 	c.recomputeLostAt()
+	c.DamagedAt = e.Index // links compare again, because they have skipped the lost files
 	c.VolumeChanged(v)
 	return volumeResult(row)
 }
 
-// unverifyExtended forgets which copies of a replicated volume are complete, because it has become longer.
-func unverifyExtended(row *messages.VolumeRow) {
+// unverifyResized forgets which copies of a replicated volume are complete, because its length has changed.
+func unverifyResized(row *messages.VolumeRow) {
 	for _, m := range row.Members {
 		if m.Verified {
 			m.Job = 0 // it must not be mistaken for an unfinished copy

@@ -120,7 +120,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	} else if archive.Extends(row, adopt.Generation, adopt.End) {
 		AddUnscanned(row, row.SealedEnd, adopt.End)
 		row.Generation, row.SealedEnd, row.Digest = adopt.Generation, max(row.SealedEnd, adopt.End), nil
-		unverifyExtended(row)
+		unverifyResized(row)
 	}
 	c.VolumeChanged(v)
 	return &messages.CommandResult{Id: row.Id, Created: true}

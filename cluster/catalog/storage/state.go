@@ -21,7 +21,7 @@ type State struct {
 	VolumeIDs  []uint64 // ascending
 	Feed       VolumeFeed
 	LostAt     uint64 // log index of the newest lost range
-	DamagedAt  uint64 // index at which a volume last lost its only good copy; not part of the state
+	DamagedAt  uint64 // index at which a volume last lost or regained its only good copy; not part of the state
 
 	nodes       []string // of workers
 	ordered     bool     // nodes is sorted

@@ -228,7 +228,7 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return c.cutTail(v, cut)
 	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
-	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || holder.Verified:
+	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || holder.Verified && !cut.Outdated:
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Disk)
 	case cut.End >= row.SealedEnd:
 		return volumeResult(row) // nothing is missing
@@ -237,6 +237,9 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		c.lose(e, row, cut.End, cut.Disk)
 	}
 	row.SealedEnd, row.Digest = cut.End, nil
+	if holder.Verified {
+		unverifyResized(row)
+	}
 	c.VolumeChanged(v)
 	return volumeResult(row)
 }
