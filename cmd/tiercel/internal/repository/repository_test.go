@@ -93,7 +93,8 @@ func TestCreate_RejectsAnUnsuitableTargetAndChangesNothing(t *testing.T) {
 		return do()
 	})
 	for want, g := range map[string]rig{
-		"cannot write to TARGET: no space": full, "another key": g.encrypted(), "use --recipient and --signing-key exactly as": keyless,
+		"cannot write to TARGET: no space": full, "another key": g.encrypted(),
+		"use --recipient and --signing-key exactly as": keyless,
 		"another cluster": foreign,
 	} {
 		_, err := g.create(CreateOptions{})
