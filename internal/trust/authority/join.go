@@ -47,13 +47,14 @@ var errPin = errors.New("it is not a node of the authority that the join token p
 	"Check --join; after a withdrawal of that authority, create a new token")
 
 // join exchanges a token for a certificate. The cluster stores nothing, so it can be repeated after a crash.
-func (n *Node) join(ctx context.Context, token access.JoinToken) error {
+// withdrawn has the withdrawals that this node knows from before.
+func (n *Node) join(ctx context.Context, token access.JoinToken, withdrawn []string) error {
 	key, err := certs.NewKey()
 	if err != nil {
 		return err
 	}
 	r := request{Token: token.Text(), Node: n.cfg.Identity.NodeID, Cluster: n.cfg.Identity.Cluster()}
-	s := state{Redeemed: token.Hash()}
+	s := state{Redeemed: token.Hash(), Withdrawn: withdrawn}
 	if r.PublicKey, err = x509.MarshalPKIXPublicKey(key.Public()); err != nil {
 		return err
 	}
@@ -64,7 +65,9 @@ func (n *Node) join(ctx context.Context, token access.JoinToken) error {
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	s.Chain, s.Roots, s.Withdrawn = granted.Chain, granted.Roots, granted.Withdrawn
+	if err := s.accept(granted); err != nil {
+		return err
+	}
 	if err := n.use(s); err != nil {
 		return fmt.Errorf("join: the new certificate is not valid; check this machine's clock: %w", err)
 	}

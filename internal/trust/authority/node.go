@@ -82,6 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	withdrawn := s.Withdrawn
 	if certs.NodeOf(s.leaf()) != cfg.Identity.NodeID { // a takeover gives the other nodes new ids
 		s = state{}
 	}
@@ -104,13 +105,13 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 			// The cluster may have withdrawn the authority of the stored certificate.
 			ctx, cancel := n.cfg.Env.Timeout(ctx, optionalJoinTimeout)
 			defer cancel()
-			if err := n.join(ctx, token); err != nil {
+			if err := n.join(ctx, token, withdrawn); err != nil {
 				cfg.Log.Warn("the join token was not used; the node keeps its certificate", "error", err)
 			}
 		}
 		return n, nil
 	case noToken == nil && !alone:
-		return n, n.join(ctx, token)
+		return n, n.join(ctx, token, withdrawn)
 	case outside:
 		return nil, errors.New("this node has no valid certificate; start it with the --join and --join-token of " +
 			"'tiercel access join-token create'")

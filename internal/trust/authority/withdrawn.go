@@ -54,6 +54,18 @@ func (s *state) noteWithdrawals(table *access.Table) {
 	}
 }
 
+// accept takes the certificate of a join. It keeps the known withdrawals, so that the node repeats them in a cluster
+// that has lost them. It returns an error if that cluster has no other authority.
+func (s *state) accept(granted response) error {
+	s.Chain, s.Roots = granted.Chain, slices.DeleteFunc(granted.Roots, s.withdrew)
+	s.Withdrawn = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Withdrawn, granted.Withdrawn))))
+	if len(s.Roots) == 0 {
+		return model.Errorf(model.CodeConflict, "join", "the cluster has lost the withdrawal of its CA, and trusts "+
+			"it again; run 'tiercel access ca rotate --withdraw' there, and create a new join token")
+	}
+	return nil
+}
+
 // trusted returns the rows of the authorities that this node does not know to be withdrawn, newest first.
 func (n *Node) trusted(table *access.Table) []*messages.AccessRow {
 	rows, _ := n.state.Load().split(authoritiesOf(table))

@@ -55,3 +55,12 @@ func TestState_KeepsAWithdrawalThatTheCatalogLoses(t *testing.T) {
 		assert.Equal(t, []string{fingerprint(old.Cert.Raw)}, s.Withdrawn)
 	}
 }
+
+func TestState_AJoinDoesNotReviveAWithdrawnAuthority(t *testing.T) {
+	old, next := []byte("old"), []byte("next")
+	s := state{Withdrawn: []string{fingerprint(old)}}
+	require.ErrorContains(t, s.accept(response{Roots: [][]byte{old}}), "rotate --withdraw")
+	require.NoError(t, s.accept(response{Roots: [][]byte{next, old}, Withdrawn: []string{"other"}}))
+	assert.Equal(t, [][]byte{next}, s.Roots)
+	assert.ElementsMatch(t, []string{fingerprint(old), "other"}, s.Withdrawn)
+}

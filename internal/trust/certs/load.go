@@ -81,7 +81,8 @@ func (l *Live) Reload() error {
 	return nil
 }
 
-// dropWithdrawn ends the trust in the authorities that a readable CA file no longer has.
+// dropWithdrawn ends the trust in the authorities that a readable CA file no longer has. It ignores a file without
+// the node's own authority, because that mistake would disconnect all nodes that share the file.
 func (l *Live) dropWithdrawn() {
 	listed, err := readCertificates(l.files.CA)
 	if err != nil || l.current.Load() == nil {
@@ -91,7 +92,9 @@ func (l *Live) dropWithdrawn() {
 	next.authorities = slices.DeleteFunc(slices.Clone(next.authorities),
 		func(c *x509.Certificate) bool { return !slices.ContainsFunc(listed, c.Equal) })
 	next.roots = Pool(next.authorities...)
-	l.current.Store(&next)
+	if len(next.check(l.files, l.now())) == 0 {
+		l.current.Store(&next)
+	}
 }
 
 // Warnings reports a failed reload, a world-readable key, and a certificate near or past its expiry.

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -42,17 +43,30 @@ func TestLive_AVerifiedPeerFailsOnceItExpiresOrLosesItsAuthority(t *testing.T) {
 	}
 }
 
-func TestLive_WithdrawsAnAuthorityEvenIfTheReloadFails(t *testing.T) {
-	files := filesOf(authority(t, "n-1"), "n-1")
+func TestLive_AFailedReloadWithdrawsAuthoritiesExceptItsOwn(t *testing.T) {
+	files, foreign := filesOf(authority(t, "n-1"), "n-1"), filesOf(authority(t, "n-1"), "n-1")
+	peerOf := func(f certs.Files) (tls.ConnectionState, []byte) {
+		nodes := open(t, f).Nodes()()
+		chains, err := nodes.Certificates[0].Leaf.Verify(x509.VerifyOptions{Roots: nodes.RootCAs})
+		require.NoError(t, err)
+		ca, err := os.ReadFile(f.CA)
+		require.NoError(t, err)
+		return tls.ConnectionState{PeerCertificates: chains[0], VerifiedChains: chains}, ca
+	}
+	own, ownCA := peerOf(files)
+	other, otherCA := peerOf(foreign)
+	require.NoError(t, os.WriteFile(files.CA, slices.Concat(ownCA, otherCA), 0o600))
 	live := open(t, files)
 	nodes := live.Nodes()()
-	chains, err := nodes.Certificates[0].Leaf.Verify(x509.VerifyOptions{Roots: nodes.RootCAs})
-	require.NoError(t, err)
-	peer := tls.ConnectionState{PeerCertificates: chains[0], VerifiedChains: chains}
 	require.NoError(t, os.Remove(files.Key))
+
+	require.NoError(t, os.WriteFile(files.CA, otherCA, 0o600))
 	require.Error(t, live.Reload())
-	require.NoError(t, nodes.VerifyConnection(peer))
-	require.NoError(t, os.Rename(filesOf(authority(t, "n-1"), "n-1").CA, files.CA))
+	require.NoError(t, nodes.VerifyConnection(own))
+	require.NoError(t, nodes.VerifyConnection(other))
+
+	require.NoError(t, os.WriteFile(files.CA, ownCA, 0o600))
 	require.Error(t, live.Reload())
-	require.Error(t, nodes.VerifyConnection(peer))
+	require.NoError(t, nodes.VerifyConnection(own))
+	require.Error(t, nodes.VerifyConnection(other))
 }
