@@ -116,7 +116,7 @@ func (w *fixtureWriter) create() {
 		}
 		if joinToken == "" {
 			w.tls.RootCAs.AppendCertsFromPEM(fileContent(t, w.path("node-1/tls/ca.crt")))
-			cli := &managedNode{t: t, dir: w.path("node-1")}
+			cli := &managedNode{t: t, program: build(t), dir: w.path("node-1")}
 			joinToken = cli.invite()[3]
 		}
 		return append(disks, "--join-token", joinToken)
