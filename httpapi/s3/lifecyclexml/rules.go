@@ -151,7 +151,7 @@ func describes(source []Rule, rule *messages.LifecycleRule) bool {
 		return false
 	}
 	keepInexpressible(again, rule, source)
-	again.Source = rule.Source
+	again.Source, again.Author = rule.Source, rule.Author
 	return proto.Equal(again, rule)
 }
 
